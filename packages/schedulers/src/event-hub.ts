@@ -17,14 +17,27 @@ export class EventHub {
   readonly #listing: () => readonly ServiceRecord[]
   readonly #watchers = new Set<Watcher>()
   #closed = false
+  #isReady: boolean
 
-  constructor(listing: () => readonly ServiceRecord[]) {
+  /** With `isReady: false`, watchers wait for `setReady` before they get their first listing. */
+  constructor(listing: () => readonly ServiceRecord[], { isReady = true }: { isReady?: boolean } = {}) {
     this.#listing = listing
+    this.#isReady = isReady
+  }
+
+  setReady(): void {
+    if (!this.#isReady) this.relist()
+  }
+
+  /** Gives every watcher a new listing in place of the events that it has not read. */
+  relist(): void {
+    this.#isReady = true
+    for (const watcher of this.#watchers) watcher.relist()
   }
 
   /** Hands an event to every watcher. */
   publish(event: SchedulerEvent): void {
-    for (const watcher of this.#watchers) watcher.push(event)
+    if (this.#isReady) for (const watcher of this.#watchers) watcher.push(event)
   }
 
   /**
@@ -45,6 +58,7 @@ export class EventHub {
       return watcher
     }
     this.#watchers.add(watcher)
+    if (this.#isReady) watcher.relist()
     const onAbort = (): void => watcher.end()
     signal.addEventListener('abort', onAbort, { once: true })
     watcher.onEnd = () => signal.removeEventListener('abort', onAbort)
@@ -62,7 +76,7 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
   readonly #listing: () => readonly ServiceRecord[]
   readonly #remove: () => void
   #queue: SchedulerEvent[] = []
-  #needsListing = true
+  #needsListing = false
   #ended = false
   #waiting: ((result: IteratorResult<SchedulerEvent>) => void)[] = []
   onEnd: () => void = () => undefined
@@ -83,12 +97,15 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
       return
     }
     if (this.#needsListing) return // the listing to come includes it
-    if (this.#queue.length >= WATCH_QUEUE_EVENTS_MAX) {
-      this.#queue = []
-      this.#needsListing = true
-      return
-    }
-    this.#queue.push(event)
+    if (this.#queue.length >= WATCH_QUEUE_EVENTS_MAX) this.relist()
+    else this.#queue.push(event)
+  }
+
+  relist(): void {
+    const waiter = this.#waiting.shift()
+    this.#queue = []
+    this.#needsListing = waiter === undefined
+    waiter?.({ done: false, value: { kind: 'listing', services: this.#listing() } })
   }
 
   next(): Promise<IteratorResult<SchedulerEvent>> {

@@ -26,8 +26,6 @@ export { createProcessScheduler, type ProcessScheduler } from './process/process
 export { createRunAsUser } from './process/run-as-user.ts'
 export { isStartedByNohup } from './process/starter.ts'
 export { findOpenFilesLimit } from './process/starter-limits.ts'
-export { STOP_GRACE_MS_MIN } from './process/stop-grace.ts'
-export { systemTimers, type Timer, type Timers } from './process/timers.ts'
 export type {
   Fence,
   HostScheduler,
@@ -44,3 +42,5 @@ export type {
   SchedulerEvent,
   ServiceRecord,
 } from './scheduler.ts'
+export { STOP_GRACE_MS_MIN } from './stop-grace.ts'
+export { systemTimers, type Timer, type Timers } from './timers.ts'

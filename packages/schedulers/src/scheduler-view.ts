@@ -20,7 +20,7 @@ export class SchedulerView implements AsyncDisposable {
   readonly #changed = new Set<() => void>()
   readonly #done: Promise<void>
 
-  constructor(scheduler: Scheduler) {
+  constructor(scheduler: Pick<Scheduler, 'watch'>) {
     this.#done = this.#follow(scheduler.watch(this.#abort.signal))
   }
 

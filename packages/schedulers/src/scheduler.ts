@@ -52,6 +52,8 @@ export interface Scheduler {
    * started after the first listing, under the eyes of this watcher alone. Absent: that is not known of any.
    */
   isUnheard?(instance: InstanceRef): boolean
+  /** Why the platform is unreachable at present; null while it answers. Absent: the scheduler depends on no remote API. */
+  outage?(): PlatformOutage | null
   /** Lists files of an instance's working directory; `path` is relative to it and cannot leave it. */
   logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]>
   /** Reads at most `LOG_PIECE_BYTES_MAX` bytes of a file there; fewer at its end. */
@@ -82,6 +84,14 @@ export interface HostScheduler extends Scheduler {
    * @param announce hears how long that is at most
    */
   stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void>
+}
+
+/** A platform's API does not answer. Its instances keep serving, but none can be started or stopped. */
+export interface PlatformOutage {
+  /** By the wall clock. */
+  readonly sinceMs: Millis
+  /** The latest error, for people. */
+  readonly reason: string
 }
 
 /** The largest piece of a log file that travels at once. */

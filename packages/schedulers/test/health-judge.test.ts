@@ -1,8 +1,8 @@
 import type { ServiceDescription, StatusPage } from '@waiter/services'
 import t from 'tap'
 import { createExampleDefinition } from '../src/contract.ts'
-import { HealthJudge } from '../src/process/health-judge.ts'
-import type { ProbeResult } from '../src/process/health-probe.ts'
+import { HealthJudge } from '../src/health/health-judge.ts'
+import type { ProbeResult } from '../src/health/health-probe.ts'
 import type { InstanceState } from '../src/scheduler.ts'
 
 const host = '127.0.0.1'

@@ -3,8 +3,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { createExampleDefinition } from '../src/contract.ts'
-import { HealthMonitor } from '../src/process/health-monitor.ts'
-import { createServiceState, isResting } from '../src/process/service-state.ts'
+import { HealthMonitor } from '../src/health/health-monitor.ts'
+import { isResting } from '../src/health/resting.ts'
+import { createServiceState } from '../src/process/service-state.ts'
 
 t.test(
   'a healthy instance is checked once a minute at rest; at the usual distance in use, often while it is out of service',

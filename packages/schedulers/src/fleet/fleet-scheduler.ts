@@ -1,7 +1,6 @@
 import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
-import { systemTimers, type Timer, type Timers } from '../process/timers.ts'
 import type {
   Fence,
   InstanceRecord,
@@ -15,6 +14,7 @@ import type {
   SchedulerEvent,
   ServiceRecord,
 } from '../scheduler.ts'
+import { systemTimers, type Timer, type Timers } from '../timers.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { FleetView } from './fleet-view.ts'
 import { Hearing } from './hearing.ts'

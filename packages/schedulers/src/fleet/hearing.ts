@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../process/timers.ts'
+import type { Timer, Timers } from '../timers.ts'
 
 /** News follow an order within milliseconds; after this, whoever gave it goes on without. */
 const HEARD_MS_MAX = 2_000

@@ -1,6 +1,6 @@
 import type { Logger, Millis } from '@waiter/base'
-import type { Timer, Timers } from '../process/timers.ts'
 import type { Scheduler, SchedulerEvent } from '../scheduler.ts'
+import { pause, type Timer, type Timers } from '../timers.ts'
 import type { HostCapacity } from './choose-hosts.ts'
 import { type ContactLimits, type HostContact, judgeContact } from './host-contact.ts'
 import { HostMirror } from './host-mirror.ts'
@@ -126,16 +126,4 @@ export class HostFollower {
     )
     onContact(this)
   }
-}
-
-function pause(timers: Timers, delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    const end = (): void => {
-      timer.cancel()
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const timer = timers.setTimer(delayMs, end)
-    signal.addEventListener('abort', end)
-  })
 }

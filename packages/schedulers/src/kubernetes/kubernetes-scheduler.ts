@@ -2,9 +2,9 @@ import type { Logger, ServiceId, Term } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
-import { isResting } from '../process/service-state.ts'
-import { computeStopGraceMs } from '../process/stop-grace.ts'
-import { systemTimers, type Timers } from '../process/timers.ts'
+import { isResting } from '../health/resting.ts'
+import { computeStopGraceMs } from '../stop-grace.ts'
+import { systemTimers, type Timers } from '../timers.ts'
 import type {
   Fence,
   InstanceRef,
@@ -19,7 +19,7 @@ import type {
 import { ApiClient } from './api-client.ts'
 import { hasReason } from './api-error.ts'
 import type { Connection } from './connection.ts'
-import { KeyedLock } from './keyed-lock.ts'
+import { KeyedLock } from '../platform/keyed-lock.ts'
 import { findPod, findRunning, type KubeService, runningOf } from './kube-service.ts'
 import { ListAndWatch, WATCH_TIMES, type WatchTimes } from './list-and-watch.ts'
 import { ANNOTATIONS, LABELS, labelValue } from './names.ts'

@@ -1,6 +1,6 @@
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
-import { computeStopGraceMs } from '../process/stop-grace.ts'
+import { computeStopGraceMs } from '../stop-grace.ts'
 import { ANNOTATIONS, APP_CONTAINER, LABELS, labelValue, replicaSetName } from './names.ts'
 import { type LeaderMark, renderLeader } from './read-replica-set.ts'
 

@@ -1,7 +1,7 @@
 import type { ServiceDefinition } from '@waiter/services'
-import { HealthJudge } from '../process/health-judge.ts'
-import type { Timers } from '../process/timers.ts'
+import { HealthJudge } from '../health/health-judge.ts'
 import type { InstanceRecord } from '../scheduler.ts'
+import type { Timers } from '../timers.ts'
 import type { MemoryMachine, MemoryProgram } from './memory-machine.ts'
 
 /** Health checks of an instance in memory cost nothing: they come often. */

@@ -2,7 +2,6 @@ import type { InstanceId, ServiceId, Term } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from '../ended-records.ts'
 import { schedulerError } from '../errors.ts'
-import { systemTimers, type Timers } from '../process/timers.ts'
 import type {
   Fence,
   InstanceRecord,
@@ -12,6 +11,7 @@ import type {
   SchedulerEvent,
   ServiceRecord,
 } from '../scheduler.ts'
+import { systemTimers, type Timers } from '../timers.ts'
 import { createInstanceRecord } from './instance-record.ts'
 
 /** What the instances of a {@link MemoryMachine} do. */

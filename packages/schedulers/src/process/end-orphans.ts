@@ -1,8 +1,8 @@
+import { STOP_GRACE_MS_MIN } from '../stop-grace.ts'
 import { Cgroup } from './cgroup.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { type ProcessTree, processKey } from './process-tree.ts'
 import type { StoredInstance } from './state-files.ts'
-import { STOP_GRACE_MS_MIN } from './stop-grace.ts'
 import { stopTree } from './stop-tree.ts'
 
 /** Orphans are given so long to end, by SIGKILL at last, before the start goes on without them. */

@@ -3,13 +3,13 @@ import type { InstanceId, Logger, Prng, ServiceId } from '@waiter/base'
 import { createPrng, silentLogger } from '@waiter/base'
 import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
 import type { Fence } from '../scheduler.ts'
+import { systemTimers, type Timers } from '../timers.ts'
 import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
 import { findShell } from './machine-needs.ts'
 import type { PortRange } from './port-pool.ts'
 import type { FindIdentity } from './run-as-user.ts'
 import { selectStarterEnvironment } from './starter-environment.ts'
 import { findOpenFilesLimit } from './starter-limits.ts'
-import { systemTimers, type Timers } from './timers.ts'
 
 /** What an instance is given, for computing its environment. */
 export interface InstanceSeat {

@@ -4,6 +4,7 @@ import { WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
+import { isResting } from '../health/resting.ts'
 import type {
   Fence,
   HostScheduler,
@@ -16,6 +17,8 @@ import type {
   SchedulerEvent,
   ServiceRecord,
 } from '../scheduler.ts'
+import { computeStopGraceMs } from '../stop-grace.ts'
+import type { Timer } from '../timers.ts'
 import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
 import { openCgroups } from './cgroups.ts'
@@ -37,14 +40,11 @@ import {
   countStarting,
   createServiceState,
   describeService,
-  isResting,
   type ServiceState,
   staysDown,
 } from './service-state.ts'
 import { StateFiles } from './state-files.ts'
-import { computeStopGraceMs } from './stop-grace.ts'
 import { Tenancy } from './tenancy.ts'
-import type { Timer } from './timers.ts'
 import { Turns } from './turns.ts'
 
 /** Wait before a launch that this machine could not do (no port, no space) is tried again. */

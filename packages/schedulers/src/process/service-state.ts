@@ -1,20 +1,11 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from '../ended-records.ts'
+import { REST_AFTER_MS } from '../health/resting.ts'
+import { computeBackoffMs, SUCCESS_HEALTHY_MS } from '../restart-backoff.ts'
 import type { InstanceRecord, ServiceRecord } from '../scheduler.ts'
+import type { Timer } from '../timers.ts'
 import type { Instance } from './instance.ts'
-import type { Timer } from './timers.ts'
-
-/** Wait before the second restart in a row; grows by restart-backoff-factor. */
-const BACKOFF_FIRST_MS = 1000
-const BACKOFF_MAX_MS = 60_000
-/** An instance that was healthy for so long was a success: the next failure starts a new row. */
-const SUCCESS_HEALTHY_MS = 10_000
-
-/** A service that nobody has used for so long rests. */
-const REST_AFTER_MS = 30_000
-/** Spec §2.1; another one is meant. */
-const DEFAULT_HEALTH_CHECK_INTERVAL_SECS = 10
 
 /** What the scheduler keeps about one service. */
 export interface ServiceState {
@@ -53,14 +44,6 @@ export function createServiceState(definition: ServiceDefinition, requested: num
     usedAtMs: nowMs,
     deletion: undefined,
   }
-}
-
-/** Nobody has used it for a while, and its description leaves open how often to check it. */
-export function isResting(service: Pick<ServiceState, 'definition' | 'usedAtMs'>, nowMs: Millis): boolean {
-  const { core, effective } = service.definition
-  const key = 'health-check-interval-secs'
-  const isIntervalChosen = core[key] !== undefined || effective[key] !== DEFAULT_HEALTH_CHECK_INTERVAL_SECS
-  return !isIntervalChosen && nowMs - service.usedAtMs >= REST_AFTER_MS
 }
 
 /** So many failed starts in a row, and nobody waits: more of them would be in vain. */
@@ -140,14 +123,4 @@ export function applyFailure(service: ServiceState, instance: Instance, nowMs: M
 export function applyBackoff(service: ServiceState, nowMs: Millis): void {
   const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
   service.startsFromMs = Math.max(service.startsFromMs, nowMs + delayMs)
-}
-
-/**
- * Wait before a restart after `streak` failures in a row: nothing, then 1 s × factor^n, at most 60 s.
- *
- * @example computeBackoffMs(1, 2) // 0
- * @example computeBackoffMs(4, 2) // 4000
- */
-export function computeBackoffMs(streak: number, factor: number): number {
-  return streak <= 1 ? 0 : Math.min(BACKOFF_FIRST_MS * factor ** (streak - 2), BACKOFF_MAX_MS)
 }

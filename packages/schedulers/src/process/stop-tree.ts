@@ -1,7 +1,7 @@
 import type { Logger } from '@waiter/base'
+import { type Timers, waitAtMost } from '../timers.ts'
 import { isAlive, type ProcessEntry } from './process-table.ts'
 import { type ProcessTree, processKey } from './process-tree.ts'
-import { type Timers, waitAtMost } from './timers.ts'
 
 /** First look after a signal; most processes die within it. */
 const POLL_FIRST_MS = 2

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../src/process/timers.ts'
+import type { Timer, Timers } from '../../src/timers.ts'
 
 /**
  * Real time that can jump: what processes really do takes its real time, and grace periods, back-off and quarantine

@@ -1,14 +1,19 @@
 import type { Logger, Term } from '@waiter/base'
 import { openKubernetesConnection, openKubernetesScheduler, type Scheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
+import type { KeyValueStore } from '@waiter/store'
 import type { Settings } from '../config/schema.ts'
 import { createPasswordFor } from '../service-password.ts'
+
+/** The cluster's store. It refuses writes once this node has stopped leading. */
+export type LeaderStore = Pick<KeyValueStore, 'list' | 'compareAndSet'>
 
 /** What a scheduler gets that a new leader opens. */
 export interface LeaderSchedulerOptions {
   /** The schedulers of all hosts, as one. */
   readonly hosts: Scheduler
   readonly settings: Settings
+  readonly store: LeaderStore
   readonly term: Term
   /** The group of control nodes that has elected it. */
   readonly group: string

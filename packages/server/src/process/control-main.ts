@@ -51,7 +51,7 @@ import type { Settings } from '../config/schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { asClusterNode, followMembers, selfOf } from '../control/group-node.ts'
 import { openHostScheduler } from '../control/open-host-scheduler.ts'
-import { checkLeaderScheduler, openLeaderScheduler } from '../control/open-leader-scheduler.ts'
+import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from '../control/open-leader-scheduler.ts'
 import { instanceNetworkOf } from '../host.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { VERSION } from '../version.ts'
@@ -226,8 +226,13 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     log,
   })
   const end = new AbortController()
+  const ownStore: LeaderStore = {
+    list: prefix => member.store.list(prefix),
+    compareAndSet: (key, expected, value) => member.store.compareAndSetAsLeader(term, { key, expected, value }),
+  }
   const scheduler = await openLeaderScheduler({
     ...{ hosts: fleet.scheduler, settings, term, signal: end.signal, log },
+    store: ownStore,
     group: message.raft.group,
     clusterSecret: message.clusterSecrets[0],
   }).catch(async error => {
@@ -241,10 +246,7 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     host: message.host,
     scheduler,
     store: member.store,
-    ownStore: {
-      list: prefix => member.store.list(prefix),
-      compareAndSet: (key, expected, value) => member.store.compareAndSetAsLeader(term, { key, expected, value }),
-    },
+    ownStore,
     services: toServicesConfig(settings),
     policy: waiterPolicy as ScalingPolicy,
     settings: toLeaderSettings(message),

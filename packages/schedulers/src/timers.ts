@@ -6,7 +6,7 @@ export interface Timer {
 }
 
 /**
- * Time as the process scheduler sees it. Injected, so that tests of grace periods, back-off and quarantine jump ahead
+ * Time as a scheduler sees it. Injected, so that tests of grace periods, back-off and quarantine jump ahead
  * instead of sleeping.
  */
 export interface Timers extends Clocks {
@@ -39,5 +39,19 @@ export function waitAtMost(timers: Timers, delayMs: number, wake: Promise<unknow
       resolve()
     }
     wake.then(finish, finish)
+  })
+}
+
+/** Resolves after `delayMs`, or as soon as `signal` aborts. */
+export function pause(timers: Timers, delayMs: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve()
+  return new Promise(resolve => {
+    const end = (): void => {
+      timer.cancel()
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = timers.setTimer(delayMs, end)
+    signal.addEventListener('abort', end)
   })
 }

@@ -1,9 +1,9 @@
 import type { Millis } from '@waiter/base'
 import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost } from '@waiter/services'
 import type { InstanceFlag, InstanceState } from '../scheduler.ts'
+import type { Timer, Timers } from '../timers.ts'
 import { HealthJudge, type HealthRules } from './health-judge.ts'
 import { findListener, type ProbeResult, probeHealth } from './health-probe.ts'
-import type { Timer, Timers } from './timers.ts'
 
 /** First look at a new process: nothing listens sooner. */
 const FIRST_PROBE_MS = 2

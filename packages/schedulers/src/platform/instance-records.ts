@@ -1,0 +1,80 @@
+import type { Millis } from '@waiter/base'
+import type { EffectiveDescription } from '@waiter/services'
+import type { InstanceRecord } from '../scheduler.ts'
+
+/** What a platform knows about an instance. `healthyAtMs` is set if an earlier leader saw it pass a health check. */
+export type InstanceFacts = Pick<
+  InstanceRecord,
+  'serviceId' | 'instanceId' | 'host' | 'port' | 'extraPorts' | 'startedAtMs' | 'extra'
+> &
+  Partial<Pick<InstanceRecord, 'healthyAtMs' | 'logDirectory'>>
+
+/** How an instance ended. `flags` are added to those that it has. */
+export interface Ending extends Partial<Pick<InstanceRecord, 'exitCode' | 'stderrTail' | 'flags'>> {
+  readonly state: 'failed' | 'killed'
+  readonly message: string
+  /** Absent: now. */
+  readonly atMs?: Millis | undefined
+}
+
+/** A command has ended by itself. */
+export interface Exit {
+  readonly exitCode: number
+  readonly isOutOfMemory?: boolean
+  /** The last lines that it wrote. */
+  readonly output?: string
+  readonly atMs?: Millis
+}
+
+/** The record of an instance before this leader's first health check. */
+export function createRecord({ healthyAtMs = null, logDirectory = null, ...facts }: InstanceFacts): InstanceRecord {
+  return {
+    ...facts,
+    state: healthyAtMs === null ? 'starting' : 'healthy',
+    healthyAtMs,
+    endedAtMs: null,
+    flags: [],
+    exitCode: null,
+    healthCheckStatus: null,
+    message: null,
+    stderrTail: '',
+    logDirectory,
+  }
+}
+
+export function endRecord(record: InstanceRecord, ending: Ending, wallMs: Millis): InstanceRecord {
+  const { atMs = wallMs, flags = [], ...changes } = ending
+  // The platform's clock may differ from ours, or report whole seconds.
+  const endedAtMs = Math.max(atMs, record.startedAtMs)
+  return { ...record, ...changes, flags: [...new Set([...record.flags, ...flags])], endedAtMs }
+}
+
+/** An instance that has served and exits with code 0 has not failed. */
+export function describeExit({ exitCode, output = '', isOutOfMemory, atMs }: Exit, wasHealthy: boolean): Ending {
+  const facts = { exitCode, stderrTail: output, atMs }
+  if (isOutOfMemory)
+    return { ...facts, state: 'failed', message: 'Exceeded allocated memory usage', flags: ['memory-limit-exceeded'] }
+  const state = exitCode === 0 && wasHealthy ? 'killed' : 'failed'
+  return { ...facts, state, message: `Exited with code ${exitCode}` }
+}
+
+/** The end of an instance that has failed too many health checks. */
+export function describeGivenUp(effective: EffectiveDescription, wasHealthy: boolean): Ending {
+  if (wasHealthy) {
+    const count = effective['health-check-max-consecutive-failures']
+    return { state: 'failed', message: `Failed ${count} health check${count === 1 ? '' : 's'} in a row` }
+  }
+  const message = `Exceeded grace period of ${effective['grace-period-secs']} seconds`
+  return { state: 'failed', message, flags: ['never-passed-health-checks'] }
+}
+
+/** Whether a health check has found nothing that watchers need to know. */
+export function isSameHealth(a: InstanceRecord, b: InstanceRecord): boolean {
+  return (
+    a.state === b.state &&
+    a.healthCheckStatus === b.healthCheckStatus &&
+    a.findings?.check?.problem === b.findings?.check?.problem &&
+    a.findings?.check?.port === b.findings?.check?.port &&
+    a.flags.length === b.flags.length
+  )
+}
