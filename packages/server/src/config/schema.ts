@@ -3,9 +3,9 @@ import { HISTORY_LENGTH_MAX } from '@waiter/services'
 import { z } from 'zod'
 import { AUTO_WORKERS_MAX, WORKERS_MAX } from '../count-workers.ts'
 import { identityProvider } from './identity-provider-schema.ts'
+import { scheduler } from './scheduler-schema.ts'
+import { ms, positive, section } from './schema-parts.ts'
 
-const ms = (fallback: number, meaning: string) => z.int().min(0).default(fallback).describe(meaning)
-const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
 const userName = z.string().min(1).max(256)
 
 const TOKEN_DEFAULT_KEYS = [
@@ -14,11 +14,6 @@ const TOKEN_DEFAULT_KEYS = [
 ] as const
 const HEADERS_LOGGED_MAX = 32
 const headerName = z.string().regex(/^[A-Za-z0-9-]{1,64}$/, 'a header name: letters, digits and dashes, at most 64')
-
-/** A pair `[from, to]` of ports, both included. */
-const portRange = z
-  .tuple([z.int().min(1024).max(65_535), z.int().min(1024).max(65_535)])
-  .refine(([from, to]) => from <= to, 'the first port must not be above the last')
 
 /** Addresses and networks. */
 const addresses = z
@@ -29,18 +24,6 @@ const addresses = z
     if (problem !== undefined) context.addIssue({ code: 'custom', message: problem })
   })
   .default([])
-
-/** A map of keys: all of them may be left out. */
-const section = <Shape extends z.core.$ZodShape>(meaning: string, shape: Shape) =>
-  z
-    .strictObject(shape)
-    .prefault({} as never)
-    .describe(meaning)
-
-/** Of a namespace: a label of DNS. */
-const kubernetesName = z
-  .string()
-  .regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, 'lower-case letters, digits and dashes, at most 63')
 
 const nodeAddress = z.string().regex(/^[A-Za-z0-9.:_-]{1,253}$/, 'an IP address or a name, without a port')
 
@@ -309,73 +292,6 @@ const scaling = section('When services are scaled, and by how much.', {
     'A router that is silent for this long is declared dead. If other routers still reach it by gossip, the leader waits six times as long.',
   ),
   'drain-timeout-ms': positive(3_600_000, 'How long an instance that is to be stopped may finish its requests.'),
-})
-
-const kubernetes = section('Instances as pods.', {
-  kubeconfig: z
-    .string()
-    .min(1)
-    .optional()
-    .describe(
-      'The kubeconfig file. Default: `$KUBECONFIG`, `~/.kube/config`, or the service account of the pod that Waiter runs in.',
-    ),
-  context: z.string().min(1).optional().describe('Context in the kubeconfig. Default: the current one.'),
-  namespace: kubernetesName
-    .optional()
-    .describe('Namespace of services that name none. Default: the namespace of the context, or of the pod.'),
-  'default-image': z
-    .string()
-    .min(1)
-    .max(1_024)
-    .optional()
-    .describe('Image of services that name none. Without it such services are refused.'),
-  'require-non-root': z.boolean().default(false).describe('Refuse images that run as root.'),
-})
-
-const scheduler = section('The scheduler, which runs the instances.', {
-  kind: z
-    .enum(['process', 'kubernetes'])
-    .default('process')
-    .describe('Services run as processes of the hosts, or as pods of [Kubernetes](kubernetes.md).'),
-  kubernetes,
-  process: section('Instances as processes of this machine.', {
-    'port-range': portRange.default([10_000, 10_999]).describe('First and last port that instances may get.'),
-    'port-grace-period-ms': ms(120_000, 'How long a port stays unused after its instance has ended.'),
-    'memory-check-interval-ms': positive(
-      1_000,
-      'How often Waiter measures the memory of instances. With many processes it does so less often, but at least every 30 s.',
-    ),
-    'log-bytes-max': positive(
-      16 * 1024 * 1024,
-      'Size at which stdout of an instance, and its stderr, is put aside. Two such files are kept.',
-    ),
-    'guest-account': z
-      .string()
-      .min(1)
-      .max(256)
-      .optional()
-      .describe(
-        'Account for services whose `run-as-user` has no account on this machine, for example `nobody`, but not root. Waiter uses it only if root started it. Without it such services are refused.',
-      ),
-    cgroups: z
-      .boolean()
-      .default(true)
-      .describe('Whether instances get [cgroups](operations.md#cgroups) if Waiter may create any.'),
-  }),
-  hosts: section('For clusters of several hosts ([clusters.md](clusters.md#where-instances-run)).', {
-    'lost-after-ms': positive(
-      2_000,
-      'A host that is silent for this long is lost. Its instances stay in use and are not stopped.',
-    ),
-    'given-up-after-ms': positive(
-      10_000,
-      'After this time its instances no longer count, and others start where they are needed.',
-    ),
-    'move-timeout-ms': ms(
-      30_000,
-      'A host that stops or leaves waits at most this long until other hosts have replaced its instances. 0: it does not wait.',
-    ),
-  }),
 })
 
 const supportEntry = z.strictObject({

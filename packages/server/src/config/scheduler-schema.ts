@@ -1,0 +1,79 @@
+import { z } from 'zod'
+import { ms, positive, section } from './schema-parts.ts'
+
+/** A pair `[from, to]` of ports, both included. */
+const portRange = z
+  .tuple([z.int().min(1024).max(65_535), z.int().min(1024).max(65_535)])
+  .refine(([from, to]) => from <= to, 'the first port must not be above the last')
+
+/** Of a namespace: a label of DNS. */
+const kubernetesName = z
+  .string()
+  .regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, 'lower-case letters, digits and dashes, at most 63')
+
+const kubernetes = section('Instances as pods.', {
+  kubeconfig: z
+    .string()
+    .min(1)
+    .optional()
+    .describe(
+      'The kubeconfig file. Default: `$KUBECONFIG`, `~/.kube/config`, or the service account of the pod that Waiter runs in.',
+    ),
+  context: z.string().min(1).optional().describe('Context in the kubeconfig. Default: the current one.'),
+  namespace: kubernetesName
+    .optional()
+    .describe('Namespace of services that name none. Default: the namespace of the context, or of the pod.'),
+  'default-image': z
+    .string()
+    .min(1)
+    .max(1_024)
+    .optional()
+    .describe('Image of services that name none. Without it such services are refused.'),
+  'require-non-root': z.boolean().default(false).describe('Refuse images that run as root.'),
+})
+
+export const scheduler = section('The scheduler, which runs the instances.', {
+  kind: z
+    .enum(['process', 'kubernetes'])
+    .default('process')
+    .describe('Services run as processes of the hosts, or as pods of [Kubernetes](kubernetes.md).'),
+  kubernetes,
+  process: section('Instances as processes of this machine.', {
+    'port-range': portRange.default([10_000, 10_999]).describe('First and last port that instances may get.'),
+    'port-grace-period-ms': ms(120_000, 'How long a port stays unused after its instance has ended.'),
+    'memory-check-interval-ms': positive(
+      1_000,
+      'How often Waiter measures the memory of instances. With many processes it does so less often, but at least every 30 s.',
+    ),
+    'log-bytes-max': positive(
+      16 * 1024 * 1024,
+      'Size at which stdout of an instance, and its stderr, is put aside. Two such files are kept.',
+    ),
+    'guest-account': z
+      .string()
+      .min(1)
+      .max(256)
+      .optional()
+      .describe(
+        'Account for services whose `run-as-user` has no account on this machine, for example `nobody`, but not root. Waiter uses it only if root started it. Without it such services are refused.',
+      ),
+    cgroups: z
+      .boolean()
+      .default(true)
+      .describe('Whether instances get [cgroups](operations.md#cgroups) if Waiter may create any.'),
+  }),
+  hosts: section('For clusters of several hosts ([clusters.md](clusters.md#where-instances-run)).', {
+    'lost-after-ms': positive(
+      2_000,
+      'A host that is silent for this long is lost. Its instances stay in use and are not stopped.',
+    ),
+    'given-up-after-ms': positive(
+      10_000,
+      'After this time its instances no longer count, and others start where they are needed.',
+    ),
+    'move-timeout-ms': ms(
+      30_000,
+      'A host that stops or leaves waits at most this long until other hosts have replaced its instances. 0: it does not wait.',
+    ),
+  }),
+})

@@ -1,0 +1,11 @@
+import { z } from 'zod'
+
+export const ms = (fallback: number, meaning: string) => z.int().min(0).default(fallback).describe(meaning)
+export const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
+
+/** A map of keys: all of them may be left out. */
+export const section = <Shape extends z.core.$ZodShape>(meaning: string, shape: Shape) =>
+  z
+    .strictObject(shape)
+    .prefault({} as never)
+    .describe(meaning)
