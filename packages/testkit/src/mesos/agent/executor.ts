@@ -1,0 +1,67 @@
+import { spawn } from 'node:child_process'
+import { appendFileSync, closeSync, mkdirSync, openSync } from 'node:fs'
+import { join } from 'node:path'
+import type { TaskInfo } from '../messages.ts'
+
+/** The images that an agent can pull, each with its entry point. An image without one runs no process. */
+export type Images = Readonly<Record<string, { readonly command?: readonly string[] }>>
+
+export interface Execution {
+  /** How the command has ended, in the words of Mesos: `exited with status 3`. */
+  readonly ended: Promise<string>
+  signal(name: 'SIGTERM' | 'SIGKILL'): void
+}
+
+const SIGNAL_NAMES: Readonly<Record<string, string>> = { SIGTERM: 'Terminated', SIGKILL: 'Killed' }
+
+export function imageOf({ container }: TaskInfo): string | undefined {
+  return container?.docker?.image ?? container?.mesos?.image?.docker?.name
+}
+
+/** Runs a task as the command executor does. Mesos sets no variable for the ports of the task. */
+export function execute(task: TaskInfo, sandbox: string, images: Images): Execution {
+  const [program, ...args] = commandLineOf(task, images)
+  const { promise: ended, resolve } = Promise.withResolvers<string>()
+  const endBy = (name: string): void => resolve(`terminated with signal ${SIGNAL_NAMES[name] ?? name}`)
+  if (program === undefined) return { ended, signal: endBy }
+
+  mkdirSync(sandbox, { recursive: true })
+  appendFileSync(join(sandbox, 'stderr'), 'I0101 00:00:00.000000  4711 exec.cpp:164] Version: 1.11.0\n')
+  const outputs = ['stdout', 'stderr'].map(name => openSync(join(sandbox, name), 'a'))
+  const env = {
+    PATH: process.env.PATH,
+    MESOS_SANDBOX: sandbox,
+    MESOS_DIRECTORY: sandbox,
+    MESOS_EXECUTOR_ID: task.task_id.value,
+    // The guard finds the processes of a test that has died by this variable.
+    GUARDED_WAITER_SANDBOX: sandbox,
+    ...Object.fromEntries((task.command?.environment?.variables ?? []).map(({ name, value }) => [name, value])),
+  }
+  const child = spawn(program, args, { cwd: sandbox, env, stdio: ['ignore', ...outputs], detached: true })
+  outputs.forEach(closeSync)
+  let group = child.pid
+  const signal = (name: NodeJS.Signals): void => {
+    try {
+      if (group !== undefined) process.kill(-group, name)
+    } catch {
+      // No process of the group is left.
+    }
+  }
+  child.once('error', () => resolve('exited with status 1'))
+  child.once('exit', (code, name) => {
+    // The container ends with its first process.
+    signal('SIGKILL')
+    group = undefined
+    if (name === null) resolve(`exited with status ${code}`)
+    else endBy(name)
+  })
+  return { ended, signal }
+}
+
+function commandLineOf(task: TaskInfo, images: Images): readonly string[] {
+  const { shell = true, value, arguments: argv = [] } = task.command ?? {}
+  if (shell) return ['/bin/sh', '-c', value ?? 'exit 1']
+  // The first argument is the name of the program.
+  if (value !== undefined) return [value, ...argv.slice(1)]
+  return images[imageOf(task) ?? '']?.command ?? []
+}

@@ -1,0 +1,152 @@
+import { randomBytes, randomUUID } from 'node:crypto'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type ClusterTimers, realTimers } from '../../kubernetes/cluster-timers.ts'
+import { type Guard, startGuard } from '../../waiter/guard.ts'
+import { authenticate, type Credentials, type Endpoint, listen, readCall, sendJson } from '../http.ts'
+import { isTerminal, type TaskChange, type TaskInfo, type TaskStatus } from '../messages.ts'
+import { TimerGroup } from '../timer-group.ts'
+import { type Execution, execute, type Images, imageOf } from './executor.ts'
+import { answerFilesCall } from './files-api.ts'
+import { UpdateStream } from './update-stream.ts'
+
+const DEFAULT_GRACE_NS = 3e9
+
+export interface FakeAgentOptions {
+  readonly images?: Images | undefined
+  readonly credentials?: Credentials | undefined
+  readonly timers?: ClusterTimers | undefined
+}
+
+export interface AgentTask {
+  readonly frameworkId: string
+  readonly info: TaskInfo
+  readonly updates: UpdateStream
+  /** The latest state. The framework may not have been told yet. */
+  state: string
+  execution?: Execution
+  /** Set once the agent stops the task: what it will report at the end. */
+  verdict?: TaskChange
+}
+
+/** A Mesos agent that runs tasks as local processes and serves their sandboxes. It needs no master. */
+export class FakeAgent implements AsyncDisposable {
+  readonly id: string = `${randomUUID()}-S0`
+  readonly endpoint: Endpoint
+  /** By task id. A task stays until its last update is acknowledged. */
+  readonly tasks: Map<string, AgentTask> = new Map()
+  /** Gets the status updates. Each must be acknowledged before the next one of its task comes. */
+  onUpdate: (status: TaskStatus, frameworkId: string) => void = () => undefined
+  readonly #directory: string
+  readonly #images: Images
+  readonly #timers: TimerGroup
+  readonly #guard: Guard
+
+  private constructor(options: FakeAgentOptions, directory: string, endpoint: Endpoint) {
+    this.endpoint = endpoint
+    this.#directory = directory
+    this.#images = options.images ?? {}
+    this.#timers = new TimerGroup(options.timers ?? realTimers)
+    this.#guard = startGuard(directory, true)
+  }
+
+  static async start(options: FakeAgentOptions = {}): Promise<FakeAgent> {
+    const directory = mkdtempSync(join(tmpdir(), 'waiter-mesos-'))
+    const endpoint = await listen(async (request, response) => {
+      authenticate(request, options.credentials)
+      sendJson(response, answerFilesCall(directory, await readCall(request)))
+    })
+    return new FakeAgent(options, directory, endpoint)
+  }
+
+  /** The tasks that have not ended. */
+  running(): readonly AgentTask[] {
+    return [...this.tasks.values()].filter(task => !isTerminal(task.state))
+  }
+
+  launch(frameworkId: string, info: TaskInfo): void {
+    const updates = new UpdateStream(this.#timers, status => this.onUpdate(status, frameworkId))
+    const task: AgentTask = { frameworkId, info, updates, state: 'TASK_STAGING' }
+    this.tasks.set(info.task_id.value, task)
+    const image = imageOf(info)
+    if (image !== undefined && !Object.hasOwn(this.#images, image)) {
+      this.#report(task, {
+        state: 'TASK_FAILED',
+        source: 'SOURCE_AGENT',
+        reason: 'REASON_CONTAINER_LAUNCH_FAILED',
+        message: `Failed to launch container: Failed to pull image '${image}': 404 Not Found`,
+      })
+      return
+    }
+    const sandbox = join(this.#directory, 'frameworks', frameworkId, 'executors', info.task_id.value, 'runs/latest')
+    task.execution = execute(info, sandbox, this.#images)
+    // A command that fails at once passes through both states too.
+    this.#report(task, { state: 'TASK_STARTING' })
+    this.#report(task, { state: 'TASK_RUNNING' })
+    void task.execution.ended.then(how => {
+      const state = how === 'exited with status 0' ? 'TASK_FINISHED' : 'TASK_FAILED'
+      this.#report(task, { state, message: `Command ${how}`, ...task.verdict })
+    })
+  }
+
+  /** Sends SIGTERM, and SIGKILL after the grace period that the task was launched with. */
+  kill(taskId: string, { reportsKilling = false }: { reportsKilling?: boolean } = {}): void {
+    const task = this.tasks.get(taskId)
+    if (task === undefined || task.verdict !== undefined || isTerminal(task.state)) return
+    task.verdict = { state: 'TASK_KILLED' }
+    if (reportsKilling) this.#report(task, { state: 'TASK_KILLING' })
+    task.execution?.signal('SIGTERM')
+    const graceNs = task.info.kill_policy?.grace_period?.nanoseconds ?? DEFAULT_GRACE_NS
+    this.#timers.setTimer(graceNs / 1e6, () => task.execution?.signal('SIGKILL'))
+  }
+
+  /** Kills the processes of a task at once. `verdict` replaces the status that the executor would report. */
+  crash(taskId: string, verdict?: TaskChange): void {
+    const task = this.tasks.get(taskId)
+    if (task !== undefined && verdict !== undefined) task.verdict = verdict
+    task?.execution?.signal('SIGKILL')
+  }
+
+  exceedMemory(taskId: string): void {
+    this.crash(taskId, {
+      state: 'TASK_FAILED',
+      source: 'SOURCE_AGENT',
+      reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
+      message: `Memory limit exceeded: Requested: 128MB Maximum Used: 128MB\n\nMEMORY STATISTICS: \n${'cache 0\n'.repeat(200)}`,
+    })
+  }
+
+  acknowledge(taskId: string, uuid: string): void {
+    const task = this.tasks.get(taskId)
+    task?.updates.acknowledge(uuid)
+    if (task?.updates.pending.length === 0 && isTerminal(task.state)) this.tasks.delete(taskId)
+  }
+
+  /** Repeats the updates that are not acknowledged, as an agent does when the master or a framework is back. */
+  resend(): void {
+    for (const task of this.tasks.values()) task.updates.send()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.onUpdate = () => undefined
+    this.#timers.close()
+    this.endpoint.close()
+    for (const id of this.tasks.keys()) this.crash(id)
+    await Promise.all(this.running().map(task => task.execution?.ended))
+    rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 })
+    this.#guard.dismiss()
+  }
+
+  #report(task: AgentTask, change: TaskChange): void {
+    task.state = change.state
+    task.updates.push({
+      task_id: task.info.task_id,
+      agent_id: { value: this.id },
+      source: 'SOURCE_EXECUTOR',
+      timestamp: this.#timers.wallMs() / 1000,
+      uuid: randomBytes(16).toString('base64'),
+      ...change,
+    })
+  }
+}
