@@ -1,0 +1,118 @@
+import type { Agent, IncomingMessage } from 'node:http'
+
+// An import would also load Node's WebSocket client, which is slow.
+const http = process.getBuiltinModule('node:http')
+const https = process.getBuiltinModule('node:https')
+
+/** A burst of calls shares this many connections to one server. */
+const CONNECTIONS_MAX = 16
+/** Idle connections are closed before a proxy or firewall drops them silently. */
+const IDLE_MS_MAX = 4_000
+/** Mesos answers calls from memory. A server that takes this long is treated as down. */
+const ANSWER_MS_MAX = 15_000
+const BODY_BYTES_MAX = 16 * 1024 * 1024
+
+export interface Credentials {
+  readonly principal: string
+  readonly secret: string
+}
+
+export interface HttpClientOptions {
+  readonly credentials?: Credentials | undefined
+  /** Certificates (PEM) of the authorities to trust. Default: those that Node trusts. */
+  readonly ca?: string | undefined
+}
+
+export interface HttpAnswer {
+  readonly status: number
+  readonly text: string
+}
+
+export interface PostOptions {
+  readonly headers?: Readonly<Record<string, string>>
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Posts JSON to masters or agents. */
+export class HttpClient {
+  readonly #headers: Readonly<Record<string, string>>
+  readonly #plain: Agent
+  readonly #secure: Agent
+
+  constructor({ credentials, ca }: HttpClientOptions = {}) {
+    const basic = credentials && Buffer.from(`${credentials.principal}:${credentials.secret}`).toString('base64')
+    this.#headers = {
+      // Mesos answers 415 if the type has a charset.
+      'content-type': 'application/json',
+      accept: 'application/json',
+      ...(basic === undefined ? {} : { authorization: `Basic ${basic}` }),
+    }
+    const pool = { keepAlive: true, maxSockets: CONNECTIONS_MAX, timeout: IDLE_MS_MAX }
+    this.#plain = new http.Agent(pool)
+    this.#secure = new https.Agent({ ...pool, ca })
+  }
+
+  /** Resolves with the head of the answer. The caller reads the body. */
+  open(url: URL, body: object, { headers, signal }: PostOptions = {}): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      const [protocol, agent] = url.protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
+      const request = protocol.request(url, { method: 'POST', agent, headers: { ...this.#headers, ...headers } })
+      const abort = (): void => void request.destroy()
+      let timer: NodeJS.Timeout | undefined
+      signal?.addEventListener('abort', abort)
+      // The wait for a free connection does not count.
+      request.once('socket', () => {
+        timer = setTimeout(() => request.destroy(tooSlow()), ANSWER_MS_MAX)
+      })
+      request.once('response', response => {
+        clearTimeout(timer)
+        resolve(response)
+      })
+      request.once('close', () => {
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', abort)
+      })
+      request.on('error', reject)
+      // The JSON parser of Mesos refuses half a surrogate pair.
+      request.end(JSON.stringify(body, (_, value) => (typeof value === 'string' ? value.toWellFormed() : value)))
+    })
+  }
+
+  async post(url: URL, body: object, options?: PostOptions): Promise<HttpAnswer> {
+    return await readAnswer(await this.open(url, body, options))
+  }
+
+  close(): void {
+    this.#plain.destroy()
+    this.#secure.destroy()
+  }
+}
+
+export async function readAnswer(response: IncomingMessage): Promise<HttpAnswer> {
+  const timer = setTimeout(() => response.destroy(tooSlow()), ANSWER_MS_MAX)
+  const chunks: Buffer[] = []
+  let size = 0
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      size += chunk.length
+      if (size > BODY_BYTES_MAX) throw new Error(`the answer is larger than ${BODY_BYTES_MAX} bytes`)
+      chunks.push(chunk)
+    }
+  } finally {
+    clearTimeout(timer)
+  }
+  return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }
+}
+
+/** An unexpected answer in one line, for people. */
+export function describeAnswer({ status, text }: HttpAnswer): string {
+  if (status === 401) return 'status 401: the principal and the secret are missing or wrong'
+  // After a syntax error Mesos quotes the call, which can hold secrets.
+  const reason = text.slice(0, 300).split(/ near: |\n/)[0]
+  return reason ? `status ${status}: ${reason}` : `status ${status}`
+}
+
+function tooSlow(): Error {
+  return new Error(`no answer within ${ANSWER_MS_MAX / 1000} s`)
+}

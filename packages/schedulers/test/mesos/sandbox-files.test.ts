@@ -1,0 +1,41 @@
+import { FakeAgent } from '@waiter/testkit/mesos'
+import t from 'tap'
+import { HttpClient } from '../../src/mesos/api/http-client.ts'
+import { SandboxFiles } from '../../src/mesos/sandbox-files.ts'
+
+const credentials = { principal: 'reader', secret: 'open sesame' }
+const agent = await FakeAgent.start({ credentials })
+t.teardown(() => agent[Symbol.asyncDispose]())
+const files = new SandboxFiles(new HttpClient({ credentials }))
+
+async function run(taskId: string, value: string) {
+  agent.launch('f', { name: taskId, task_id: { value: taskId }, agent_id: { value: agent.id }, command: { value } })
+  await agent.tasks.get(taskId)?.execution?.ended
+  return { agentUrl: agent.endpoint.url, frameworkId: 'f', taskId }
+}
+
+t.test('directories are listed, and binary files are read beyond the limit of one call', async t => {
+  const sandbox = await run('files', `mkdir -p d/empty; head -c 200000 /dev/zero | tr '\\0' '\\377' >d/large`)
+  t.strictSame(await files.list(sandbox, 'd'), [
+    { name: 'empty', path: 'd/empty', type: 'directory' },
+    { name: 'large', path: 'd/large', type: 'file', size: 200_000 },
+  ])
+  t.strictSame(await files.list(sandbox, 'd/empty'), [])
+  const { content, size } = await files.read(sandbox, 'd/large', { offset: 10, length: 150_000 })
+  t.equal(size, 200_000)
+  t.ok(Buffer.alloc(150_000, 255).equals(content))
+})
+
+t.test('the tail of stderr has the last lines of the task, and none of the executor', async t => {
+  t.equal(await files.readStderrTail(await run('short', 'echo no such flag >&2')), 'no such flag')
+  t.match(await files.readStderrTail(await run('long', 'seq 9999 >&2')), /^[\d\n]{4000,4096}\n9999$/)
+})
+
+t.test('errors say what is wrong', async t => {
+  const sandbox = await run('errors', 'true')
+  await t.rejects(files.list(sandbox, '../../../files/runs/latest'), { code: 'WTR_BAD_PATH', message: /outside/ })
+  await t.rejects(files.list(sandbox, 'absent'), { code: 'WTR_BAD_PATH', message: /has no file "absent"/ })
+  const anonymous = new SandboxFiles(new HttpClient())
+  await t.rejects(anonymous.list(sandbox, ''), { code: 'WTR_HOST_UNREACHABLE', message: /principal and the secret/ })
+  t.equal(await anonymous.readStderrTail(sandbox), '')
+})
