@@ -1,12 +1,19 @@
 import { fileURLToPath } from 'node:url'
-import { connectRaw, eventually, kitchenCommand, type StartedWaiter, startWaiter } from '@waiter/testkit'
+import {
+  backendCommand,
+  connectRaw,
+  eventually,
+  kitchenCommand,
+  type StartedWaiter,
+  startWaiter,
+} from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { describeService, errorOf, onTheFly, postToken, serviceIdOf } from './support/services.ts'
 
 const waiter = await startWaiter()
 t.teardown(() => waiter.stop())
 
-const RUDE = `exec '${process.execPath}' '${fileURLToPath(new URL('support/rude-backend.ts', import.meta.url))}' $PORT0`
+const RUDE = `${backendCommand(fileURLToPath(new URL('support/rude-backend.ts', import.meta.url)))} $PORT0`
 
 /** What the router counts for a service. */
 async function countsOf(serviceId: string): Promise<{ readonly outstanding: number }> {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
+  backendCommand,
   claimPorts,
   eventually,
   fastKitchenCommand,
@@ -22,7 +23,7 @@ t.teardown(() => waiter.stop())
 
 /** A service is known to have failed when its second instance has; then the answer may take this long. */
 const ANSWER_MS_MAX = 5_000
-const RUDE = `exec '${process.execPath}' '${fileURLToPath(new URL('support/rude-backend.ts', import.meta.url))}' $PORT0`
+const RUDE = `${backendCommand(fileURLToPath(new URL('support/rude-backend.ts', import.meta.url)))} $PORT0`
 
 interface Failure {
   readonly story: string

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { silentLogger } from '@waiter/base'
 import { GossipNode } from '@waiter/gossip/node'
-import { eventually, startWaiter } from '@waiter/testkit'
+import { backendCommand, eventually, startWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { describeService, postToken, serviceIdOf } from './support/services.ts'
 
@@ -18,7 +18,7 @@ const waiter = await startWaiter({
 t.teardown(() => waiter.stop())
 const seats = Array.from({ length: ROUTERS }, (_, index) => `node-${index + 1}-worker-1`)
 
-const RUDE = `exec '${process.execPath}' '${fileURLToPath(new URL('support/rude-backend.ts', import.meta.url))}' $PORT0`
+const RUDE = `${backendCommand(fileURLToPath(new URL('support/rude-backend.ts', import.meta.url)))} $PORT0`
 
 // biome-ignore lint/suspicious/noExplicitAny: a wrong guess about the shape fails the test.
 async function gossipAt(port: number): Promise<any> {

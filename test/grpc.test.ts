@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { fileURLToPath } from 'node:url'
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
-import { eventually, startWaiter } from '@waiter/testkit'
+import { backendCommand, eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { echoService } from './support/grpc-echo.ts'
 import { readRequestLog } from './support/request-log.ts'
@@ -11,7 +11,7 @@ import { describeService, postToken } from './support/services.ts'
 const waiter = await startWaiter()
 const script = fileURLToPath(new URL('support/grpc-backend.ts', import.meta.url))
 const service = (changes = {}) =>
-  describeService(`exec '${process.execPath}' '${script}' $PORT0 $PORT1`, {
+  describeService(`${backendCommand(script)} $PORT0 $PORT1`, {
     name: 'grpc',
     ports: 2,
     'backend-proto': 'h2c',

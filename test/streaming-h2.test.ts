@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2'
 import { fileURLToPath } from 'node:url'
-import { eventually, startWaiter, type TestResponse, waitForEvent } from '@waiter/testkit'
+import { backendCommand, eventually, startWaiter, type TestResponse, waitForEvent } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { describeService, postToken, serviceIdOf } from './support/services.ts'
 
@@ -12,7 +12,7 @@ const TOKEN = 'streams'
 await postToken(
   waiter,
   TOKEN,
-  describeService(`exec '${process.execPath}' '${BACKEND}' $PORT0`, { 'concurrency-level': 50, 'max-instances': 1 }),
+  describeService(`${backendCommand(BACKEND)} $PORT0`, { 'concurrency-level': 50, 'max-instances': 1 }),
 )
 const ask = (path: string): Promise<TestResponse> => waiter.request({ path, headers: { 'x-waiter-token': TOKEN } })
 await ask('/')

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { eventually, residentBytes, startWaiter, type TestResponse } from '@waiter/testkit'
+import { backendCommand, eventually, residentBytes, startWaiter, type TestResponse } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { dial, type RawPeer } from '../packages/proxy/test/support/raw-peer.ts'
 import { describeService, postToken, serviceIdOf } from './support/services.ts'
@@ -12,7 +12,7 @@ const TOKEN = 'streams'
 await postToken(
   waiter,
   TOKEN,
-  describeService(`exec '${process.execPath}' '${BACKEND}' $PORT0`, { 'concurrency-level': 50, 'max-instances': 1 }),
+  describeService(`${backendCommand(BACKEND)} $PORT0`, { 'concurrency-level': 50, 'max-instances': 1 }),
 )
 const ask = (path: string): Promise<TestResponse> => waiter.request({ path, headers: { 'x-waiter-token': TOKEN } })
 await ask('/')
@@ -85,7 +85,7 @@ t.test('a killed instance breaks the responses that it was sending', async t => 
   await postToken(
     waiter,
     'mortal',
-    describeService(`exec '${process.execPath}' '${BACKEND}' $PORT0 mortal`, { 'concurrency-level': 5 }),
+    describeService(`${backendCommand(BACKEND)} $PORT0 mortal`, { 'concurrency-level': 5 }),
   )
   const headers = { 'x-waiter-token': 'mortal' }
   t.equal((await waiter.request({ headers })).status, 200)

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { makeCertificate, startWaiter } from '@waiter/testkit'
+import { backendCommand, makeCertificate, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { startBrowser } from '../support/browser.ts'
 import { missing } from '../support/programs.ts'
@@ -20,7 +20,7 @@ t.test('Chromium', { skip: missing('chromium') }, async t => {
   writeFileSync(files.key, key)
   const waiter = await startWaiter({ config: { 'server-options': { 'ssl-port': 0, certificates: [files] } } })
   t.teardown(() => waiter.stop())
-  const cmd = `exec '${process.execPath}' '${BACKEND}' $PORT0`
+  const cmd = `${backendCommand(BACKEND)} $PORT0`
   await postToken(waiter, HOST, describeService(cmd, { 'concurrency-level': 20, 'max-instances': 1 }))
   const securePort = new URL(waiter.nodes[0]?.https ?? '').port
   const browser = await startBrowser([

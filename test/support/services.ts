@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { fastKitchenCommand, type StartedWaiter, type TestResponse } from '@waiter/testkit'
+import { backendCommand, fastKitchenCommand, type StartedWaiter, type TestResponse } from '@waiter/testkit'
 
 /** A service description under its wire names. */
 export type Description = Readonly<Record<string, unknown>>
@@ -17,7 +17,7 @@ export function helloService(name: string, changes: Description = {}): Descripti
 /** The backend that tells how it was treated: see `witness.ts`. */
 export function witnessService(name: string, reportFile: string, changes: Description = {}): Description {
   const script = fileURLToPath(new URL('witness.ts', import.meta.url))
-  return describeService(`exec '${process.execPath}' '${script}' $PORT0 '${reportFile}'`, { name, ...changes })
+  return describeService(`${backendCommand(script)} $PORT0 '${reportFile}'`, { name, ...changes })
 }
 
 /** A description as `x-waiter-` headers, for a request without a token. */

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import type { StartedWaiter } from '@waiter/testkit'
+import { backendCommand } from '@waiter/testkit'
 import { SteadyLoad } from './steady-load.ts'
 
 export type Mode = 'good' | 'crash' | 'errors' | 'slow' | 'dies'
@@ -95,7 +96,7 @@ async function writeVersion(waiter: StartedWaiter, mode: Mode, version: number):
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({
       name: TOKEN,
-      cmd: `exec '${process.execPath}' '${BACKEND}' $PORT0 ${mode}`,
+      cmd: `${backendCommand(BACKEND)} $PORT0 ${mode}`,
       version: String(version),
       cpus: 0.1,
       mem: 256,

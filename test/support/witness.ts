@@ -5,7 +5,9 @@
  * `x-delay-ms` says how long an answer takes; `/status` is not counted. The answer is the process id.
  */
 import { appendFileSync } from 'node:fs'
-import { createServer } from 'node:http'
+
+// An import would also load Node's WebSocket client, which doubles the cost of a start.
+const { createServer } = process.getBuiltinModule('node:http')
 
 const [port, file] = process.argv.slice(2) as [string, string]
 const tell = (word: string, count: number): void => appendFileSync(file, `${word} ${process.pid} ${count}\n`)

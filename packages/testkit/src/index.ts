@@ -3,6 +3,7 @@
  * wish), a hello-world backend that starts in milliseconds, HTTP and WebSocket clients that show every byte, and ways
  * to wait for events instead of sleeping. Nothing here runs in production.
  */
+export { backendCommand } from './backend-command.ts'
 export { type CertificateWish, makeCertificate, type TestCertificate } from './certificates.ts'
 export { type FastKitchen, fastKitchenCommand, listFastKitchens } from './fast-kitchen/fast-kitchen.ts'
 export { createSigningKey, type SigningKey, TestIdentityProvider, type TokenWish } from './identity-provider.ts'

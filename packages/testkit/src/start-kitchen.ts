@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { backendCommand, CACHE_PREFIX } from './backend-command.ts'
 import { waitForLine } from './wait.ts'
 
 /** A kitchen in a process of its own. */
@@ -36,7 +35,7 @@ const START_MS_MAX = 20_000
  */
 export async function startKitchen(options: StartKitchenOptions = {}): Promise<StartedKitchen> {
   const child = spawn(process.execPath, [MAIN, '--port', '0', '--hostname', '127.0.0.1', ...(options.args ?? [])], {
-    env: { ...process.env, NODE_COMPILE_CACHE: compileCacheDirectory(), ...options.env },
+    env: { ...process.env, NODE_COMPILE_CACHE: `${CACHE_PREFIX}${process.getuid?.()}`, ...options.env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const exited = new Promise<number | string>((resolve, reject) => {
@@ -83,13 +82,6 @@ const COMPLAINT_CHARS_MAX = 10_000
  * @param flags appended as they are; the caller quotes
  */
 export function kitchenCommand(flags = ''): string {
-  const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`
-  const environment = `env NODE_COMPILE_CACHE=${quote(compileCacheDirectory())}`
-  const command = `exec ${environment} ${quote(process.execPath)} ${quote(MAIN)} --port $PORT0`
+  const command = `${backendCommand(MAIN)} --port $PORT0`
   return flags === '' ? command : `${command} ${flags}`
-}
-
-/** Node keeps compiled code and stripped types here: that halves the kitchen's start. */
-function compileCacheDirectory(): string {
-  return join(tmpdir(), `waiter-kitchen-cache-${process.getuid?.() ?? 'user'}`)
 }

@@ -8,6 +8,9 @@ export interface WaitOptions {
 
 /** A hung test is better told what it hangs on than killed by the runner, which allows 240 s. */
 const WAIT_MS_MAX = 60_000
+/** The pause between two polls grows with the wait: constant polling costs more CPU time than most tests themselves. */
+const PAUSE_MS_MIN = 10
+const PAUSE_MS_MAX = 250
 
 /**
  * Rejects with "waited in vain for <what>" when `promise` has not settled in time.
@@ -127,8 +130,8 @@ export async function eventually<T>(
   what: string,
   options: WaitOptions & { readonly everyMs?: number } = {},
 ): Promise<T> {
-  const deadlineMs = performance.now() + (options.timeoutMs ?? WAIT_MS_MAX)
-  const everyMs = options.everyMs ?? 10
+  const startedMs = performance.now()
+  const deadlineMs = startedMs + (options.timeoutMs ?? WAIT_MS_MAX)
   let lastError: unknown
   while (performance.now() < deadlineMs) {
     try {
@@ -137,7 +140,8 @@ export async function eventually<T>(
     } catch (error) {
       lastError = error
     }
-    await new Promise(resolve => setTimeout(resolve, everyMs))
+    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN + (performance.now() - startedMs) / 5)
+    await new Promise(resolve => setTimeout(resolve, options.everyMs ?? pauseMs))
   }
   throw new Error(`waited in vain for ${what}`, { cause: lastError })
 }

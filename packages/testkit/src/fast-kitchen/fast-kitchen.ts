@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { quote } from '../backend-command.ts'
 
 /** One way to run the hello-world backend. */
 export interface FastKitchen {
@@ -47,8 +48,4 @@ function firstExisting(paths: readonly string[]): string | undefined {
 
 function script(name: string): string {
   return quote(fileURLToPath(new URL(name, import.meta.url)))
-}
-
-function quote(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`
 }

@@ -1,0 +1,18 @@
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+/** With a user id behind it, the compile cache of backends. Instances may run as another user than the test. */
+export const CACHE_PREFIX: string = join(tmpdir(), 'waiter-backend-cache-')
+const FLUSH_CACHE = fileURLToPath(new URL('flush-compile-cache.cjs', import.meta.url))
+
+/** A Bash command line that runs a TypeScript file with a compile cache, so that its types are stripped only once. */
+export function backendCommand(file: string): string {
+  const environment = `env NODE_COMPILE_CACHE=${quote(CACHE_PREFIX)}$UID`
+  return `exec ${environment} ${quote(process.execPath)} -r ${quote(FLUSH_CACHE)} ${quote(file)}`
+}
+
+/** One word for the shell. */
+export function quote(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`
+}
