@@ -2,9 +2,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Logger } from '@waiter/base'
 import { leaveGroup } from '@waiter/cluster/host'
-import { readMachineSize } from '@waiter/schedulers'
+import { readMachineSize } from '@waiter/schedulers/machine'
 import { accessOf } from './cluster-access.ts'
 import type { Settings } from './config/schema.ts'
+import { showSettings } from './config/show-settings.ts'
 import { ControlGroup } from './control-group.ts'
 import { countWorkers } from './count-workers.ts'
 import type { DataDirectory } from './data-directory.ts'
@@ -206,6 +207,7 @@ function createRouters(
       const role = worker === 1 ? 'router' : `router-${worker}`
       return {
         ...contextOf(spec, nodeId, role),
+        shownSettings: showSettings(settings),
         requestLogFile: requestLogFileOf(spec, nodeId, role),
         spoolDirectory: spec.data.paths.logs,
         controls: controls().members,

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { noteLeft } from '@waiter/cluster/host'
-import { isStartedByNohup, requireMachine } from '@waiter/schedulers'
+import { isStartedByNohup, requireMachine } from '@waiter/schedulers/machine'
 import { announceReady, warnOfOpenAccess } from './announce.ts'
 import { type RunningCluster, startCluster } from './cluster.ts'
 import { findIdleAdministrators } from './config/administrators.ts'

@@ -66,6 +66,8 @@ export interface RouterStart extends ChildContext {
         readonly ticketSecret: string
       }
     | undefined
+  /** What `/settings` shows. The launcher prepares it, so that routers need not load the schema. */
+  readonly shownSettings: Readonly<Record<string, unknown>>
   /** Where its request log goes; no other router writes there. */
   readonly requestLogFile: string
   /** Where snapshots wait while they are sent or checked; files there have no names. */

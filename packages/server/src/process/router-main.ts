@@ -22,7 +22,6 @@ import { AccessLog, LogFile, type Router, type RouterGossipSettings, startRouter
 import { DEFAULT_EJECTION, type EjectionConfig } from '@waiter/slots'
 import { toEntitlements } from '../config/administrators.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
-import { showSettings } from '../config/show-settings.ts'
 import { isLoopback } from '../host.ts'
 import { listenOrExplain } from '../listening.ts'
 import { openNodeAuth } from '../node-security.ts'
@@ -79,7 +78,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     handshakesMax: settings['server-options']['handshakes-max'],
     tlsState: tls && (() => tls.files.state()),
     warnings: () => tls?.files.warnings() ?? [],
-    settings: showSettings(settings),
+    settings: message.shownSettings,
     version: VERSION,
     onDrain: drains => parent.tell({ kind: 'drains', drains }),
     endProcess: () => void end(settings['shutdown-grace-ms']).finally(() => process.exit(0)),

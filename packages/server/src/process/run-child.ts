@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module'
 import { type Logger, WaiterError } from '@waiter/base'
 import { createLogger } from '../logging.ts'
 import type {
@@ -42,6 +43,8 @@ export function runChild<Start extends StartMessage>(
   kind: Start['kind'],
   start: (message: Start, log: Logger, parent: ParentLink) => Promise<ChildRole>,
 ): void {
+  // Node would keep new entries in memory until this process exits, and lose them if it is killed.
+  flushCompileCache()
   // Ctrl-C reaches the whole terminal group, and so does SIGHUP when its window is closed; the parent decides what
   // follows.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)

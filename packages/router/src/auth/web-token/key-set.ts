@@ -1,5 +1,6 @@
 import type { Logger } from '@waiter/base'
-import { type CryptoKey, importJWK, type JWK } from 'jose'
+import type { CryptoKey, JWK } from 'jose'
+import { importJWK } from 'jose/key/import'
 import type { FetchJson } from './fetch-json.ts'
 
 /** Algorithms that can be configured: all of them asymmetric, so that no public key can be taken for a secret. */

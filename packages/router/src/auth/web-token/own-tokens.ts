@@ -1,4 +1,5 @@
-import { decodeJwt, type JWTPayload } from 'jose'
+import type { JWTPayload } from 'jose'
+import { decodeJwt } from 'jose/jwt/decode'
 import { BoundedMap } from '../bounded-map.ts'
 import { bearerTokenOf } from './bearer-tokens.ts'
 import type { KeySet } from './key-set.ts'

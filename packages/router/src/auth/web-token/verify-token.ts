@@ -1,5 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
-import { errors, type JWTPayload, jwtVerify } from 'jose'
+import type { JWTPayload } from 'jose'
+import * as errors from 'jose/errors'
+import { jwtVerify } from 'jose/jwt/verify'
 import type { KeySet, TokenAlgorithm } from './key-set.ts'
 import { type Claims, compile, createUserNaming, type UserName, type UserNameRules } from './user-name.ts'
 
