@@ -9,4 +9,4 @@ if (!isInstalled()) {
   await requireFreePort(args)
   ensureInstalled({ dev: false })
 }
-runInForeground(join(ROOT, 'packages/server/src/main.ts'), args, { stdin: 'ignore' })
+await runInForeground(join(ROOT, 'packages/server/src/main.ts'), { stdin: 'ignore' })

@@ -27,11 +27,13 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => i
 
 let passed = 0
 let failed = 0
+let allCpuSeconds = 0
 await Promise.all(Array.from({ length: options.jobs }, work))
 if (passed + failed === 0) {
   console.log('no test ran')
   failed += 1
 }
+console.log(`${process.uptime().toFixed(0)} s, ${allCpuSeconds.toFixed(0)} s of CPU`)
 console.log(`${passed} passed, ${failed} failed`)
 process.exit(failed === 0 ? 0 : 1)
 
@@ -39,14 +41,15 @@ async function work() {
   for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
     const run = runTestFile(file, { timeoutMs: options.timeout * 1000 })
     running.add(run)
-    const { counts, report, problem, seconds } = await run.ended
+    const { counts, report, problem, seconds, cpuSeconds } = await run.ended
     running.delete(run)
     const isGood = problem === undefined && counts.failed === 0
+    allCpuSeconds += cpuSeconds
     passed += counts.passed
     // A file that dies without a failed assertion is one failure of its own.
     failed += isGood ? 0 : Math.max(1, counts.failed)
     if (!isGood) console.log(`\n${report.join('\n')}${problem === undefined ? '' : `\n${problem}`}`)
-    console.log(`${isGood ? 'passed' : 'FAILED'} ${file} (${seconds.toFixed(1)} s)`)
+    console.log(`${isGood ? 'passed' : 'FAILED'} ${file} (${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU)`)
   }
 }
 

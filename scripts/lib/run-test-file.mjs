@@ -1,10 +1,13 @@
 // Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
 import { spawn } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
+import { NODE_FLAGS } from './foreground.mjs'
 import { pinnedNode, ROOT, toolEnvironment } from './install.mjs'
 
 /** For a file that is told that it took too long, to say what it was waiting for. */
 const LAST_WORDS_MS = 10_000
+const TICKS_PER_SECOND = 100
 
 /**
  * Runs one test file and reads the TAP that it prints.
@@ -14,10 +17,14 @@ const LAST_WORDS_MS = 10_000
  */
 export function runTestFile(file, { timeoutMs }) {
   const startedMs = performance.now()
-  const child = spawn(pinnedNode(), [file], {
+  const child = spawn(pinnedNode(), [...NODE_FLAGS, file], {
     cwd: ROOT,
     env: { ...toolEnvironment(), TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+  })
+  let cpuSeconds = 0
+  child.once('exit', () => {
+    cpuSeconds = takeCpuSeconds()
   })
   let lateMs
   let timers = []
@@ -45,13 +52,27 @@ export function runTestFile(file, { timeoutMs }) {
     if (lateMs !== undefined) problem = `${file}: did not end within ${lateMs / 1000} s`
     else if (how !== 0) problem = `${file}: ended with ${how}`
     else if (!hasPlan) problem = `${file}: ended before it had said how many tests it has`
-    return { counts, report, problem, seconds: (performance.now() - startedMs) / 1000 }
+    return { counts, report, problem, cpuSeconds, seconds: (performance.now() - startedMs) / 1000 }
   }
   const end = new Promise((resolve, reject) => {
     child.once('error', reject)
     child.once('close', (code, signal) => resolve(code ?? signal))
   })
   return { ended: finish(), stop: signal => void child.kill(signal) }
+}
+
+let takenTicks = 0
+
+/**
+ * The CPU time of the children that have ended since the last call, and of the processes that they waited for. Linux does
+ * not add that of orphans, which tests of crashes leave.
+ */
+function takeCpuSeconds() {
+  if (process.platform !== 'linux') return 0
+  const [user, system] = readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1).split(' ').slice(13)
+  const ticks = Number(user) + Number(system) - takenTicks
+  takenTicks += ticks
+  return ticks / TICKS_PER_SECOND
 }
 
 async function readTap(stream) {

@@ -1,11 +1,8 @@
 #!/usr/bin/env node
-// `waiter`: runs on the machine's own Node (20 or newer) and hands over to the pinned one. Plain JavaScript.
-import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { runInForeground } from '../../../scripts/lib/foreground.mjs'
 import { requireFreePort } from '../../../scripts/lib/free-port.mjs'
-import { ensureInstalled, isInstalled, pinnedNode, ROOT } from '../../../scripts/lib/install.mjs'
+import { ensureInstalled, isInstalled, ROOT } from '../../../scripts/lib/install.mjs'
 
 const args = process.argv.slice(2)
 if (!isInstalled()) {
@@ -13,5 +10,4 @@ if (!isInstalled()) {
   ensureInstalled({ dev: false })
 }
 const program = join(ROOT, 'packages/cli/src/main.ts')
-if (realpathSync(pinnedNode()) === realpathSync(process.execPath)) await import(pathToFileURL(program).href)
-else runInForeground(program, args, { stdin: 'inherit' })
+await runInForeground(program, { stdin: 'inherit' })
