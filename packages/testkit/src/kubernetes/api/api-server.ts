@@ -41,6 +41,8 @@ export class ApiServer {
   readonly watches: Watches
   /** The newest requests. */
   readonly requests: AnsweredRequest[] = []
+  /** Called when a request has had its effect, before its response is sent. */
+  onAnswer: ((request: AnsweredRequest) => void) | undefined
   readonly #options: ApiServerOptions
   readonly #reads: Reads
   readonly #writes: Writes
@@ -176,6 +178,7 @@ export class ApiServer {
     response.writeHead = ((status: number, ...rest: []) => {
       this.requests.push({ ...asked, status })
       if (this.requests.length > REQUEST_LOG_MAX) this.requests.splice(0, REQUEST_LOG_MAX / 2)
+      this.onAnswer?.({ ...asked, status })
       return writeHead(status, ...rest)
     }) as typeof response.writeHead
   }
