@@ -503,7 +503,7 @@ t.test('a directory belongs to the highest term, whoever opened it last', async 
 
 t.test('turns: tasks go on in order, the first alone, more of them in each later turn, up to a limit', async t => {
   const turns = new Turns(2)
-  const TASKS = 9
+  const TASKS = 15
   let turn = 0
   const count = (): void => {
     turn++
@@ -519,10 +519,15 @@ t.test('turns: tasks go on in order, the first alone, more of them in each later
         order.push(task)
       }),
     )
-    t.same(order, [...order].sort())
-    return [...new Set(seen)].map(at => seen.filter(one => one === at).length)
+    t.same(
+      order,
+      order.toSorted((a, b) => a - b),
+    )
+    return seen.map(at => at - (seen[0] ?? 0))
   }
   count()
-  t.same(await perTurn(), [1, 1, 1, 1, 2, 2, 1])
-  t.same(await perTurn(), [1, 1, 1, 1, 2, 2, 1], 'the next crowd begins anew')
+  const expected = [0, 9, 12, 13, 14, 15, 16, 17, 18, 19, 20, 20, 21, 21, 22]
+  t.same(await perTurn(), expected)
+  await new Promise(setImmediate)
+  t.same(await perTurn(), expected, 'the next burst begins anew')
 })

@@ -143,7 +143,7 @@ function serveWatch(
  * A new service takes the leader some milliseconds. When very many are asked for at once, the first ones are started, and
  * their requests answered, before it has heard of the last.
  */
-const NEEDS_PER_TURN_FIRST = 4
+const NEEDS_PER_TURN_FIRST = 1
 
 /** One router's stream: hello first, then reports, needs and acknowledgements. */
 function serveRouter(

@@ -1,34 +1,46 @@
-/** After so many turns in a row, one task more goes on in each. */
-const TURNS_PER_STEP = 4
+/** The news of a healthy instance needs about so many turns: connect, ask, read, review, push. */
+const FIRST_GAP_TURNS = 8
 
 /**
- * Lets some tasks go on in each turn of the event loop, in order, so that timers and sockets get their turn in between. Of
- * many tasks the first go on alone, and soon have what they want; later ones share a turn, which takes less time in all.
+ * Spreads tasks over the turns of the event loop, in order, so that timers and sockets are served in between.
+ *
+ * The first tasks of a burst are several turns apart, so their results do not wait behind the next tasks. A turn without other
+ * work takes microseconds. The gaps shrink, and later tasks share a turn, which takes less time in total.
  */
 export class Turns {
   readonly #perTurnMax: number
   readonly #waiting: (() => void)[] = []
-  #turns = 0
+  #isRunning = false
+  /** How many turns of this burst have run tasks. */
+  #steps = 0
+  #gapTurns = 0
 
   constructor(perTurnMax: number) {
     this.#perTurnMax = perTurnMax
   }
 
+  /** Resolves when it is the caller's turn. */
   next(): Promise<void> {
-    return new Promise(resolve => {
-      this.#waiting.push(resolve)
-      if (this.#waiting.length === 1) setImmediate(this.#run)
-    })
+    if (!this.#isRunning) setImmediate(this.#run)
+    this.#isRunning = true
+    return new Promise(resolve => this.#waiting.push(resolve))
   }
 
   readonly #run = (): void => {
-    const count = Math.min(1 + Math.floor(this.#turns / TURNS_PER_STEP), this.#perTurnMax)
-    this.#turns += 1
-    const going = this.#waiting.slice(0, count)
-    for (const goOn of going) goOn()
-    // They stay in the list until then, so that a task that comes meanwhile asks for no turn of its own.
-    this.#waiting.splice(0, going.length)
-    if (this.#waiting.length > 0) setImmediate(this.#run)
-    else this.#turns = 0
+    if (this.#gapTurns > 0) this.#gapTurns -= 1
+    else if (this.#waiting.length > 0) this.#step()
+    else {
+      this.#isRunning = false
+      this.#steps = 0
+      return
+    }
+    setImmediate(this.#run)
+  }
+
+  #step(): void {
+    const count = Math.min(Math.max(1, this.#steps - FIRST_GAP_TURNS), this.#perTurnMax)
+    for (const resume of this.#waiting.splice(0, count)) resume()
+    this.#gapTurns = Math.floor(FIRST_GAP_TURNS / 4 ** this.#steps)
+    this.#steps += 1
   }
 }
