@@ -1,6 +1,8 @@
 import {
   chmodSync,
+  close,
   closeSync,
+  existsSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -196,7 +198,21 @@ export function replaceFile(path: string, text: string, isDurable: boolean): voi
   } finally {
     closeSync(file)
   }
-  renameSync(temporary, path)
+  // Freeing the old file may wait for the disk. Linux frees it with its last descriptor, which the thread pool closes.
+  const old = openIfPresent(path)
+  try {
+    renameSync(temporary, path)
+  } finally {
+    if (old !== null) close(old, () => undefined)
+  }
+}
+
+function openIfPresent(path: string): number | null {
+  try {
+    return existsSync(path) ? openSync(path, 'r') : null
+  } catch {
+    return null
+  }
 }
 
 /** When a file was changed last; never, if it has gone. */
