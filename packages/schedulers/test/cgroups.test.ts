@@ -6,7 +6,7 @@ import { eventually, isOpenToAll } from '@waiter/testkit'
 import t from 'tap'
 import { createExampleDefinition } from '../src/contract.ts'
 import type { InstanceRecord } from '../src/index.ts'
-import { Cgroup } from '../src/process/cgroup.ts'
+import { Cgroup, moveToCgroup } from '../src/process/cgroup.ts'
 import { findAccount } from '../src/process/accounts.ts'
 import { findCgroupPlace } from '../src/process/cgroup-place.ts'
 import { CGROUP_PLACE } from './support/cgroup-modes.ts'
@@ -197,7 +197,7 @@ else {
     // A daemon of an instance that ends while no Waiter is there, with nothing else to tell whose it is.
     const stray = spawn('sleep', ['1000'], { cwd: '/', env: {}, detached: true, stdio: 'ignore' })
     const ended = once(stray, 'exit')
-    await Cgroup.find(lostPath)?.add(stray.pid ?? 0)
+    await moveToCgroup(lostPath, stray.pid ?? 0)
     process.kill(Number(lost.extra['shell-scheduler/pid']), 'SIGKILL')
     await eventually(() => !isRunning(Number(lost.extra['shell-scheduler/pid'])) || undefined, 'its end')
     const foreign = Cgroup.create(

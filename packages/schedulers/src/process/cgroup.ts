@@ -63,11 +63,6 @@ export class Cgroup {
     return join(this.path, 'tasks')
   }
 
-  /** Moves a process into it. Takes some milliseconds: Linux waits for all processors. */
-  async add(pid: number): Promise<void> {
-    await writeFile(join(this.path, 'cgroup.procs'), String(pid))
-  }
-
   /** All living processes in it, and in cgroups that they made within. */
   listPids(): readonly number[] {
     return listFolders(this.path).flatMap(folder =>
@@ -115,6 +110,11 @@ export class Cgroup {
       return false
     }
   }
+}
+
+/** Moves a process into a cgroup. That takes some milliseconds, because Linux waits for all processors. */
+export async function moveToCgroup(path: string, pid: number): Promise<void> {
+  await writeFile(join(path, 'cgroup.procs'), String(pid))
 }
 
 /** Itself first, then what is within. */

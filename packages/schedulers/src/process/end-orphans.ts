@@ -1,5 +1,6 @@
 import { STOP_GRACE_MS_MIN } from '../stop-grace.ts'
 import { Cgroup } from './cgroup.ts'
+import { removeWhenEmpty } from './cgroups.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { type ProcessTree, processKey } from './process-tree.ts'
 import type { StoredInstance } from './state-files.ts'
@@ -37,6 +38,12 @@ export async function endOrphans(
   }
   if (trees.size > 0) await endTrees(context, [...trees.values()])
   for (const cgroup of cgroups) cgroup.remove()
+}
+
+/** Ends the processes of a launch that did not become an instance, and removes its cgroup. */
+export async function endLaunch(context: InstanceContext, tree: ProcessTree): Promise<void> {
+  if ((await context.members.of(tree)).length > 0) await endTrees(context, [tree])
+  if (tree.cgroup != null) await removeWhenEmpty(tree.cgroup, context.log)
 }
 
 function describeTree(context: InstanceContext): (stored: StoredInstance) => ProcessTree {

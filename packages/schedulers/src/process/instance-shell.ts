@@ -1,12 +1,12 @@
-import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, fchmodSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from '@waiter/base'
-import { becomeUser, UNVEIL } from './become-user.ts'
-import type { Cgroup } from './cgroup.ts'
-import { OUTPUT_NAMES, openOutput } from './log-files.ts'
-import { findBarrier } from './sandboxes.ts'
 import type { UserIdentity } from './accounts.ts'
+import { UNVEIL } from './become-user.ts'
+import type { Cgroup } from './cgroup.ts'
+import { findBarrier } from './sandboxes.ts'
+import type { Child } from './spawn/spawn-shell.ts'
+import type { Spawner } from './spawn/spawner.ts'
 
 /** Everybody may read it, whoever an instance runs as: Waiter opens it for them, they need not reach its folder. */
 const PRELUDE_MODE = 0o644
@@ -16,6 +16,7 @@ export interface InstanceShellOptions {
   readonly dataDir: string
   /** Soft limit of open files (`ulimit -S -n`); null: that of Waiter's own processes. */
   readonly openFiles: number | null
+  readonly spawner: Spawner
   readonly log: Logger
 }
 
@@ -51,27 +52,18 @@ export class InstanceShell {
     }
   }
 
-  start({ command, directory, environment, identity, cgroup }: ShellStart): ChildProcess {
+  /** When it throws, the command may run all the same. */
+  start({ command, directory, environment, identity, cgroup }: ShellStart): Promise<Child> {
     if (identity !== null) this.#warnOfBarrier()
-    const files: number[] = []
-    try {
-      for (const name of OUTPUT_NAMES) files.push(openOutput(directory, name, identity))
-      files.push(openSync(this.#prelude, 'r'))
-      const variables = { ...environment, ...describePrelude(environment['BASH_ENV'], cgroup) }
-      const bash = { program: this.#options.shell, args: ['-c', command], environment: variables }
-      const { program, args, environment: env, ...ids } = becomeUser(bash, identity)
-      const child = spawn(program, args, {
-        cwd: directory,
-        detached: true, // its own session and group: signals reach all of it, and it outlives Waiter
-        env,
-        stdio: ['ignore', ...files, ...(cgroup?.version === 2 ? ['pipe' as const] : [])],
-        ...ids,
-      })
-      if (cgroup?.version === 2) void this.#admit(child, cgroup)
-      return child
-    } finally {
-      for (const file of files) closeSync(file)
-    }
+    return this.#options.spawner.spawn({
+      shell: this.#options.shell,
+      command,
+      directory,
+      environment: { ...environment, ...describePrelude(environment['BASH_ENV'], cgroup) },
+      identity,
+      prelude: this.#prelude,
+      gatedCgroup: cgroup?.version === 2 ? cgroup.path : null,
+    })
   }
 
   /** Once: it holds for all of them. */
@@ -85,19 +77,6 @@ export class InstanceShell {
       { barrier },
       `services of other users cannot use $HOME: let them pass (chmod o+x) or choose another --data-dir`,
     )
-  }
-
-  /** Moves a shell into its cgroup, then lets it go on: it waits for the end of its fifth file. */
-  async #admit(child: ChildProcess, cgroup: Cgroup): Promise<void> {
-    const gate = child.stdio[4]
-    gate?.on('error', () => undefined) // the shell has ended
-    try {
-      if (child.pid !== undefined) await cgroup.add(child.pid)
-    } catch (cause) {
-      this.#options.log.warn({ pid: child.pid, cause: String(cause) }, 'an instance runs outside of its cgroup')
-    } finally {
-      gate?.destroy()
-    }
   }
 }
 

@@ -1,4 +1,3 @@
-import type { ChildProcess } from 'node:child_process'
 import { isDeepStrictEqual } from 'node:util'
 import { type Logger, type Millis, momentOf } from '@waiter/base'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
@@ -14,8 +13,9 @@ import { type LastWords, readLastWords } from './log-files.ts'
 import type { Members } from './members.ts'
 import { MemoryUse } from './memory-use.ts'
 import type { PortPool } from './port-pool.ts'
-import { hasProcess, type ProcessEntry, readStat } from './process-table.ts'
+import { hasProcess, type ProcessEntry } from './process-table.ts'
 import type { ProcessTree } from './process-tree.ts'
+import type { Child, Exit } from './spawn/spawn-shell.ts'
 import type { StateFiles } from './state-files.ts'
 import { stopTree } from './stop-tree.ts'
 import type { Turns } from './turns.ts'
@@ -59,8 +59,8 @@ export interface InstanceSetup {
   readonly sandbox: string
   readonly pid: number
   readonly startTicks: number
-  /** Null for an adopted process, which is not our child. */
-  readonly child: ChildProcess | null
+  /** Null when nothing reports the exit: the process was adopted, or its fork server has gone. */
+  readonly child: Child | null
   readonly cgroup: Cgroup | null
   /** How many failures in a row had happened when it was started. */
   readonly streak: number
@@ -72,11 +72,6 @@ interface Ending {
   readonly flag: InstanceFlag | null
   /** What is known of why. */
   readonly findings?: StartFindings
-}
-
-interface Exit {
-  readonly code: number | null
-  readonly signal: NodeJS.Signals | null
 }
 
 const BYTES_PER_MIB = 1024 * 1024
@@ -137,7 +132,10 @@ export class Instance {
 
   /** Begins to watch the process; `place` is that of an adopted one among those that are adopted with it. */
   start(place = 0): void {
-    this.setup.child?.once('exit', (code, signal) => this.#onExit({ code, signal }))
+    void this.setup.child?.exited.then(exit => {
+      if (exit === null) this.setup = { ...this.setup, child: null }
+      else this.#onExit(exit)
+    })
     if (this.setup.child === null) this.#health.resume(place)
     else this.#health.start()
     if (this.record.healthyAtMs === null) this.#scheduleInspection(0)
@@ -415,11 +413,6 @@ export class Instance {
       this.#context.log.error({ instanceId: record.instanceId, cause: String(cause) }, 'cannot write instance file')
     }
   }
-}
-
-/** The state an instance is in right after a spawn, whose child may even have ended already. */
-export function readStartTicks(pid: number): number | null {
-  return readStat(pid)?.startTicks ?? null
 }
 
 function describeOveruse(usedBytes: number, limitMb: number): Ending {

@@ -1,12 +1,13 @@
-import { once } from 'node:events'
 import { chownSync, existsSync, mkdirSync } from 'node:fs'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import type { InstanceRecord } from '../scheduler.ts'
 import type { UserIdentity } from './accounts.ts'
 import type { Cgroup } from './cgroup.ts'
-import { Instance, type InstanceContext, readStartTicks } from './instance.ts'
+import { endLaunch } from './end-orphans.ts'
+import { Instance, type InstanceContext } from './instance.ts'
 import { computeEnvironment, type InstanceSeat, type ResolvedProcessOptions } from './process-options.ts'
+import type { Child } from './spawn/spawn-shell.ts'
 
 /** Instances pretend to run on ten hosts, so that "fails on distinct hosts" rules can be met on one machine. */
 const LOOPBACK_HOSTS = 10
@@ -19,7 +20,7 @@ export interface Launch {
   readonly options: ResolvedProcessOptions
   readonly definition: ServiceDefinition
   readonly streak: number
-  /** Asked right before the spawn: the wish may have gone while a port was sought. */
+  /** Asked before and after the spawn: the service may be scaled down or the scheduler replaced at any time. */
   isStillWanted(): boolean
 }
 
@@ -41,11 +42,11 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
     return null
   }
   const seat = chooseSeat(launch, ports)
+  let instance: Instance | null = null
   try {
-    return await spawnInstance(launch, seat, identity)
+    instance = await spawnInstance(launch, seat, identity)
+    return instance
   } catch (cause) {
-    context.ports.releaseUnused(ports)
-    context.files.removeInstance(definition.id, seat.instanceId)
     throw schedulerError(
       'WTR_START_FAILED',
       `Could not start an instance of ${definition.id}: ${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. ` +
@@ -54,6 +55,11 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
           : `Install Bash: ${options.shell} is missing.`),
       cause,
     )
+  } finally {
+    if (instance === null) {
+      context.ports.releaseUnused(ports)
+      context.files.removeInstance(definition.id, seat.instanceId)
+    }
   }
 }
 
@@ -73,7 +79,11 @@ function chooseSeat(launch: Launch, ports: readonly number[]): InstanceSeat {
   }
 }
 
-async function spawnInstance(launch: Launch, seat: InstanceSeat, identity: UserIdentity | null): Promise<Instance> {
+async function spawnInstance(
+  launch: Launch,
+  seat: InstanceSeat,
+  identity: UserIdentity | null,
+): Promise<Instance | null> {
   const { context, definition, streak } = launch
   mkdirSync(seat.directory, { mode: 0o700 }) // fails if it exists: an id is never used twice
   if (identity !== null) chownSync(seat.directory, identity.uid, identity.gid)
@@ -83,22 +93,9 @@ async function spawnInstance(launch: Launch, seat: InstanceSeat, identity: UserI
   const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
   context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
   const spawnedAtMs = launch.options.timers.wallMs()
-  const child = context.shell.start({
-    command: definition.effective.cmd,
-    directory: seat.directory,
-    environment: computeEnvironment(launch.options, definition, seat),
-    identity,
-    cgroup,
-  })
-  const { pid } = child
-  if (pid === undefined) {
-    const [cause] = await once(child, 'error')
-    cgroup?.remove()
-    throw cause
-  }
-  child.on('error', cause => context.log.warn({ pid, cause: String(cause) }, 'child process reported an error'))
-  // Our child cannot be reaped before the event loop turns, so its entry is there even if it has ended already.
-  const startTicks = readStartTicks(pid) ?? 0
+  const child = await startShell(launch, seat, identity, cgroup)
+  if (child === null) return null
+  const { pid, startTicks } = child
   const record: InstanceRecord = {
     ...before,
     extra: { ...before.extra, 'shell-scheduler/pid': pid, 'spawned-at-ms': spawnedAtMs },
@@ -120,6 +117,28 @@ async function spawnInstance(launch: Launch, seat: InstanceSeat, identity: UserI
     context.log.error({ instanceId: seat.instanceId, cause: String(cause) }, 'cannot write instance file')
   }
   return instance
+}
+
+/** Nothing runs when it throws, or when it returns null because the instance is not wanted any more. */
+async function startShell(
+  launch: Launch,
+  seat: InstanceSeat,
+  identity: UserIdentity | null,
+  cgroup: Cgroup | null,
+): Promise<Child | null> {
+  const { context, options, definition } = launch
+  const { directory } = seat
+  const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
+  const environment = computeEnvironment(options, definition, seat)
+  const child = await context.shell
+    .start({ command: definition.effective.cmd, directory, environment, identity, cgroup })
+    .catch(async cause => {
+      await endLaunch(context, tree)
+      throw cause
+    })
+  if (launch.isStillWanted()) return child
+  await endLaunch(context, { ...tree, pid: child.pid, startTicks: child.startTicks })
+  return null
 }
 
 /** Null where Waiter cannot make any: the instance is then held by what is seen of its processes. */

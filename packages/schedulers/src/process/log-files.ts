@@ -1,7 +1,6 @@
 import {
   closeSync,
   constants,
-  fchownSync,
   fstatSync,
   ftruncateSync,
   lstatSync,
@@ -14,7 +13,7 @@ import { type FileHandle, open, readdir, realpath, stat } from 'node:fs/promises
 import { join, relative, resolve, sep } from 'node:path'
 import { schedulerError } from '../errors.ts'
 import { LOG_PIECE_BYTES_MAX, type LogEntry, type LogPiece, type LogRange } from '../scheduler.ts'
-import type { UserIdentity } from './accounts.ts'
+import type { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
 /** Of a failed instance's output, so much is shown. */
 const TAIL_BYTES_MAX = 2048
@@ -24,23 +23,6 @@ const LOG_ENTRIES_MAX = 1000
 const COPY_CHUNK_BYTES = 1024 * 1024
 /** Old copies kept of each of stdout and stderr. */
 export const LOG_COPIES_KEPT = 2
-
-/** The files that an instance's output goes to. */
-export const OUTPUT_NAMES = ['stdout', 'stderr'] as const
-
-/**
- * Opens an output file for a child. Append mode: the child goes on writing at the right place after a rotation, and
- * after Waiter's death.
- */
-export function openOutput(sandbox: string, name: string, owner: UserIdentity | null): number {
-  const file = openSync(
-    join(sandbox, name),
-    constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW,
-    0o600,
-  )
-  if (owner !== null) fchownSync(file, owner.uid, owner.gid)
-  return file
-}
 
 /** What an instance wrote last. */
 export interface LastWords {

@@ -2,10 +2,11 @@ import type { ServiceId } from '@waiter/base'
 import type { Timer } from '../timers.ts'
 import { removeForgottenDirectories } from './adopt.ts'
 import type { Instance, InstanceContext } from './instance.ts'
-import { OUTPUT_NAMES, rotateOutput } from './log-files.ts'
+import { rotateOutput } from './log-files.ts'
 import type { ResolvedProcessOptions } from './process-options.ts'
 import type { ProcessEntry } from './process-table.ts'
 import type { ServiceState } from './service-state.ts'
+import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
 /** The sizes of output files are looked at so many times less often than memory. */
 const ROTATION_CHECK_RARITY = 5

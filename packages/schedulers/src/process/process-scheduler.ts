@@ -43,6 +43,7 @@ import {
   type ServiceState,
   staysDown,
 } from './service-state.ts'
+import { Spawner } from './spawn/spawner.ts'
 import { StateFiles } from './state-files.ts'
 import { Tenancy } from './tenancy.ts'
 import { Turns } from './turns.ts'
@@ -73,6 +74,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #hub: EventHub
   readonly #files: StateFiles
   readonly #tenancy: Tenancy
+  readonly #spawner: Spawner
   readonly #context: InstanceContext
   readonly #launches = new Set<Promise<void>>()
   readonly #waitingForLaunch = new Set<ServiceState>()
@@ -88,6 +90,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub = new EventHub(() => this.#list())
     this.#files = new StateFiles(resolve(options.dataDir), options.log)
     this.#tenancy = new Tenancy(this.#files.dataDir, options.fence)
+    this.#spawner = new Spawner(options.log, () => options.timers.nowMs())
     this.#context = this.#createContext()
   }
 
@@ -250,6 +253,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       this.#hub.close()
     }
     await Promise.all(this.#launches)
+    this.#spawner.close()
   }
 
   async stopAll(graceMs: number, announce: (graceMsMax: number) => void = () => undefined): Promise<void> {
@@ -276,7 +280,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       timers,
       log,
       members: new Members(this.#files.sandboxes.of),
-      shell: new InstanceShell({ shell, dataDir: this.#files.dataDir, openFiles, log }),
+      shell: new InstanceShell({ shell, dataDir: this.#files.dataDir, openFiles, spawner: this.#spawner, log }),
       cgroups: openCgroups(cgroupPlace, this.#files.dataDir, log),
       launchTurns: new Turns(LAUNCHES_PER_TURN),
       ports: new PortPool({ range: portRange, quarantineMs: portQuarantineMs, prng, nowMs: () => timers.nowMs() }),
@@ -424,7 +428,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         options: this.#options,
         definition: service.definition,
         streak: service.streak,
-        isStillWanted: () => this.#isStillWanted(service),
+        isStillWanted: () => {
+          // At once: the next launch must not count this one, or it is dropped as well.
+          if (!this.#isStillWanted(service)) settle()
+          return isPending
+        },
       })
       settle()
       if (instance === null) return

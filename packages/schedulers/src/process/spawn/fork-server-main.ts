@@ -1,0 +1,44 @@
+/** The program of the fork server. It imports little, because a fork costs in proportion to its memory. */
+import { type Exit, type ShellSpawn, spawnShell, type Warn } from './spawn-shell.ts'
+
+/** The path of this program. */
+export const FORK_SERVER_PROGRAM: string = import.meta.filename
+
+export interface ForkRequest {
+  readonly id: number
+  readonly wanted: ShellSpawn
+}
+
+export type ForkReport =
+  | { readonly kind: 'ready' }
+  | { readonly kind: 'started'; readonly id: number; readonly pid: number; readonly startTicks: number }
+  | { readonly kind: 'failed'; readonly id: number; readonly message: string; readonly code: string | undefined }
+  | { readonly kind: 'exited'; readonly id: number; readonly exit: Exit | null }
+  | { readonly kind: 'warning'; readonly warning: Parameters<Warn> }
+
+if (import.meta.main) serve()
+
+function serve(): void {
+  const schedulerPid = process.ppid
+  process.on('disconnect', () => process.exit())
+  process.on('message', (request: ForkRequest) => {
+    // Requests of a scheduler that has died are dropped: its successor would not know the processes.
+    if (process.ppid === schedulerPid) void start(request)
+  })
+  report({ kind: 'ready' })
+}
+
+async function start({ id, wanted }: ForkRequest): Promise<void> {
+  try {
+    const { pid, startTicks, exited } = await spawnShell(wanted, (...warning) => report({ kind: 'warning', warning }))
+    report({ kind: 'started', id, pid, startTicks })
+    report({ kind: 'exited', id, exit: await exited })
+  } catch (cause) {
+    const { message, code } = cause as NodeJS.ErrnoException
+    report({ kind: 'failed', id, message, code })
+  }
+}
+
+function report(message: ForkReport): void {
+  process.send?.(message, () => undefined) // a failed send is followed by 'disconnect'
+}

@@ -1,0 +1,45 @@
+import type { Logger, Millis } from '@waiter/base'
+import { ForkServer } from './fork-server.ts'
+import { type Child, type ShellSpawn, spawnShell } from './spawn-shell.ts'
+
+/** So many starts in a row are a burst. Starting the fork server costs about as much as they do. */
+const BURST_STARTS = 10
+/** A longer pause between two starts ends the row. */
+const BURST_PAUSE_MS_MAX = 1000
+
+/** Starts shells: single ones in this process, and those of a burst in a fork server. */
+export class Spawner {
+  readonly #log: Logger
+  readonly #nowMs: () => Millis
+  #server: ForkServer | undefined
+  #startsInRow = 0
+  #startedAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(log: Logger, nowMs: () => Millis) {
+    this.#log = log
+    this.#nowMs = nowMs
+  }
+
+  /** When it throws, the shell may run all the same. */
+  async spawn(wanted: ShellSpawn): Promise<Child> {
+    const server = this.#server
+    if (server !== undefined) await server.started
+    if (server?.isOpen) return await server.spawn(wanted)
+    if (this.#server === server) this.#countStart()
+    return await spawnShell(wanted, (details, message) => this.#log.warn(details, message))
+  }
+
+  /** The shells keep running. */
+  close(): void {
+    this.#server?.close()
+  }
+
+  #countStart(): void {
+    const nowMs = this.#nowMs()
+    this.#startsInRow = nowMs - this.#startedAtMs > BURST_PAUSE_MS_MAX ? 1 : this.#startsInRow + 1
+    this.#startedAtMs = nowMs
+    if (this.#startsInRow < BURST_STARTS) return
+    this.#startsInRow = 0
+    this.#server = new ForkServer(this.#log)
+  }
+}
