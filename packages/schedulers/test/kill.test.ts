@@ -143,14 +143,24 @@ t.test('when the main process exits, the rest of its group is reaped and a repla
 })
 
 t.test('many instances are killed in parallel', async t => {
-  const { scheduler, view, dataDir } = await openScheduler(t)
-  const COUNT = 40
-  const cmd = "trap '' TERM; while :; do sleep 100; done"
-  await scheduler.create(createExampleDefinition('s', cmd), COUNT, FENCE)
+  const { scheduler, view, dataDir, timers } = await openScheduler(t)
+  const COUNT = 12
+  const GRACE_MS = 3_600_000
+  const cmd = "trap ': > terminated' TERM; : > ready; while :; do sleep 100 & wait; done"
+  await scheduler.create(createExampleDefinition('s', cmd, { 'grace-period-secs': 600 }), COUNT, FENCE)
   await view.until('all run', () => view.inState('s', 'starting').length === COUNT)
-  const beganMs = performance.now()
-  await scheduler.stopAll(300)
-  t.ok(performance.now() - beganMs < 300 * (COUNT / 4), 'not one after the other')
+  const directories = view.instances('s').map(({ logDirectory }) => logDirectory)
+  const untilAll = (file: string) =>
+    eventually(
+      () => directories.every(directory => existsSync(`${directory}/${file}`)) || undefined,
+      `all to be ${file}`,
+    )
+  await untilAll('ready')
+  const stopped = scheduler.stopAll(GRACE_MS)
+  await untilAll('terminated')
+  t.equal(view.inState('s', 'killed').length, 0, 'all have their SIGTERM before the first has ended')
+  timers.advance(GRACE_MS)
+  await stopped
   t.same(await processesBelow(dataDir), [])
 })
 
