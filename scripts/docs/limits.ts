@@ -8,12 +8,12 @@ import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
 import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
-import { ANSWER_BYTES_MAX } from '../../packages/router/src/api/app-logs.ts'
+import { ANSWER_BYTES_MAX } from '../../packages/router/src/api/apps/app-logs.ts'
 import { BODY_BYTES_MAX } from '../../packages/router/src/api/contract/endpoint.ts'
 import { VALUES_MAX } from '../../packages/router/src/api/contract/query.ts'
-import { ROWS_MAX } from '../../packages/router/src/api/external-metrics.ts'
-import { STREAM_PENDING_MAX } from '../../packages/router/src/api/json-stream.ts'
-import { SNAPSHOT_BYTES_MAX } from '../../packages/router/src/api/snapshot-routes.ts'
+import { ROWS_MAX } from '../../packages/router/src/api/monitoring/external-metrics.ts'
+import { STREAM_PENDING_MAX } from '../../packages/router/src/api/tokens/json-stream.ts'
+import { SNAPSHOT_BYTES_MAX } from '../../packages/router/src/api/cluster/snapshot-routes.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
 import { TOKEN_CHARS_MAX } from '../../packages/router/src/auth/web-token/verify-token.ts'
@@ -23,20 +23,20 @@ import { LOG_COPIES_KEPT } from '../../packages/schedulers/src/process/log-files
 import { VALUE_FILE_BYTES_MAX } from '../../packages/server/src/config/environment.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
 import { WORKERS_MAX } from '../../packages/server/src/count-workers.ts'
-import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/options.ts'
+import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/launcher/options.ts'
 import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-flags.ts'
-import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/discover-service.ts'
-import { HEADER_JSON_LIMITS } from '../../packages/services/src/header-parameters.ts'
+import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
+import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import {
   ENTRIES_MAX,
   ENV_VALUE_CHARS_MAX,
   KEY_CHARS_MAX,
   METADATA_VALUE_CHARS_MAX,
-} from '../../packages/services/src/map-checks.ts'
-import { PATTERN_CHARS_MAX } from '../../packages/services/src/pattern-parser.ts'
-import { QUERY_VALUES_MAX } from '../../packages/services/src/token-listing.ts'
-import { CORS_RULES_MAX } from '../../packages/services/src/token-metadata.ts'
-import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/token-name.ts'
+} from '../../packages/services/src/values/map-checks.ts'
+import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-parser.ts'
+import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
+import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
+import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
 
 type LimitRow = readonly [limit: string, value: string, beyond: string, setBy: string]
 

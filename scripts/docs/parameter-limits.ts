@@ -1,6 +1,6 @@
 import { PARAMETERS } from '@waiter/services'
-import { USER_METADATA } from '../../packages/services/src/token-metadata.ts'
-import type { ValueCheck } from '../../packages/services/src/value-checks.ts'
+import { USER_METADATA } from '../../packages/services/src/tokens/token-metadata.ts'
+import type { ValueCheck } from '../../packages/services/src/values/value-checks.ts'
 
 /** Each is a valid value of some parameter that takes free text; one that takes only certain words has none of them. */
 const SOME_TEXTS = ['abcdef', '/abcdef']

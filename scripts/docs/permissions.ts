@@ -2,7 +2,7 @@
 import { isPermitted, PERMISSIONS, type PermissionName, ROLES, type Role } from '@waiter/services'
 import { renderTable } from './markdown-table.ts'
 
-const BEGIN = '<!-- Generated from packages/services/src/permissions.ts by npm run gen:docs -->'
+const BEGIN = '<!-- Generated from packages/services/src/access/permissions.ts by npm run gen:docs -->'
 const END = '<!-- End of what is generated -->'
 
 /** Puts today's table in the place of the one in `page`. */

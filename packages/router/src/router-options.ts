@@ -5,12 +5,12 @@ import type { Entitlements, ServicesConfig } from '@waiter/services'
 import type { EjectionConfig, FindService } from '@waiter/slots'
 import type { KeyValueStore } from '@waiter/store'
 import type { AccessLog } from './access-log/access-log.ts'
-import type { ClusterLink } from './api/cluster-routes.ts'
+import type { ClusterLink } from './api/cluster/cluster-routes.ts'
 import type { AuthenticationSettings } from './auth/create-authentication.ts'
 import type { Messages } from './errors/messages.ts'
 import type { SupportInfo } from './errors/support-info.ts'
 import type { RouterGossipSettings } from './gossip/router-gossip.ts'
-import type { CorsSettings } from './request/cors-gate.ts'
+import type { CorsSettings } from './gates/cors-gate.ts'
 
 /** What a router is made of; the composition root fills it in. */
 export interface RouterOptions {

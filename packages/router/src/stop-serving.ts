@@ -1,6 +1,6 @@
 import type { LeaderLink } from '@waiter/control'
 import type { ProxyServer } from '@waiter/proxy'
-import { STOPPING } from './request/request-errors.ts'
+import { STOPPING } from './services/request-errors.ts'
 import type { ServiceTable } from './services/service-table.ts'
 
 /** An answer that has just been written gets this long to leave. */

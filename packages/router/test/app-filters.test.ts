@@ -1,8 +1,8 @@
 import { createExampleDefinition } from '@waiter/schedulers/contract'
 import t from 'tap'
-import { parseAppFilters } from '../src/api/app-filters.ts'
-import { parseByteRange } from '../src/api/byte-range.ts'
-import { visibleDescription } from '../src/api/visible-description.ts'
+import { parseAppFilters } from '../src/api/apps/app-filters.ts'
+import { parseByteRange } from '../src/api/apps/byte-range.ts'
+import { visibleDescription } from '../src/api/apps/visible-description.ts'
 
 const definition = createExampleDefinition('waiter-service-hello-1', 'serve', {
   name: 'hello',

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { classifyRequest } from '../src/request/classify.ts'
+import { classifyRequest } from '../src/pipeline/classify.ts'
 import { headOf } from './support/fake-exchange.ts'
 
 const isWaiterHost = (host: string): boolean => host === 'localhost' || host === '127.0.0.1'

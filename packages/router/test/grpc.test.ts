@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type ErrorContext, renderRequestError } from '../src/errors/error-response.ts'
-import { isBusyStatus, isGrpcRequest } from '../src/request/grpc.ts'
+import { isBusyStatus, isGrpcRequest } from '../src/errors/grpc.ts'
 
 const context: ErrorContext = {
   cid: 'cid-1',

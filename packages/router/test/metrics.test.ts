@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { aggregateMetrics } from '../src/metrics/aggregate.ts'
-import { keepMatching } from '../src/metrics/keep-matching.ts'
+import { aggregateMetrics } from '../src/reports/aggregate.ts'
+import { keepMatching } from '../src/reports/keep-matching.ts'
 import { LogHistogram, QUANTILES } from '../src/metrics/log-histogram.ts'
 import { Meter } from '../src/metrics/meter.ts'
 

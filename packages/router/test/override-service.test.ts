@@ -3,7 +3,7 @@ import { createServicesConfig, type OverridesRecord } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { StoreMirror } from '@waiter/store/port'
 import t from 'tap'
-import { OverrideService } from '../src/overrides/override-service.ts'
+import { OverrideService } from '../src/services/override-service.ts'
 
 const services = createServicesConfig()
 const core = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', version: '1' }

@@ -1,6 +1,6 @@
 import type { InstanceRecord } from '@waiter/schedulers'
 import t from 'tap'
-import { renderInstance } from '../src/api/render-app.ts'
+import { renderInstance } from '../src/api/apps/render-app.ts'
 
 const record: InstanceRecord = {
   serviceId: 's',

@@ -5,7 +5,7 @@ import { DEFAULT_EJECTION, QueuedRequest } from '@waiter/slots'
 import t from 'tap'
 import { systemTime } from '../src/services/service-runtime.ts'
 import { ServiceTable } from '../src/services/service-table.ts'
-import { ReferenceRecorder } from '../src/versions/reference-recorder.ts'
+import { ReferenceRecorder } from '../src/services/reference-recorder.ts'
 
 class WaitingRequest extends QueuedRequest {
   isServed = false

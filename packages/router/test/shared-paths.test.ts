@@ -1,5 +1,5 @@
 import t from 'tap'
-import { beginsLikeJson, ownerOfPath, readShared, readSharedPreflight } from '../src/request/shared-paths.ts'
+import { beginsLikeJson, ownerOfPath, readShared, readSharedPreflight } from '../src/pipeline/shared-paths.ts'
 import { headOf } from './support/fake-exchange.ts'
 import { serveTokens } from './support/service-backend.ts'
 import { startTestRouter } from './support/started-router.ts'

@@ -3,7 +3,7 @@ import { createServicesConfig, createSimpleEntitlements, parseTokenListingQuery 
 import { createMemoryStore } from '@waiter/store'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
-import { STREAM_PENDING_MAX } from '../src/api/json-stream.ts'
+import { STREAM_PENDING_MAX } from '../src/api/tokens/json-stream.ts'
 import { TokenReplica } from '../src/tokens/token-replica.ts'
 import { TOKEN_WATCHERS_MAX, TokenWatchers } from '../src/tokens/token-watchers.ts'
 import { openDocuments } from './support/json-documents.ts'

@@ -3,7 +3,7 @@ import { createServicesConfig, createSimpleEntitlements, type TokenRecord } from
 import { type Change, createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { createTestLogger, eventually, within } from '@waiter/testkit'
 import t, { type Test } from 'tap'
-import { DescriptorCache } from '../src/request/descriptor-cache.ts'
+import { DescriptorCache } from '../src/versions/descriptor-cache.ts'
 import { TokenReplica } from '../src/tokens/token-replica.ts'
 import { TokenService } from '../src/tokens/token-service.ts'
 import { headOf } from './support/fake-exchange.ts'

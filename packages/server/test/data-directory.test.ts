@@ -3,7 +3,7 @@ import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { waitForEvent } from '@waiter/testkit'
 import t from 'tap'
-import { openDataDirectory } from '../src/data-directory.ts'
+import { openDataDirectory } from '../src/launcher/data-directory.ts'
 import { createPasswordFor } from '../src/service-password.ts'
 
 const modeOf = (file: string): string => (statSync(file).mode & 0o777).toString(8)

@@ -2,7 +2,7 @@ import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
 import { toServicesConfig } from '../src/config/services-config.ts'
 import { createHostContext, isLoopback, planNodePorts } from '../src/host.ts'
-import { overridesOf, parseOptions, type StartOptions } from '../src/options.ts'
+import { overridesOf, parseOptions, type StartOptions } from '../src/launcher/options.ts'
 
 const settingsOf = (...args: string[]) => loadSettings(undefined, {}, overridesOf(parseOptions(args) as StartOptions))
 

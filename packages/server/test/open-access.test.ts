@@ -1,6 +1,6 @@
 import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
-import { findOpenAccess } from '../src/open-access.ts'
+import { findOpenAccess } from '../src/launcher/open-access.ts'
 
 t.test('who is warned that strangers may run commands', t => {
   const keys = `{ keys: [{ user: alice, sha256: ${'a'.repeat(64)} }] }`

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import t from 'tap'
-import { parseOptions, renderUsage, type StartOptions } from '../src/options.ts'
+import { parseOptions, renderUsage, type StartOptions } from '../src/launcher/options.ts'
 
 const defaults: StartOptions = {
   nodes: undefined,

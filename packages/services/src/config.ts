@@ -1,4 +1,4 @@
-import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from './parameters.ts'
+import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from './description/parameters.ts'
 
 /** What a deployment decides about descriptions and tokens. Plain data; every pure function here takes it as a parameter. */
 export interface ServicesConfig {

@@ -18,10 +18,15 @@ export {
   findCookies,
   readAuthCookie,
   writeAuthCookie,
-} from './auth-cookie.ts'
-export { authorizeRequest } from './authorize-request.ts'
-export { isBypassService } from './bypass.ts'
-export { type ChooseVersionInput, chooseVersion, type VersionChoice, type VersionState } from './choose-version.ts'
+} from './access/auth-cookie.ts'
+export { authorizeRequest } from './access/authorize-request.ts'
+export { isBypassService } from './request/bypass.ts'
+export {
+  type ChooseVersionInput,
+  chooseVersion,
+  type VersionChoice,
+  type VersionState,
+} from './versions/choose-version.ts'
 export {
   createServicesConfig,
   type MetricGroupMapping,
@@ -38,7 +43,7 @@ export {
   isConsentGiven,
   readConsent,
   writeConsent,
-} from './consent.ts'
+} from './access/consent.ts'
 export {
   allowsFormPost,
   type CorsPolicy,
@@ -48,8 +53,8 @@ export {
   judgeCors,
   preflightHeaders,
   ruleFor,
-} from './cors.ts'
-export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description.ts'
+} from './access/cors.ts'
+export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
 export type {
   Descriptor,
   DescriptorError,
@@ -57,14 +62,18 @@ export type {
   Discovery,
   Maintenance,
   TokenTimeouts,
-} from './descriptor.ts'
-export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './discover-service.ts'
-export { computeEffectiveDescription, inferMetricGroup, type ServiceOverrides } from './effective-description.ts'
-export { createSimpleEntitlements, createUserNames, type Entitlements } from './entitlements.ts'
-export { mayInspect, mayReadTokenEnv } from './env-access.ts'
-export { type FormerVersion, formerVersions, latestUpdateMs } from './former-versions.ts'
-export { forwardsAuthorization } from './forwards-authorization.ts'
-export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './health-check-target.ts'
+} from './request/descriptor.ts'
+export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
+export {
+  computeEffectiveDescription,
+  inferMetricGroup,
+  type ServiceOverrides,
+} from './description/effective-description.ts'
+export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
+export { mayInspect, mayReadTokenEnv } from './access/env-access.ts'
+export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
+export { forwardsAuthorization } from './access/forwards-authorization.ts'
+export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
 export {
   findHostToken,
   foldHost,
@@ -73,19 +82,19 @@ export {
   hostToken,
   localAddress,
   withoutPort,
-} from './host-token.ts'
-export { redirectToHttps } from './https-redirect.ts'
+} from './tokens/host-token.ts'
+export { redirectToHttps } from './request/https-redirect.ts'
 export {
   computeInstanceEnvironment,
   type InstanceEnvironmentInput,
-} from './instance-environment.ts'
+} from './description/instance-environment.ts'
 export {
   type InterstitialQuery,
   readInterstitialQuery,
   wantsInterstitial,
   withBypass,
-} from './interstitial.ts'
-export { formatIsoTime, parseIsoTime } from './iso-time.ts'
+} from './request/interstitial.ts'
+export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
 export {
   isJsonObject,
   type JsonLimits,
@@ -93,7 +102,7 @@ export {
   lineOfJsonError,
   ownValue,
   parseLimitedJson,
-} from './json.ts'
+} from './values/json.ts'
 export {
   DEFAULT_JUDGE,
   type JudgeConfig,
@@ -102,11 +111,11 @@ export {
   lingeringAfterMs,
   type TrafficFigures,
   type VersionVerdict,
-} from './judge-version.ts'
-export { decideKeepAlive, type KeepAliveDecision } from './keep-alive.ts'
-export { LATENCY_BUCKETS, latencyBucket } from './latency-histogram.ts'
-export type { OwnedName } from './name-conflict.ts'
-export { type OverridesInput, type OverridesRecord, validateOverrides } from './overrides.ts'
+} from './versions/judge-version.ts'
+export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
+export { LATENCY_BUCKETS, latencyBucket } from './versions/latency-histogram.ts'
+export type { OwnedName } from './tokens/name-conflict.ts'
+export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export {
   type BackendProto,
   findParameter,
@@ -114,8 +123,8 @@ export {
   PARAMETERS,
   type ParameterName,
   type ParameterRule,
-} from './parameters.ts'
-export { compilePattern, type Pattern } from './pattern.ts'
+} from './description/parameters.ts'
+export { compilePattern, type Pattern } from './values/pattern.ts'
 export {
   isPermitted,
   PERMISSIONS,
@@ -124,15 +133,15 @@ export {
   ROLES,
   type Role,
   roleTowards,
-} from './permissions.ts'
-export { findUnmetCondition, isNamed, type Preconditions } from './preconditions.ts'
+} from './access/permissions.ts'
+export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export {
   computeStaleness,
   renderReference,
   type ServiceReference,
   type Staleness,
   type StalenessInput,
-} from './references.ts'
+} from './versions/references.ts'
 export {
   computeRequestTimeouts,
   DEFAULT_REQUEST_TIMEOUT_LIMITS,
@@ -141,10 +150,10 @@ export {
   type RequestTimeouts,
   type RequestTimeoutsInput,
   renderGrpcTimeout,
-} from './request-timeouts.ts'
-export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './resolve-descriptor.ts'
-export { computeServiceId } from './service-id.ts'
-export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './start-findings.ts'
+} from './request/request-timeouts.ts'
+export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
+export { computeServiceId } from './description/service-id.ts'
+export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
 export {
   findStatusPage,
   isHealthCheckUrlChosen,
@@ -153,9 +162,9 @@ export {
   type StatusPage,
   type StatusPageInput,
   type StatusPageRecord,
-} from './status-page.ts'
+} from './description/status-page.ts'
 export { STORE_PREFIXES } from './store-keys.ts'
-export type { SuspensionRecord } from './suspension.ts'
+export type { SuspensionRecord } from './description/suspension.ts'
 export type {
   CorsRule,
   PreviousToken,
@@ -165,12 +174,12 @@ export type {
   TokenRecord,
   TokenSystemMetadata,
   TokenUserMetadata,
-} from './token.ts'
-export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './token-body.ts'
-export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './token-delete.ts'
-export { tokenEtag, tokenVersion } from './token-etag.ts'
-export { renderTokenHistory, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenHistoryEntry } from './token-history.ts'
-export { findTokenKeyProblems, type TokenKeyProblem } from './token-keys.ts'
+} from './tokens/token.ts'
+export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './tokens/token-body.ts'
+export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './tokens/token-delete.ts'
+export { tokenEtag, tokenVersion } from './tokens/token-etag.ts'
+export { renderTokenHistory, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenHistoryEntry } from './tokens/token-history.ts'
+export { findTokenKeyProblems, type TokenKeyProblem } from './tokens/token-keys.ts'
 export {
   parseTokenListingQuery,
   renderTokenEntry,
@@ -178,18 +187,18 @@ export {
   type TokenListingContext,
   type TokenListingEntry,
   type TokenListingQuery,
-} from './token-listing.ts'
-export { computeTokenMetadata, type EffectiveTokenMetadata } from './token-metadata.ts'
+} from './tokens/token-listing.ts'
+export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {
   checkTokenName,
   chooseTokenName,
   chooseTokenNameForPost,
   chooseTokenNameForRead,
   type TokenNameSources,
-} from './token-name.ts'
-export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './token-post.ts'
-export { truncateHistory } from './token-record.ts'
-export { readToken, renderToken, type TokenInclude } from './token-render.ts'
+} from './tokens/token-name.ts'
+export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './tokens/token-post.ts'
+export { truncateHistory } from './tokens/token-record.ts'
+export { readToken, renderToken, type TokenInclude } from './tokens/token-render.ts'
 export {
   bucketOf,
   bucketOfCount,
@@ -199,7 +208,7 @@ export {
   SPLIT_COOKIE_PREFIX,
   splitCookieName,
   type TrafficSplit,
-} from './traffic-split.ts'
+} from './versions/traffic-split.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export {
   type DescriptionProblem,
@@ -207,8 +216,8 @@ export {
   findMissingRequired,
   type ValidationOptions,
   validateDescription,
-} from './validate-description.ts'
-export { hideEnv, type TokenViewer } from './visible-env.ts'
+} from './description/validate-description.ts'
+export { hideEnv, type TokenViewer } from './access/visible-env.ts'
 export {
   isCacheableSelection,
   isDescriptionHeader,
@@ -217,7 +226,7 @@ export {
   splitWaiterHeaders,
   WAITER_HEADER_PREFIX,
   type WaiterHeaders,
-} from './waiter-headers.ts'
+} from './request/waiter-headers.ts'
 export {
   addWithdrawal,
   type FindWithdrawals,
@@ -226,4 +235,4 @@ export {
   type Withdrawal,
   type WithdrawalCode,
   type WithdrawalRecord,
-} from './withdrawal.ts'
+} from './versions/withdrawal.ts'

@@ -1,11 +1,11 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from './config.ts'
-import type { JsonObject } from './json.ts'
-import { listed } from './map-checks.ts'
-import { compilePattern } from './pattern.ts'
-import { findMetadataProblems } from './token-metadata.ts'
-import { editableKeys } from './token-record.ts'
-import { validateDescription } from './validate-description.ts'
+import type { JsonObject } from './values/json.ts'
+import { listed } from './values/map-checks.ts'
+import { compilePattern } from './values/pattern.ts'
+import { findMetadataProblems } from './tokens/token-metadata.ts'
+import { editableKeys } from './tokens/token-record.ts'
+import { validateDescription } from './description/validate-description.ts'
 
 /**
  * Judges a deployment's configuration once, at the start: defaults, profiles, metric groups, history length. Everything else in

@@ -1,7 +1,7 @@
 import { compilePattern, formatIsoTime, parseIsoTime } from '@waiter/services'
 import fc from 'fast-check'
 import t from 'tap'
-import { canonicalJson, parseLimitedJson } from '../src/json.ts'
+import { canonicalJson, parseLimitedJson } from '../src/values/json.ts'
 
 const matches = (source: string, text: string): boolean => {
   const pattern = compilePattern(source)

@@ -9,7 +9,7 @@ import {
 } from '@waiter/services'
 import fc from 'fast-check'
 import t from 'tap'
-import { bucketBounds } from '../src/latency-histogram.ts'
+import { bucketBounds } from '../src/versions/latency-histogram.ts'
 
 /** So many requests, of which some failed, that all took the same time. */
 function figures(finished: number, failed = 0, latencyMs = 20): TrafficFigures {

@@ -7,7 +7,7 @@ import {
   splitWaiterHeaders,
 } from '@waiter/services'
 import t from 'tap'
-import { readHeaderParameters } from '../src/header-parameters.ts'
+import { readHeaderParameters } from '../src/request/header-parameters.ts'
 
 const waiterOf = (headers: Record<string, string>): ReadonlyMap<string, string> =>
   splitWaiterHeaders(Object.entries(headers).flat()).waiter

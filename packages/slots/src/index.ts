@@ -17,7 +17,7 @@
  *
  * Rules are numbered in SPEC.md.
  */
-export type { Accusation } from './advice.ts'
+export type { Accusation } from './reservation/advice.ts'
 export {
   ASYNC_CHECK_INTERVAL_MS_MIN,
   ASYNC_SLOT_MS_MAX,
@@ -28,7 +28,7 @@ export {
   endsAsyncRequest,
   type LocationKind,
   type StatusCheck,
-} from './async-monitor.ts'
+} from './reservation/async-monitor.ts'
 export {
   type BorrowedInstance,
   type BorrowedUse,
@@ -41,16 +41,16 @@ export {
   type SlotGrant,
   type SlotNeed,
   type SlotReturn,
-} from './borrow-types.ts'
-export { BorrowedSlot } from './borrowed-slot.ts'
-export { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES } from './choose-homes.ts'
-export { chooseLenders } from './choose-lenders.ts'
-export { type DealRouter, dealOut } from './deal-out.ts'
-export { type DistributeInput, type DistributeRouter, distribute, type Shares } from './distribute.ts'
-export { ExpectedRouters } from './expected-routers.ts'
-export type { EjectionKind } from './instance-entry.ts'
-export type { LedgerInstance, LedgerRouterState, RouterAssignment, RouterBelief } from './ledger-types.ts'
-export { QueuedRequest, type QueueFailure, type QueueLink, type ServiceFailure } from './queued-request.ts'
+} from './borrowing/borrow-types.ts'
+export { BorrowedSlot } from './borrowing/borrowed-slot.ts'
+export { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES } from './ledger/choose-homes.ts'
+export { chooseLenders } from './borrowing/choose-lenders.ts'
+export { type DealRouter, dealOut } from './ledger/deal-out.ts'
+export { type DistributeInput, type DistributeRouter, distribute, type Shares } from './ledger/distribute.ts'
+export { ExpectedRouters } from './ledger/expected-routers.ts'
+export type { EjectionKind } from './reservation/instance-entry.ts'
+export type { LedgerInstance, LedgerRouterState, RouterAssignment, RouterBelief } from './ledger/ledger-types.ts'
+export { QueuedRequest, type QueueFailure, type QueueLink, type ServiceFailure } from './queue/queued-request.ts'
 export { flowOf, hashText, preferenceOf } from './rendezvous.ts'
 export {
   type InstanceSlotState,
@@ -58,7 +58,7 @@ export {
   ReservationMachine,
   type ReservationMachineOptions,
   type Suspicion,
-} from './reservation-machine.ts'
+} from './reservation/reservation-machine.ts'
 export {
   type AssignedInstance,
   DEFAULT_EJECTION,
@@ -66,6 +66,6 @@ export {
   type ReleaseStatus,
   type Slot,
 } from './slot.ts'
-export { type BorrowerNews, SlotBorrower, type SlotBorrowerOptions } from './slot-borrower.ts'
-export { SlotLedger } from './slot-ledger.ts'
-export { SlotLender, type SlotLenderOptions } from './slot-lender.ts'
+export { type BorrowerNews, SlotBorrower, type SlotBorrowerOptions } from './borrowing/slot-borrower.ts'
+export { SlotLedger } from './ledger/slot-ledger.ts'
+export { SlotLender, type SlotLenderOptions } from './borrowing/slot-lender.ts'

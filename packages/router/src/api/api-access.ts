@@ -1,11 +1,11 @@
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
 import type { Authentication } from '../auth/authenticator.ts'
-import type { Identity } from '../auth/identity.ts'
+import type { Identity } from '../client/identity.ts'
 import type { RequestError } from '../errors/error-response.ts'
-import type { Pipeline } from '../pipeline.ts'
-import type { HeaderPair } from '../request/admission.ts'
-import { FOREIGN_HOST, FOREIGN_ORIGIN } from '../request/foreign-pages.ts'
+import type { Pipeline } from '../pipeline/pipeline.ts'
+import type { HeaderPair } from '../gates/admission.ts'
+import { FOREIGN_HOST, FOREIGN_ORIGIN } from '../gates/foreign-pages.ts'
 
 /** Who may call a path of the API. */
 type Access =

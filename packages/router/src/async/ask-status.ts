@@ -1,6 +1,6 @@
 import type { BackendProtocol } from '@waiter/proxy'
 import type { StatusCheck } from '@waiter/slots'
-import { askPage } from '../api/ask-page.ts'
+import { askPage } from '../http/ask-page.ts'
 import { judgeLocation } from './async-location.ts'
 
 /** An instance says within this whether it still works, or is taken to be busy. */

@@ -1,5 +1,5 @@
 import { createSealedBox } from '../auth/sealed-box.ts'
-import { nextRequestId } from '../request/request-context.ts'
+import { nextRequestId } from '../client/request-context.ts'
 import type { RouterOptions } from '../router-options.ts'
 import { askStatus } from './ask-status.ts'
 import { AsyncRequests } from './async-requests.ts'

@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
-import { BoundedMap } from './bounded-map.ts'
-import type { IdentityFactory } from './identity.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
+import type { IdentityFactory } from '../client/identity.ts'
 import { keyProof } from './login-test.ts'
 
 /** A random key that one user holds; only its digest is configured. */

@@ -1,7 +1,7 @@
 import { findCookies, readAuthCookie, writeAuthCookie } from '@waiter/services'
 import type { Authentication } from './authenticator.ts'
-import { BoundedMap } from './bounded-map.ts'
-import type { Identity, IdentityFactory } from './identity.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
+import type { Identity, IdentityFactory } from '../client/identity.ts'
 import { type Login, PROOF } from './login-test.ts'
 import type { SealedBox } from './sealed-box.ts'
 

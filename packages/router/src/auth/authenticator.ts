@@ -1,7 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
 import type { RequestError } from '../errors/error-response.ts'
-import type { Identity } from './identity.ts'
+import type { Identity } from '../client/identity.ts'
 
 /** What became of asking who a request comes from. */
 export type Authentication =

@@ -1,5 +1,5 @@
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
-import type { IdentityFactory } from './identity.ts'
+import type { IdentityFactory } from '../client/identity.ts'
 import { PROOF } from './login-test.ts'
 
 const SCHEME = 'SingleUser '

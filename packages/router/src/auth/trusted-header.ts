@@ -1,6 +1,6 @@
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
-import { BoundedMap } from './bounded-map.ts'
-import type { IdentityFactory } from './identity.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
+import type { IdentityFactory } from '../client/identity.ts'
 import { PROOF } from './login-test.ts'
 
 const REMEMBERED_MAX = 10_000

@@ -1,9 +1,9 @@
 import type { AnswerQuestion, LeaderLink, RouterAnswers } from '@waiter/control'
 import type { ServiceDescription } from '@waiter/services'
 import type { AsyncRequests } from '../async/async-requests.ts'
-import type { Drain } from '../drain.ts'
+import type { Drain } from './drain.ts'
 import type { RouterGossip } from '../gossip/router-gossip.ts'
-import { renderServiceMetrics } from '../metrics/render-service.ts'
+import { renderServiceMetrics } from '../reports/render-service.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 
 /** While somebody waits for a service that this router has not heard of, the leader is asked for it this often. */

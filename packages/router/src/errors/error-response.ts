@@ -1,5 +1,5 @@
 import type { OwnResponse } from '@waiter/proxy'
-import { renderGrpcError } from '../request/grpc.ts'
+import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
 
 /** What a user is told when Waiter itself ends a request. */

@@ -1,6 +1,6 @@
 import type { Exchange, RequestHead } from '@waiter/proxy'
 import { computeTokenMetadata, type Descriptor, forwardsAuthorization, type ServicesConfig } from '@waiter/services'
-import type { Identity } from '../auth/identity.ts'
+import type { Identity } from '../client/identity.ts'
 import type { RequestAuthentication } from '../auth/request-authentication.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'

@@ -1,6 +1,6 @@
 import type { ProxiedRequest } from './proxied-request.ts'
 import type { RequestEnvironment } from './request-environment.ts'
-import { schemeOf } from './scheme.ts'
+import { schemeOf } from '../http/scheme.ts'
 
 const NS_PER_MS = 1_000_000
 

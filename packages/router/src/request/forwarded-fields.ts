@@ -1,7 +1,7 @@
 import type { Logger } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import type { AuthenticatorSpec } from '../auth/create-authentication.ts'
-import { createAddressTest } from '../auth/address-list.ts'
+import { createAddressTest } from '../client/address-list.ts'
 
 /**
  * Fields in which proxies describe the client's own connection. Services believe them, so they reach a service only from

@@ -4,12 +4,12 @@ import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@wai
 import type { Descriptor } from '@waiter/services'
 import { flowOf, QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { LoggedInstance, RequestType, ResponseLogPart } from '../access-log/access-log.ts'
-import { answeredRequest } from '../async/answered-request.ts'
+import { answeredRequest } from './answered-request.ts'
 import type { AsyncWork } from '../async/async-requests.ts'
 import type { RequestError } from '../errors/error-response.ts'
 import { debugRequestLines, debugResponseLines } from './debug-headers.ts'
 import { afterFailureNews } from './failure-news.ts'
-import { GRPC_HTTP_STATUS, grpcStatusOf, isBusyStatus, isGrpcRequest } from './grpc.ts'
+import { GRPC_HTTP_STATUS, grpcStatusOf, isBusyStatus, isGrpcRequest } from '../errors/grpc.ts'
 import { hasLocation, locationForClient } from './instance-location.ts'
 import { grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
@@ -21,7 +21,7 @@ import {
   totalTimeoutError,
   unansweredError,
   unsentError,
-} from './request-errors.ts'
+} from '../services/request-errors.ts'
 
 /** Connections that nothing was sent on may be replaced this often: an instance that just died is gone within that. */
 const UNSENT_ATTEMPTS_MAX = 10

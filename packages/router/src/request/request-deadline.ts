@@ -1,7 +1,7 @@
 import { type RequestTimeouts, renderGrpcTimeout } from '@waiter/services'
 import type { RequestError } from '../errors/error-response.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
-import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from './request-errors.ts'
+import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from '../services/request-errors.ts'
 
 /** A request that was held for less did not wait. */
 const WAITED_MS_MIN = 1

@@ -15,8 +15,8 @@ import type {
 } from '@waiter/control'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure } from '@waiter/slots'
-import { BoundedMap } from '../auth/bounded-map.ts'
-import type { ReferenceRecorder } from '../versions/reference-recorder.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
+import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, type RuntimeTime, ServiceRuntime, systemTime } from './service-runtime.ts'
 
 /** While requests wait, the leader is asked this often at most: each question carries the whole definition. */

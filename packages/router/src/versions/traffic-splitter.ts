@@ -6,7 +6,7 @@ import {
   splitCookieName,
   type TrafficSplit,
 } from '@waiter/services'
-import type { Selected } from '../request/descriptor-cache.ts'
+import type { Selected } from './descriptor-cache.ts'
 
 /** A user stays on his version for a month without visits. */
 const COOKIE_SECS = 30 * 86_400

@@ -8,10 +8,10 @@ import {
   findWithdrawal,
   type ResolveInput,
 } from '@waiter/services'
-import type { Resolution, Selected } from '../request/descriptor-cache.ts'
+import type { Resolution, Selected } from './descriptor-cache.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import type { ReferenceRecorder } from './reference-recorder.ts'
+import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import { Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { SuccessionBook } from './succession-book.ts'
 import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'

@@ -9,7 +9,7 @@ import {
 } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { unauthorized } from '../../src/auth/authenticator.ts'
-import { createIdentityFactory } from '../../src/auth/identity.ts'
+import { createIdentityFactory } from '../../src/client/identity.ts'
 import { BearerTokens, bearerTokenOf } from '../../src/auth/web-token/bearer-tokens.ts'
 import { FakeExchange, headOf } from '../support/fake-exchange.ts'
 import { HTTPS, providerSettings, ROOT_KEY, startProvider, startWithProvider } from '../support/provider.ts'

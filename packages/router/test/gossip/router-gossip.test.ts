@@ -10,7 +10,7 @@ import { RouterGossip, type RouterGossipSettings } from '../../src/gossip/router
 import { renderAbout, renderObservation } from '../../src/gossip/row.ts'
 import { type ServiceRuntime, systemTime } from '../../src/services/service-runtime.ts'
 import { ServiceTable } from '../../src/services/service-table.ts'
-import { ReferenceRecorder } from '../../src/versions/reference-recorder.ts'
+import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
 import { FakeMember } from './support.ts'
 
 const SETTINGS: RouterGossipSettings = { loadIntervalMs: 1_000, loadServicesMax: 2, sharesEjections: true }

@@ -13,7 +13,7 @@ import { ProxiedRequest } from '../../src/request/proxied-request.ts'
 import type { RequestEnvironment } from '../../src/request/request-environment.ts'
 import { type ServiceRuntime, systemTime } from '../../src/services/service-runtime.ts'
 import { ServiceTable } from '../../src/services/service-table.ts'
-import { ReferenceRecorder } from '../../src/versions/reference-recorder.ts'
+import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
 import { FakeExchange, headOf } from './fake-exchange.ts'
 
 export const ID = 'waiter-service-hello'

@@ -3,7 +3,7 @@ import type { LeaderLink, SuccessionRequest } from '@waiter/control'
 import type { Entitlements, WithdrawalRecord } from '@waiter/services'
 import { DEFAULT_EJECTION } from '@waiter/slots'
 import { ServiceTable } from '../../src/services/service-table.ts'
-import { ReferenceRecorder } from '../../src/versions/reference-recorder.ts'
+import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
 import { VersionChooser } from '../../src/versions/version-chooser.ts'
 
 /** A chooser of versions with everything around it in the test's hands. */

@@ -25,7 +25,7 @@ import { toAuthentication, toCors, toServicesConfig } from '../config/services-c
 import { isLoopback } from '../host.ts'
 import { listenOrExplain } from '../listening.ts'
 import { openNodeAuth } from '../node-security.ts'
-import { SECURE_PORT_MEND } from '../router-workers.ts'
+import { SECURE_PORT_MEND } from '../launcher/router-workers.ts'
 import { createPasswordFor } from '../service-password.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'

@@ -7,7 +7,7 @@ import { AttachRequest, AttachResponse } from '../../../control/src/generated/wa
 import { BorrowRequest, BorrowResponse } from '../../../control/src/generated/waiter/v1/router.ts'
 import type { ServiceRuntime } from '../../../router/src/services/service-runtime.ts'
 import { ServiceTable } from '../../../router/src/services/service-table.ts'
-import { ReferenceRecorder } from '../../../router/src/versions/reference-recorder.ts'
+import { ReferenceRecorder } from '../../../router/src/services/reference-recorder.ts'
 import type { Codec, SimStream } from './sim-network.ts'
 import type { RunningRequest, SimInstance } from './sim-scheduler.ts'
 import { SimProcess } from './sim-time.ts'

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { findCookie } from '@waiter/services'
 import type { RequestError } from '../../errors/error-response.ts'
-import { localPath } from '../../request/own-targets.ts'
+import { localPath } from '../../http/own-targets.ts'
 import { SAME_SITE, type SameSite } from '../auth-cookies.ts'
 import { createSealedBox, type SealedBox } from '../sealed-box.ts'
 import type { OpenIdMode } from './open-id-mode.ts'

@@ -1,8 +1,8 @@
 import type { Exchange } from '@waiter/proxy'
 import { type Discovery, isDescriptionHeader, type WaiterHeaders } from '@waiter/services'
 import type { Authentication } from '../authenticator.ts'
-import { BoundedMap } from '../bounded-map.ts'
-import type { IdentityFactory } from '../identity.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
+import type { IdentityFactory } from '../../client/identity.ts'
 import type { KeySet } from './key-set.ts'
 import type { VerifiedToken, VerifyToken } from './verify-token.ts'
 

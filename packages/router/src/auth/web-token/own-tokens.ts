@@ -1,6 +1,6 @@
 import type { JWTPayload } from 'jose'
 import { decodeJwt } from 'jose/jwt/decode'
-import { BoundedMap } from '../bounded-map.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { bearerTokenOf } from './bearer-tokens.ts'
 import type { KeySet } from './key-set.ts'
 import type { VerifyToken } from './verify-token.ts'

@@ -1,0 +1,151 @@
+import type { Exchange, OwnResponse } from '@waiter/proxy'
+import {
+  allowsFormPost,
+  type CorsPolicy,
+  type CorsRequest,
+  type CorsRule,
+  type CorsVerdict,
+  type Discovery,
+  judgeCors,
+  preflightHeaders,
+  ruleFor,
+} from '@waiter/services'
+import type { HeaderPair } from './admission.ts'
+import type { RequestError } from '../errors/error-response.ts'
+import type { ForeignPages } from './foreign-pages.ts'
+import { isForm } from '../http/form.ts'
+
+export interface CorsSettings {
+  readonly policy: CorsPolicy
+  /** Headers of API answers that pages may read. */
+  readonly exposedHeaders: readonly string[]
+  readonly maxAgeSecs: number
+}
+
+export interface CorsGateOptions extends CorsSettings {
+  readonly foreignPages: ForeignPages
+  readonly isHttps: (exchange: Exchange) => boolean
+}
+
+const OK = 200
+/** Longest list of headers that is echoed. */
+const REQUESTED_HEADERS = /^[\w!#$%&'*+.^`|~, -]{1,1024}$/
+
+/** Cross-origin requests of browsers: which are let through, and what the answers say about it. */
+export class CorsGate {
+  readonly #options: CorsGateOptions
+
+  constructor(options: CorsGateOptions) {
+    this.#options = options
+  }
+
+  isPreflight({ head }: Exchange): boolean {
+    return head.method === 'OPTIONS' && head.has('origin') && head.has('access-control-request-method')
+  }
+
+  /** @param rules of the token that the host names */
+  judge(exchange: Exchange, origin: string, rules: readonly CorsRule[] | undefined): CorsVerdict {
+    const { policy, foreignPages } = this.#options
+    if (foreignPages.isOwnOrigin(origin, exchange.head.authority)) return judgeCors({ kind: 'allow-all' }, NO_REQUEST)
+    return judgeCors(policy, this.#requestOf(exchange, origin, rules))
+  }
+
+  /**
+   * A request of a page for a service: what its answer says to the page, or why the service does not get it.
+   *
+   * @param discovery the tokens that it names
+   */
+  admit(
+    exchange: Exchange,
+    origin: string,
+    discovery: Discovery | undefined,
+  ): { readonly answerHeaders: readonly HeaderPair[] } | RequestError {
+    const rules = discovery?.metadata['cors-rules']
+    const verdict = this.judge(exchange, origin, rules)
+    // Of the origin `null` are pages of anybody: a cached answer must not open itself to them.
+    const isNamed = origin !== 'null' || exchange.head.get('sec-fetch-site') !== 'same-origin'
+    if (verdict.isAllowed) return { answerHeaders: isNamed ? this.answerHeaders(origin, false) : [] }
+    const request = this.#requestOf(exchange, origin, rules)
+    const isFormPost = isNavigationByForm(exchange)
+    const isOpen = discovery?.isAuthenticationDisabled ?? false
+    if (isFormPost && allowsFormPost(this.#options.policy, request, isOpen)) return { answerHeaders: [] }
+    return refusal(verdict.reason, 'waiter.CorsRequestForbidden', this.#adviceFor(request, isFormPost))
+  }
+
+  #requestOf(exchange: Exchange, origin: string, rules: readonly CorsRule[] | undefined): CorsRequest {
+    const { head } = exchange
+    const method = this.isPreflight(exchange) ? (head.get('access-control-request-method') ?? '') : head.method
+    const scheme = this.#options.isHttps(exchange) ? 'https' : 'http'
+    const fetchSite = head.get('sec-fetch-site')
+    return { origin, scheme, authority: head.authority, path: head.path, method, rules, fetchSite }
+  }
+
+  /** What would let the request through, for whoever may want that. */
+  #adviceFor(request: CorsRequest, isFormPost: boolean): Readonly<Record<string, unknown>> {
+    const { kind } = this.#options.policy
+    const rule = ruleFor(request)
+    if (kind === 'token-parameter' || (isFormPost && kind === 'patterns'))
+      return { advice: 'To allow this, add the rule to cors-rules of the token', rule }
+    if (kind !== 'patterns') return {}
+    return {
+      advice: 'To allow this, add the pattern to cors-config.patterns.allowed-origins in the configuration of Waiter',
+      pattern: rule['origin-regex'],
+    }
+  }
+
+  /**
+   * May a page of this origin use the API, or describe services in headers? Only Waiter's own pages, and those that an
+   * administrator listed: what everybody may do with one's own service, one may not allow for the whole cluster.
+   */
+  isAllowedInApi({ head }: Exchange, origin: string): boolean {
+    const { policy, foreignPages } = this.#options
+    if (foreignPages.isOwnOrigin(origin, head.authority)) return true
+    if (policy.kind !== 'patterns') return false
+    return judgeCors(policy, { ...NO_REQUEST, origin }).isAllowed
+  }
+
+  judgeApi(exchange: Exchange, origin: string): CorsVerdict {
+    if (!this.isAllowedInApi(exchange, origin)) return { isAllowed: false, reason: 'the page is not one of Waiter' }
+    return judgeCors({ kind: 'allow-all' }, NO_REQUEST)
+  }
+
+  answerPreflight(verdict: CorsVerdict, exchange: Exchange): OwnResponse | RequestError {
+    const { head } = exchange
+    if (!verdict.isAllowed) return refusal(verdict.reason, 'waiter.CorsPreflightForbidden')
+    const requested = head.get('access-control-request-headers')
+    const headers = preflightHeaders(verdict.methods, {
+      origin: head.get('origin') ?? '',
+      requestedHeaders: requested !== undefined && REQUESTED_HEADERS.test(requested) ? requested : undefined,
+      maxAgeSecs: this.#options.maxAgeSecs,
+    })
+    // Every answer of Waiter's own says by itself that it varies.
+    return { status: OK, headers: headers.filter(([name]) => name !== 'vary') }
+  }
+
+  /** What the answer to an allowed request of a page says. */
+  answerHeaders(origin: string, isApi: boolean): readonly (readonly [name: string, value: string])[] {
+    const { exposedHeaders } = this.#options
+    return [
+      ['access-control-allow-credentials', 'true'],
+      ['access-control-allow-origin', origin],
+      ...(isApi && exposedHeaders.length > 0
+        ? [['access-control-expose-headers', exposedHeaders.join(', ')] as const]
+        : []),
+    ]
+  }
+}
+
+const NO_REQUEST = { origin: '', scheme: 'http', authority: '', path: '/', method: 'GET', rules: undefined }
+
+/**
+ * Does a browser leave a page by posting a form? Over plain http browsers do not say so, except to this machine: there a
+ * form is taken for one. A script that sends the same cannot read the answer.
+ */
+function isNavigationByForm({ head }: Exchange): boolean {
+  const mode = head.get('sec-fetch-mode') ?? 'navigate'
+  return head.method === 'POST' && mode === 'navigate' && isForm(head.get('content-type'))
+}
+
+function refusal(reason: string, errorClass: string, advice: Readonly<Record<string, unknown>> = {}): RequestError {
+  return { status: 403, message: 'Cross-origin request not allowed', errorClass, details: { reason, ...advice } }
+}

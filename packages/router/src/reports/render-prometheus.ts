@@ -1,0 +1,219 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Measures, MetricFamily } from '@waiter/control'
+import type { RouterGossip } from '../gossip/router-gossip.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
+import type { LogHistogram } from '../metrics/log-histogram.ts'
+import { headOf, type MetricName } from '../metrics/metrics.ts'
+import type { MetricsSources } from './render-waiter.ts'
+
+type Labels = Readonly<Record<string, string | number>>
+
+const US_PER_SECOND = 1e6
+/** Bounds of latency buckets: powers of two of a microsecond, 128 µs to 134 s, every second one. */
+const LATENCY_EXPONENTS = [7, 9, 11, 13, 15, 17, 19, 21, 23, 25, 27] as const
+
+/** Services measured before requests get their turn: about a millisecond of work. */
+const SERVICES_PER_PIECE = 20
+/** Text made before requests get their turn. */
+const TEXT_PER_PIECE = 128 * 1024
+
+/**
+ * The useful figures for Prometheus, text format 0.0.4. Written by hand: they are kept as plain numbers that cost the
+ * hot path nothing, and are only put into words here. Services that this router has nothing to tell of are left out.
+ */
+export async function* measureForPrometheus(sources: MetricsSources, nowMs: number): AsyncGenerator<Measures> {
+  const { worker } = sources.options
+  const labels = worker === undefined ? {} : { worker }
+  const routerPage = new Page(labels)
+  addRouterFigures(routerPage, sources, nowMs)
+  yield routerPage.families()
+  const services = [...sources.table.values()].filter(hasFigures)
+  for (let first = 0; first < services.length; first += SERVICES_PER_PIECE) {
+    await nextTurn()
+    const page = new Page(labels)
+    for (const service of services.slice(first, first + SERVICES_PER_PIECE)) addServiceFigures(page, service)
+    yield page.families()
+  }
+}
+
+function hasFigures({ counts, machine, summary, fallbacks }: ServiceRuntime): boolean {
+  return counts.total > 0 || fallbacks.source > 0 || machine.waitingForeign > 0 || isWithdrawn(summary)
+}
+
+/** One page of what several routers measured; the format wants all series of a family together. */
+export async function* renderPrometheus(pieces: readonly Measures[]): AsyncGenerator<Uint8Array> {
+  const linesByHead = new Map<string, string[]>()
+  for (const { head, lines } of pieces.flat()) {
+    const known = linesByHead.get(head)
+    if (known === undefined) linesByHead.set(head, [...lines])
+    else for (const line of lines) known.push(line)
+  }
+  let text = ''
+  for (const [head, lines] of linesByHead) {
+    text += `${head}\n`
+    for (const line of lines) {
+      text += `${line}\n`
+      if (text.length < TEXT_PER_PIECE) continue
+      yield Buffer.from(text)
+      text = ''
+      await nextTurn()
+    }
+  }
+  if (text !== '') yield Buffer.from(text)
+}
+
+/** What a worker that answers for its node says of those that it asked. */
+export function measureSilence(silent: number): Measures {
+  const page = new Page({})
+  page.add('waiter_workers_silent', silent)
+  return page.families()
+}
+
+function addRouterFigures(
+  page: Page,
+  { options, stats, leader, table, tokens, metrics, gossip }: MetricsSources,
+  nowMs: number,
+): void {
+  page.add('waiter_info', 1, { router: options.routerId, version: options.version })
+  page.add('waiter_leader_connected', leader()?.leader.isConnected ? 1 : 0)
+  page.add('waiter_services', table.size)
+  page.add('waiter_tokens', tokens.size)
+  page.add('waiter_process_uptime_seconds', nowMs / 1_000)
+  page.add('waiter_process_resident_memory_bytes', process.memoryUsage.rss())
+  const engine = stats()
+  if (engine !== undefined) {
+    page.add('waiter_client_connections', engine.clientConnections)
+    page.add('waiter_upstream_connections', engine.upstreamConnections)
+    page.add('waiter_http_requests_total', engine.requestsTotal)
+    page.add('waiter_http_refused_total', engine.refusedTotal)
+  }
+  addExchangeFigures(page, table.exchangeCounts())
+  addGossipFigures(page, gossip)
+  for (const [endpoint, count] of metrics.apiCalls) page.add('waiter_api_calls_total', count, { endpoint })
+}
+
+function addExchangeFigures(page: Page, counts: ReturnType<MetricsSources['table']['exchangeCounts']>): void {
+  if (counts === undefined) return
+  const { lent, borrowed, borrowedInVain, served, lentNow, borrowedNow } = counts
+  page.add('waiter_slots_lent_total', lent)
+  page.add('waiter_slots_borrowed_total', borrowed)
+  page.add('waiter_slots_borrowed_in_vain_total', borrowedInVain)
+  page.add('waiter_borrowed_requests_total', served)
+  page.add('waiter_slots_lent', lentNow.length)
+  page.add('waiter_slots_borrowed', borrowedNow.length)
+}
+
+const MEMBER_STATES = ['alive', 'suspect', 'dead', 'left'] as const
+
+function addGossipFigures(page: Page, gossip: RouterGossip | undefined): void {
+  if (gossip === undefined) return
+  const { member, advice, unshared } = gossip
+  page.add('waiter_gossip_member', member === undefined ? 0 : 1)
+  if (member === undefined) return
+  const members = member.members()
+  for (const state of MEMBER_STATES) {
+    const count = members.filter(other => other.state === state).length
+    page.add('waiter_gossip_members', count, { state })
+  }
+  const status = member.status()
+  page.add('waiter_gossip_local_health', status.localHealth)
+  page.add('waiter_gossip_view_hash', status.viewHash)
+  page.add('waiter_gossip_streams', status.streams)
+  page.add('waiter_gossip_advice', advice.size)
+  page.add('waiter_gossip_advice_unshared_total', unshared)
+  page.add('waiter_gossip_packets_sent_total', status.packetsSent)
+  page.add('waiter_gossip_packets_received_total', status.packetsReceived)
+  for (const [reason, count] of Object.entries(status.packetsRefused))
+    page.add('waiter_gossip_packets_refused_total', count, { reason })
+  page.add('waiter_gossip_bytes_sent_total', status.bytesSent)
+  page.add('waiter_gossip_bytes_received_total', status.bytesReceived)
+  page.add('waiter_gossip_strangers_total', status.strangers)
+  page.add('waiter_gossip_stream_failures_total', status.streamFailures)
+  page.add('waiter_gossip_suspicions_total', status.suspicions)
+  page.add('waiter_gossip_refutations_total', status.refutations)
+  page.add('waiter_gossip_rows_refused_total', status.rowsRefused)
+  page.add('waiter_gossip_row_gaps_total', status.rowGaps)
+}
+
+function addServiceFigures(page: Page, runtime: ServiceRuntime): void {
+  const { id: service, counts, machine, metrics, summary, definition, leases, fallbacks } = runtime
+  const labels = { service, metric_group: definition.effective['metric-group'] }
+  const slots = machine.counts()
+  page.add('waiter_requests_total', counts.total, labels)
+  page.add('waiter_requests_outstanding', counts.outstanding, labels)
+  page.add('waiter_requests_async', counts.async, labels)
+  page.add('waiter_requests_waiting', slots.waiting, labels)
+  page.add('waiter_queue_timeouts_total', metrics.queueTimeouts, labels)
+  page.add('waiter_fallback_requests_total', fallbacks.source, labels)
+  const withdrawn = isWithdrawn(summary) ? 1 : 0
+  page.add('waiter_version_withdrawn', withdrawn, labels)
+  for (const [status, count] of metrics.statuses) page.add('waiter_responses_total', count, { ...labels, status })
+  page.add('waiter_requests_waiting_foreign', machine.waitingForeign, labels)
+  page.add('waiter_slots_assigned', slots.slotsAssigned, labels)
+  page.add('waiter_slots_in_use', slots.slotsInUse, labels)
+  page.add('waiter_instances_assigned', leases.size, labels)
+  page.add('waiter_instances_ejected', slots.ejectedInstanceIds.length, labels)
+  page.add('waiter_instances_healthy', summary?.healthy ?? 0, labels)
+  page.add('waiter_instances_requested', summary?.requested ?? 0, labels)
+  page.addHistogram('waiter_request_seconds', metrics.process, labels)
+  page.addHistogram('waiter_backend_response_seconds', metrics.backendResponse, labels)
+  page.addHistogram('waiter_slot_wait_seconds', metrics.getInstance, labels)
+}
+
+function isWithdrawn(summary: ServiceRuntime['summary']): boolean {
+  return summary?.successions.some(succession => succession.kind === 'withdrawn') ?? false
+}
+
+/** Collects series by family. */
+class Page {
+  readonly #families = new Map<string, MetricFamily>()
+  /** Of every series. */
+  readonly #labels: Labels
+
+  constructor(labels: Labels) {
+    this.#labels = labels
+  }
+
+  add(name: MetricName, value: number, labels: Labels = {}): void {
+    this.#linesOf(name).push(`${name}${this.#render(labels)} ${value}`)
+  }
+
+  /** Without observations it is left out: most of a page would be zeros. */
+  addHistogram(name: MetricName, histogram: LogHistogram, labels: Labels): void {
+    if (histogram.count === 0) return
+    const lines = this.#linesOf(name)
+    for (const exponent of LATENCY_EXPONENTS) {
+      const le = 2 ** exponent / US_PER_SECOND
+      lines.push(`${name}_bucket${this.#render({ ...labels, le })} ${histogram.countBelowPowerOfTwo(exponent)}`)
+    }
+    lines.push(`${name}_bucket${this.#render({ ...labels, le: '+Inf' })} ${histogram.count}`)
+    lines.push(`${name}_sum${this.#render(labels)} ${histogram.sum / US_PER_SECOND}`)
+    lines.push(`${name}_count${this.#render(labels)} ${histogram.count}`)
+  }
+
+  families(): Measures {
+    return [...this.#families.values()]
+  }
+
+  #render(labels: Labels): string {
+    return renderLabels({ ...this.#labels, ...labels })
+  }
+
+  #linesOf(name: MetricName): string[] {
+    let family = this.#families.get(name)
+    if (family === undefined) {
+      family = { head: headOf(name), lines: [] }
+      this.#families.set(name, family)
+    }
+    return family.lines
+  }
+}
+
+function renderLabels(labels: Labels): string {
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escapeLabel(String(value))}"`)
+  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
+}
+
+function escapeLabel(value: string): string {
+  return value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
+}

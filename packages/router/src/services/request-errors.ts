@@ -1,0 +1,181 @@
+import type { FailureReason, Outcome } from '@waiter/proxy'
+import type { DescriptorError, Maintenance, SuspensionRecord } from '@waiter/services'
+import type { ServiceFailure } from '@waiter/slots'
+import type { RequestError } from '../errors/error-response.ts'
+import { startFacts } from '../errors/visible-details.ts'
+import type { ServiceRuntime } from './service-runtime.ts'
+import type { Resolution } from '../versions/descriptor-cache.ts'
+
+/** No slot came in time: says how long it waited and where to look. */
+export function queueTimeoutError(runtime: ServiceRuntime, queueTimeoutMs: number): RequestError {
+  const { summary, machine, counts } = runtime
+  const slots = machine.counts()
+  const trouble = summary?.startTrouble ?? null
+  const progress = summary?.startProgress ?? null
+  const hints = [
+    trouble === null ? '' : ` No further instance can be started: ${trouble}`,
+    summary !== undefined && summary.healthy === 0 && summary.unhealthy > 0
+      ? ' Check that your service is able to start properly!'
+      : '',
+    counts.outstanding > 0 && (summary?.healthy ?? 0) > 0 ? ' Check that your service is able to scale properly!' : '',
+  ]
+  return {
+    status: 503,
+    message: `After ${Math.round(queueTimeoutMs / 1000)} seconds, no instance available to handle request.${hints.join('')}`,
+    ...(progress === null ? {} : { explanation: progress }),
+    errorClass: 'waiter.RequestTimeout',
+    details: {
+      code: 'WTR_QUEUE_TIMEOUT',
+      'outstanding-requests': counts.outstanding,
+      'requests-waiting-to-stream': 0,
+      'service-id': runtime.id,
+      ...startFacts(summary),
+      'slots-assigned': slots.slotsAssigned,
+      'slots-available': slots.slotsAvailable,
+      'slots-in-use': slots.slotsInUse,
+      'waiting-for-available-instance': slots.waiting,
+      'work-stealing-offers-received': 0,
+      'work-stealing-offers-sent': 0,
+    },
+  }
+}
+
+/** A gRPC request whose deadline passed while it waited: gRPC has a code for that, and callers look at it. */
+export function deadlineExceededError(error: RequestError, grpcTimeoutMs: number): RequestError {
+  const details = { ...error.details, code: 'WTR_GRPC_DEADLINE', 'grpc-timeout-ms': grpcTimeoutMs }
+  return { ...error, status: 504, details }
+}
+
+/** What this process or machine lacks when it cannot open a connection: the instance may be well. */
+const OWN_LACKS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])
+
+/** Could the request not be sent for a reason that lies with the router, or with an old connection? */
+export function isOwnProblem({ reason, code }: Extract<Outcome, { kind: 'not-sent' }>): boolean {
+  return reason === 'stale' || OWN_LACKS.has(code)
+}
+
+/** Not a byte reached a backend, and the request may not try again. */
+export function unsentError(
+  outcome: Extract<Outcome, { kind: 'not-sent' }>,
+  attempts: number,
+  serviceId: string,
+): RequestError {
+  const code = outcome.reason === 'connect-timeout' ? 'WTR_CONNECT_TIMEOUT' : 'WTR_CONNECT_FAILED'
+  const details = { code, attempts, reason: outcome.code, 'service-id': serviceId }
+  if (OWN_LACKS.has(outcome.code)) {
+    const message = 'This router cannot open another connection: it may need to open more files (ulimit -n)'
+    return { status: 503, message, details }
+  }
+  return { status: 502, message: 'Request failed to connect to service backend', details }
+}
+
+/** The request took as long as it may in all. */
+export function totalTimeoutError(timeoutMs: number, serviceId: string): RequestError {
+  return {
+    status: 504,
+    message: 'Request took longer than its total time-out',
+    details: { code: 'WTR_TOTAL_TIMEOUT', 'timeout-ms': timeoutMs, 'service-id': serviceId },
+  }
+}
+
+/** No answer within the socket time-out. */
+export function responseTimeoutError(timeoutMs: number, serviceId: string): RequestError {
+  return {
+    status: 504,
+    message: 'Request to service backend timed out',
+    details: { code: 'WTR_RESPONSE_TIMEOUT', 'timeout-ms': timeoutMs, 'service-id': serviceId },
+  }
+}
+
+const BROKEN_OFF: ReadonlySet<FailureReason> = new Set(['closed', 'reset'])
+
+/** What it looks like when an instance ends under a request. */
+export function isBrokenOff({ reason }: { readonly reason: FailureReason }): boolean {
+  return BROKEN_OFF.has(reason)
+}
+
+/**
+ * A backend broke off, or took no more of the body, before it answered; or its answer breaks a rule, which is named.
+ *
+ * @param recentFailure how an instance of the service has failed lately: perhaps the one that the request was on
+ */
+export function unansweredError(
+  { reason, detail }: Pick<Extract<Outcome, { kind: 'failed-before-response' }>, 'reason' | 'detail'>,
+  serviceId: string,
+  recentFailure?: string | null,
+): RequestError {
+  const code = reason === 'request-stalled' ? 'WTR_STREAM_TIMEOUT' : 'WTR_BACKEND_FAILED'
+  const named = reason === 'malformed-response' || reason === 'unexpected-upgrade' ? `${reason}: ${detail}` : reason
+  const details = { code, reason: named, 'service-id': serviceId }
+  if (reason === 'request-stalled')
+    return { status: 503, message: 'unable to stream request bytes', errorClass: 'waiter.StreamTimeout', details }
+  const error = { status: 502, message: 'Request to service backend failed', details }
+  return recentFailure && isBrokenOff({ reason })
+    ? { ...error, explanation: recentFailure, details: { ...details, 'recent-failure': recentFailure } }
+    : error
+}
+
+/** Why requests that wait are refused when this process ends. */
+export const STOPPING: ServiceFailure = {
+  code: 'WTR_STOPPING',
+  message: 'This Waiter is stopping, and no instance was free in time. The request was not begun: send it again.',
+}
+/** A process that is replaced, and most restarts, are over by then. */
+const STOPPING_RETRY_SECS = '5'
+
+/**
+ * The service cannot run: the reason in one sentence, what the newest failed instance left behind as details. Or this
+ * process ends ({@link STOPPING}).
+ */
+export function serviceFailureError(runtime: ServiceRuntime, failure: ServiceFailure): RequestError {
+  if (failure === STOPPING)
+    return {
+      status: 503,
+      message: STOPPING.message,
+      details: { code: STOPPING.code, 'service-id': runtime.id },
+      headers: [['retry-after', STOPPING_RETRY_SECS]],
+    }
+  const explanation = explanationOf(failure.details)
+  return {
+    status: 503,
+    message: `Deployment error: ${failure.message}`,
+    ...(explanation === '' ? {} : { explanation }),
+    errorClass: 'waiter.DeploymentError',
+    details: { ...failure.details, 'deployment-error': failure.code, 'service-id': runtime.id },
+  }
+}
+
+/** The leader's sentences; one of an earlier release says less. */
+function explanationOf(details: ServiceFailure['details']): string {
+  return [details?.cause, details?.advice].filter(text => typeof text === 'string').join(' ')
+}
+
+/** What a user is told when no service was found. */
+export function requestErrorOf(error: DescriptorError): RequestError {
+  return {
+    status: error.status,
+    message: error.message,
+    details: error.details,
+    ...(error.errorClass === undefined ? {} : { errorClass: error.errorClass }),
+    ...(error.errorClass === 'waiter.Maintenance' ? { title: `${error.details.token} is Down For Maintenance` } : {}),
+  }
+}
+
+/** The token's owner took it down. */
+export function maintenanceError({ token, owner, message }: Maintenance): Resolution & { readonly ok: false } {
+  const details = { token, owner }
+  return { ok: false, error: { kind: 'forbidden', status: 503, message, errorClass: 'waiter.Maintenance', details } }
+}
+/** Somebody has suspended the service. */
+export function suspendedError(runtime: ServiceRuntime, suspension: SuspensionRecord): RequestError {
+  return {
+    status: 503,
+    message: 'Service has been suspended',
+    errorClass: 'waiter.Suspended',
+    details: {
+      'service-id': runtime.id,
+      'suspended-at': new Date(suspension.time).toISOString(),
+      'last-updated-by': suspension['last-updated-by'],
+    },
+  }
+}

@@ -1,0 +1,74 @@
+import type { Entitlements } from './entitlements.ts'
+import type { PreviousToken } from '../tokens/token.ts'
+
+/** What somebody is to a token or a service, and how the documentation calls it. */
+export const ROLES = {
+  stranger: 'not logged in',
+  user: 'any user',
+  permitted: 'its `permitted-user`',
+  editor: "the token's `editor`",
+  manager: 'its owner',
+  administrator: 'an administrator',
+} as const
+export type Role = keyof typeof ROLES
+
+const ADMINISTRATORS: readonly Role[] = ['administrator']
+const MANAGERS: readonly Role[] = ['manager', ...ADMINISTRATORS]
+const EDITORS: readonly Role[] = ['editor', ...MANAGERS]
+const USERS: readonly Role[] = ['user', 'permitted', ...EDITORS]
+
+export type PermissionName =
+  | 'public'
+  | 'user'
+  | 'use'
+  | 'read-env'
+  | 'change-token'
+  | 'hand-over'
+  | 'inspect'
+  | 'control'
+  | 'administrator'
+
+export interface Permission {
+  /** What it permits, behind "may". */
+  readonly to: string
+  readonly roles: readonly Role[]
+}
+
+/**
+ * Who may do what: everything that refuses somebody asks this table, and docs/security.md shows it. The owner of a service is
+ * whom it runs as.
+ */
+export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
+  public: { to: 'read `/`, `/status`, `/metrics`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
+  user: { to: 'read tokens, services, `/state` and `/settings`; create tokens; run commands of his own', roles: USERS },
+  use: { to: 'use a service', roles: ['permitted'] },
+  'read-env': { to: "read the values of a token's `env`", roles: EDITORS },
+  'change-token': { to: 'change a token', roles: EDITORS },
+  'hand-over': { to: 'delete a token, or change its `owner`, `editor` and `run-as-user`', roles: MANAGERS },
+  inspect: { to: "read a service's `env`, logs, and what failed starts wrote", roles: MANAGERS },
+  control: { to: 'stop, suspend and override a service, eject and stop its instances', roles: MANAGERS },
+  administrator: {
+    to: 'drain nodes, take and restore backups, delete tokens for good, copy them as they are',
+    roles: ADMINISTRATORS,
+  },
+}
+
+export function isPermitted(permission: PermissionName, role: Role): boolean {
+  return PERMISSIONS[permission].roles.includes(role)
+}
+
+/** What a subject is to whatever belongs to an owner, or runs as him. */
+export function roleTowards(subject: string, owner: string | undefined, entitlements: Entitlements): Role {
+  if (entitlements.mayAdminister(subject)) return 'administrator'
+  return owner !== undefined && entitlements.mayManageToken(subject, owner) ? 'manager' : 'user'
+}
+
+/** What a subject is to a token. */
+export function roleTowardsToken(
+  subject: string,
+  { owner, editor }: PreviousToken & { readonly owner?: string },
+  entitlements: Entitlements,
+): Role {
+  const role = roleTowards(subject, owner, entitlements)
+  return role === 'user' && editor !== undefined && editor === entitlements.nameOf(subject) ? 'editor' : role
+}

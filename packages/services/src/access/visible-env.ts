@@ -1,0 +1,30 @@
+import { mayReadTokenEnv } from './env-access.ts'
+import type { Entitlements } from './entitlements.ts'
+import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
+
+/** What others see of a value. No token can be written with it: a copy made by who may not read it is no copy. */
+export const HIDDEN = '<hidden>'
+
+/** Whose eyes a token is seen with. */
+export interface TokenViewer {
+  /** Undefined: nobody who is known. */
+  readonly requester: string | undefined
+  readonly entitlements: Entitlements
+}
+
+/** People keep secrets in `env`: others see the names of its variables, not their values. */
+export function hideEnv<Description extends Pick<PreviousToken, 'env'>>(description: Description): Description {
+  const { env } = description
+  if (env === undefined) return description
+  return { ...description, env: Object.fromEntries(Object.keys(env).map(name => [name, HIDDEN])) }
+}
+
+/** A token with its history as somebody may see it. Who may see its variables now may see former ones. */
+export function visibleToken(record: TokenRecord, { requester, entitlements }: TokenViewer): TokenRecord {
+  return mayReadTokenEnv(requester, record, entitlements) ? record : hideAll(record)
+}
+
+function hideAll<Version extends PreviousToken>(version: Version): Version {
+  const hidden = hideEnv(version)
+  return version.previous === undefined ? hidden : { ...hidden, previous: hideAll(version.previous) }
+}

@@ -1,0 +1,47 @@
+import { integerBetween, nameText, numberWhere, oneOf, oneOfOrNull, type ValueCheck } from '../values/value-checks.ts'
+
+/** Names of applications, users and versions: they travel in headers and log lines. */
+export const NAME_CHARS_MAX = 256
+const PROTOS = ['http', 'https', 'h2', 'h2c']
+
+export const checkName: ValueCheck = nameText(NAME_CHARS_MAX)
+export const checkProto: ValueCheck = oneOf(PROTOS)
+export const checkProtoOrNull: ValueCheck = oneOfOrNull(PROTOS)
+export const checkPositive: ValueCheck = numberWhere(value => value > 0, 'a positive number')
+export const checkOpenFraction: ValueCheck = numberWhere(
+  value => value > 0 && value < 1,
+  'a number greater than 0 and less than 1',
+)
+export const checkPortIndex: ValueCheck = integerBetween(0, 9)
+
+export const checkCommandType: ValueCheck = (value, name) => {
+  const problem = checkName(value, name)
+  if (problem !== undefined) return problem
+  return value === 'shell' || value === 'docker' ? undefined : `Command type ${value} is not supported`
+}
+
+const METRIC_GROUP = /^[a-z][a-z0-9]*(?:[_-][a-z0-9]+)*$/
+
+export const checkMetricGroup: ValueCheck = (value, name) => {
+  const isValid = typeof value === 'string' && value.length >= 2 && value.length <= 32 && METRIC_GROUP.test(value)
+  if (isValid) return undefined
+  return `${name} must be 2 to 32 characters: lower-case letters and digits, first a letter, with single _ or - between.`
+}
+
+const HOST_CHARS_MAX = 255
+const HOST = /^(?:[a-z0-9_](?:[a-z0-9_.-]*[a-z0-9_])?|\[[0-9a-f:.]+\])(?::\d{1,5})?$/i
+
+/** It becomes a `Host` field as it is. */
+export const checkHost: ValueCheck = (value, name) => {
+  if (typeof value === 'string' && value.length <= HOST_CHARS_MAX && HOST.test(value)) return undefined
+  return `${name} must be a host name or an address of at most ${HOST_CHARS_MAX} characters, and may have a port: localhost:8080.`
+}
+
+const URL_CHARS_MAX = 2048
+
+/** It becomes the target of a request line, so nothing may end that line. */
+export const checkUrlPath: ValueCheck = (value, name) => {
+  const isValid = typeof value === 'string' && value.length <= URL_CHARS_MAX && /^\/[\x21-\x7e]*$/.test(value)
+  if (isValid) return undefined
+  return `${name} must be a path: / and visible ASCII characters (percent-encode others), at most ${URL_CHARS_MAX}.`
+}

@@ -1,0 +1,40 @@
+import type { ServicesConfig } from '../config.ts'
+import { foldHost } from './host-token.ts'
+import type { TokenError } from './token.ts'
+import { tokenError } from './token-name.ts'
+
+/** A live token and whose it is. */
+export interface OwnedName {
+  readonly token: string
+  readonly owner: string
+}
+
+/**
+ * Why a new token cannot have its name: a host that means it would mean Waiter itself, or a token of somebody else. Undefined:
+ * it can.
+ *
+ * @param sameHost live tokens that hosts with this name may mean (`hostKey`)
+ */
+export function findNameConflict(
+  { token, owner }: OwnedName,
+  sameHost: readonly OwnedName[],
+  config: ServicesConfig,
+): TokenError | undefined {
+  const host = foldHost(token)
+  if (config.waiterHostnames.includes(host) || host === config.machineHostname)
+    return tokenError(403, 'Token name is reserved', { token })
+  const other = sameHost.find(one => one.owner !== owner)?.token
+  if (other === undefined) return undefined
+  return tokenError(
+    403,
+    `The name ${token} is taken: ${ruleOf(token, other)}, so it is the same as ${other}, which belongs to somebody else. ` +
+      'Choose another name.',
+    { token, 'taken-by': other },
+  )
+}
+
+function ruleOf(token: string, other: string): string {
+  if (token.toLowerCase() === other.toLowerCase()) return 'host names ignore capitals'
+  if (foldHost(token) === foldHost(other)) return 'host names ignore a dot at their end'
+  return 'NAME.localhost also reaches the token NAME'
+}

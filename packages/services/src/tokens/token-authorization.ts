@@ -1,0 +1,106 @@
+import type { ServicesConfig } from '../config.ts'
+import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
+import type { Entitlements } from '../access/entitlements.ts'
+import { isPermitted, roleTowards, roleTowardsToken } from '../access/permissions.ts'
+import type { TokenError, TokenRecord } from './token.ts'
+import { tokenError } from './token-name.ts'
+
+export interface TokenAuthorizationInput {
+  readonly token: string
+  /** The stored token; undefined when there is none or it is deleted. */
+  readonly live: TokenRecord | undefined
+  /** The editable part as it would be stored, owner included. */
+  readonly edited: JsonObject
+  readonly owner: string
+  readonly isAdminMode: boolean
+  readonly ifMatch?: string | undefined
+  /** His principal. */
+  readonly requester: string
+  readonly countLiveTokens: (owner: string) => number
+  readonly entitlements: Entitlements
+  readonly config: ServicesConfig
+}
+
+/** May the requester write this token? Undefined: yes. */
+export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError | undefined {
+  if (input.isAdminMode) return authorizeAdmin(input)
+  const { token, owner, entitlements } = input
+  const refusal = input.live === undefined ? authorizeNew(input) : authorizeChange(input, input.live)
+  if (refusal !== undefined) return refusal
+  const runAsUser = concreteRunAsUser(input)
+  if (runAsUser === undefined) return undefined
+  if (!entitlements.mayRunAs(owner, runAsUser))
+    return tokenError(403, `Owner '${owner}' cannot run as user '${runAsUser}'`, { token })
+  const { live, requester } = input
+  const isEditor = live !== undefined && !isPermitted('hand-over', roleTowardsToken(requester, live, entitlements))
+  // Also when an owner gives his token away: nobody has his commands run as the next one.
+  return isEditor ? undefined : findForeignRunAsUser(input)
+}
+
+function authorizeAdmin({ token, live, ifMatch, requester, entitlements }: TokenAuthorizationInput) {
+  if (!isPermitted('administrator', roleTowards(requester, undefined, entitlements))) {
+    return tokenError(403, 'Cannot administer token', { 'authenticated-user': entitlements.nameOf(requester), token })
+  }
+  if (live === undefined || ifMatch !== undefined) return undefined
+  return tokenError(400, 'Must specify if-match header for admin mode token updates', { token })
+}
+
+function authorizeNew(input: TokenAuthorizationInput): TokenError | undefined {
+  const { token, owner, requester, entitlements, config } = input
+  const details = { 'authenticated-user': entitlements.nameOf(requester), token }
+  if (!entitlements.mayRunAs(requester, owner)) {
+    return tokenError(403, `Cannot create token as provided owner: ${owner}`, details)
+  }
+  const foreign = findForeignRunAsUser(input)
+  if (foreign !== undefined) return foreign
+  const limit = config.token.liveTokensPerOwnerMax
+  if (input.countLiveTokens(owner) < limit) return undefined
+  return tokenError(
+    403,
+    `You have reached the limit of number of tokens allowed. ${owner} owns ${limit} tokens; delete one first, or ` +
+      'ask an administrator to raise token-config.limit-per-owner.',
+    { limit, owner, token },
+  )
+}
+
+const NOT_FOR_EDITORS = ['editor', 'owner', 'run-as-user']
+
+function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): TokenError | undefined {
+  const { token, requester, entitlements } = input
+  const role = roleTowardsToken(requester, live, entitlements)
+  if (isPermitted('hand-over', role)) return undefined
+  if (!isPermitted('change-token', role)) {
+    return tokenError(
+      403,
+      `Cannot update token (${token} is owned by ${live.owner}; its owner, its editor and administrators may change it)`,
+      { 'authenticated-user': entitlements.nameOf(requester), owner: live.owner, token },
+    )
+  }
+  const changed = NOT_FOR_EDITORS.find(
+    key => !isEqual(ownValue(live as unknown as JsonObject, key), ownValue(input.edited, key)),
+  )
+  return changed === undefined
+    ? undefined
+    : tokenError(403, `Not allowed to edit parameter ${changed}`, {
+        'authenticated-user': entitlements.nameOf(requester),
+        token,
+      })
+}
+
+function findForeignRunAsUser(input: TokenAuthorizationInput): TokenError | undefined {
+  const { token, requester, entitlements } = input
+  const runAsUser = concreteRunAsUser(input)
+  if (runAsUser === undefined || entitlements.mayRunAs(requester, runAsUser)) return undefined
+  const user = entitlements.nameOf(requester)
+  const details = { 'authenticated-user': user, token }
+  return tokenError(403, `Authenticated user '${user}' cannot run as user '${runAsUser}'`, details)
+}
+
+function isEqual(before: unknown, after: unknown): boolean {
+  return canonicalJson(before ?? null) === canonicalJson(after ?? null)
+}
+
+function concreteRunAsUser({ edited }: TokenAuthorizationInput): string | undefined {
+  const runAsUser = ownValue(edited, 'run-as-user')
+  return typeof runAsUser === 'string' && runAsUser !== '*' ? runAsUser : undefined
+}

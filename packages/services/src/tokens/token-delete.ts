@@ -1,0 +1,71 @@
+import { err, type Millis, ok, type Result } from '@waiter/base'
+import type { ServicesConfig } from '../config.ts'
+import type { Entitlements } from '../access/entitlements.ts'
+import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
+import { findUnmetCondition, type Preconditions } from './preconditions.ts'
+import type { TokenError, TokenRecord } from './token.ts'
+import { tokenEtag } from './token-etag.ts'
+import { tokenError } from './token-name.ts'
+import { truncateHistory } from './token-record.ts'
+
+export interface TokenDeleteInput extends Preconditions {
+  readonly token: string
+  readonly existing: TokenRecord | undefined
+  /** Query parameter `hard-delete=true`: forget the token and its history. Administrators only. */
+  readonly isHardDelete: boolean
+  /** His principal. */
+  readonly requester: string
+  readonly nowMs: Millis
+  readonly entitlements: Entitlements
+  readonly config: ServicesConfig
+}
+
+/** What a deletion comes to. Apply it only if `existing` is still what is stored. */
+export type TokenDeleteDecision = {
+  /** The version that is gone. */
+  readonly etag: string
+  /** The answer's body. */
+  readonly body: { readonly delete: string; readonly 'hard-delete': boolean; readonly success: true }
+  readonly operationResult: 'token-deleted'
+} & ({ readonly kind: 'soft-deleted'; readonly record: TokenRecord } | { readonly kind: 'hard-deleted' })
+
+/** Decides a `DELETE /token`. */
+export function decideTokenDelete(input: TokenDeleteInput): Result<TokenDeleteDecision, TokenError> {
+  const { token, existing, isHardDelete } = input
+  if (existing === undefined || (existing.deleted === true && !isHardDelete)) {
+    return err(tokenError(404, `Token ${token} does not exist`, { token }))
+  }
+  const refusal = findRefusal(input, existing)
+  if (refusal !== undefined) return err(refusal)
+  const answer = {
+    etag: tokenEtag(existing),
+    body: { delete: token, 'hard-delete': isHardDelete, success: true },
+    operationResult: 'token-deleted',
+  } as const
+  if (isHardDelete) return ok({ kind: 'hard-deleted', ...answer })
+  const history = truncateHistory(existing, input.config.token.historyLengthMax)
+  const record: TokenRecord = {
+    ...existing,
+    deleted: true,
+    'last-update-time': input.nowMs,
+    'last-update-user': input.entitlements.nameOf(input.requester),
+    ...(history === undefined ? {} : { previous: history }),
+  }
+  return ok({ kind: 'soft-deleted', record, ...answer })
+}
+
+function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError | undefined {
+  const { token, isHardDelete, ifMatch, requester, entitlements } = input
+  const details = { 'authenticated-user': entitlements.nameOf(requester), token }
+  const role = roleTowardsToken(requester, existing, entitlements)
+  if (isHardDelete) {
+    if (!isPermitted('administrator', role)) return tokenError(403, 'Cannot hard-delete token', details)
+    if (ifMatch === undefined && existing.deleted !== true) {
+      return tokenError(400, 'Must specify if-match header for token hard deletes', details)
+    }
+  } else if (!isPermitted('hand-over', role)) {
+    return tokenError(403, 'User not allowed to delete token', { ...details, owner: existing.owner })
+  }
+  // Whoever forgets a deleted token means it as it is.
+  return findUnmetCondition(input, { token, etag: tokenEtag(existing), isPresent: true })
+}

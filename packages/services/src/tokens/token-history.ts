@@ -1,0 +1,64 @@
+import { ok, type Result } from '@waiter/base'
+import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
+import { formerVersions, latestUpdateMs } from '../versions/former-versions.ts'
+import { formatIsoTime } from '../values/iso-time.ts'
+import type { JsonObject } from '../values/json.ts'
+import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
+import { hideEnv } from '../access/visible-env.ts'
+import { type FindWithdrawals, findWithdrawal, type WithdrawalCode } from '../versions/withdrawal.ts'
+
+/** One element of the answer of `GET /token-history`. */
+export interface TokenHistoryEntry {
+  readonly 'service-description': JsonObject
+  readonly 'service-id': string
+  /** What changed: always a token here. */
+  readonly 'source-component': 'token'
+  readonly 'update-time': string | null
+  /** Why it does not serve any more, if it turned out bad. */
+  readonly withdrawn?: { readonly code: WithdrawalCode; readonly reason: string; readonly time: string }
+}
+
+/** Entries of `GET /token-history` when the query says nothing. */
+export const TOKEN_HISTORY_LENGTH_DEFAULT = 10
+
+export interface TokenHistoryOptions {
+  /** May whoever asks read the values of the token's variables? */
+  readonly isReader: boolean
+  readonly lengthMax: number
+  readonly findWithdrawals: FindWithdrawals
+}
+
+/** What a token has meant, newest first; versions that describe no whole service (any more) are left out. */
+export function renderTokenHistory(
+  input: ResolveInput,
+  options: TokenHistoryOptions,
+): Result<readonly TokenHistoryEntry[], DescriptorError> {
+  const latest = resolveDescriptor(input)
+  if (!latest.ok) return latest
+  const { lengthMax } = options
+  const entries = [renderEntry(latest.value, options)]
+  for (const { descriptor } of formerVersions(latest.value, input)) {
+    if (entries.length >= lengthMax) break
+    entries.push(renderEntry(descriptor, options))
+  }
+  return ok(entries.slice(0, lengthMax))
+}
+
+function renderEntry(descriptor: Descriptor, { isReader, findWithdrawals }: TokenHistoryOptions): TokenHistoryEntry {
+  const { core, serviceId } = descriptor
+  const updatedMs = latestUpdateMs(descriptor)
+  const withdrawn = findWithdrawal(descriptor, findWithdrawals)
+  return {
+    'service-description': {
+      ...(isReader ? core : hideEnv(core)),
+      ...(core.image === undefined ? {} : { 'image-effective': core.image }),
+      ...(core.version === undefined ? {} : { 'version-effective': core.version }),
+    },
+    'service-id': serviceId,
+    'source-component': 'token',
+    'update-time': updatedMs === undefined || Number.isNaN(updatedMs) ? null : formatIsoTime(updatedMs),
+    ...(withdrawn === undefined
+      ? {}
+      : { withdrawn: { code: withdrawn.code, reason: withdrawn.reason, time: formatIsoTime(withdrawn.atMs) } }),
+  }
+}

@@ -1,0 +1,83 @@
+import type { Millis } from '@waiter/base'
+import type { ServiceDescription } from '../description/description.ts'
+import type { TrafficSplit } from '../versions/traffic-split.ts'
+
+/** One rule of `cors-rules`: which origins may call which paths with which methods. Patterns match the whole text. */
+export interface CorsRule {
+  readonly 'origin-regex': string
+  readonly 'target-path-regex'?: string
+  readonly methods?: readonly string[]
+}
+
+/** How a token's services relate to other tokens with the same description. */
+export type ServiceMapping = 'default' | 'exclusive' | 'legacy'
+
+/** What users say about a token itself, beside the service parameters. Wire names. */
+export interface TokenUserMetadata {
+  readonly 'cors-rules'?: readonly CorsRule[]
+  /** May edit everything but `editor`, `owner` and `run-as-user`. */
+  readonly editor?: string
+  readonly 'fallback-period-secs'?: number
+  /** False: the service finds Waiter's credentials in `authorization`, in place of the client's own. */
+  readonly 'forward-authorization'?: boolean
+  readonly 'https-redirect'?: boolean
+  readonly maintenance?: { readonly message: string }
+  readonly owner?: string
+  /** The application answers paths on its own host that are Waiter's otherwise, `/token` for example. */
+  readonly 'own-paths'?: boolean
+  readonly 'queue-timeout-ms'?: number
+  readonly 'service-mapping'?: ServiceMapping
+  readonly 'socket-timeout-ms'?: number
+  readonly 'stale-timeout-mins'?: number
+  readonly 'streaming-timeout-ms'?: number
+  /** Which share of the requests the newest version gets; the version before it gets the others. */
+  readonly 'traffic-split'?: TrafficSplit
+  /** False: a version that turns out bad goes on serving. */
+  readonly 'withdraw-bad-versions'?: boolean
+}
+
+/** What Waiter itself records about a token. */
+export interface TokenSystemMetadata {
+  readonly cluster: string
+  /**
+   * Absent in tokens that release ea603dc wrote, where it is only ever true: see `isOfFirstRelease`. All releases accept
+   * the field, backups and the syncer carry it, and their etags agree about it, which holds for no new field.
+   */
+  readonly deleted?: boolean
+  readonly 'last-update-time': Millis
+  readonly 'last-update-user': string
+  /** The name of the cluster that created the token; never changes. */
+  readonly root: string
+}
+
+/**
+ * A token as it is stored: flat, under wire names, keys of every nested map sorted. `previous` is the version before this
+ * one and holds its own `previous`, at most `historyLengthMax` deep.
+ */
+export type TokenRecord = ServiceDescription &
+  TokenUserMetadata &
+  TokenSystemMetadata & { readonly owner: string; readonly previous?: PreviousToken }
+
+/** A former version. One that an administrator copied from another cluster may lack anything. */
+export type PreviousToken = ServiceDescription &
+  TokenUserMetadata &
+  Partial<TokenSystemMetadata> & { readonly previous?: PreviousToken }
+
+/** Did release ea603dc store this version of a token? Its service may expect what that release sent. */
+export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
+  return deleted === undefined
+}
+
+/** One token that took part in a descriptor, with the version that was read. */
+export interface SourceToken {
+  readonly token: string
+  /** The token's etag. */
+  readonly version: string
+}
+
+/** An expected refusal of a token operation; the message is for the user, details go into the error answer. */
+export interface TokenError {
+  readonly status: number
+  readonly message: string
+  readonly details: Readonly<Record<string, unknown>>
+}

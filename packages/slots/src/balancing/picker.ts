@@ -1,0 +1,49 @@
+import type { Prng } from '@waiter/base'
+import type { LoadBalancing } from '@waiter/services'
+import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import { LeastLoadedPicker } from './least-loaded-picker.ts'
+import { RandomPicker } from './random-picker.ts'
+import { RankPicker } from './rank-picker.ts'
+
+/**
+ * Chooses among the instances that have a free slot. The machine tells it which those are; it answers without looking
+ * at the others, so that a grant costs the same with three instances as with three thousand.
+ */
+export interface Picker {
+  /** Forgets everything; `entries` are all that may be added from now on, each with a distinct `rank` below its count. */
+  reset(entries: readonly InstanceEntry[]): void
+  /** The instance got a free slot. */
+  add(entry: InstanceEntry): void
+  /** The instance has no free slot any more. */
+  remove(entry: InstanceEntry): void
+  /** The instance's number of used slots changed, and some are still free. */
+  touch(entry: InstanceEntry): void
+  pick(): InstanceEntry | undefined
+  /** The instance has answered after so long; `Infinity`: it failed, however soon. Absent: that does not matter. */
+  observe?(entry: InstanceEntry, latencyMs: number, isListed: boolean): void
+}
+
+const PICKERS: Readonly<Record<LoadBalancing, (prng: Prng) => Picker>> = {
+  oldest: () => new RankPicker(),
+  youngest: () => new RankPicker(),
+  random: prng => new RandomPicker(prng),
+  'least-loaded': prng => new LeastLoadedPicker(prng),
+}
+
+/** The picker for a way of load balancing. */
+export function createPicker(loadBalancing: LoadBalancing, prng: Prng): Picker {
+  return PICKERS[loadBalancing](prng)
+}
+
+/**
+ * The order of preference: fresh instances by age, then expired ones, the youngest first. Ties by id, so
+ * that all routers agree.
+ */
+export function compareByPreference(loadBalancing: LoadBalancing, a: InstanceEntry, b: InstanceEntry): number {
+  if (a.isExpired !== b.isExpired) return a.isExpired ? 1 : -1
+  const isYoungestFirst = a.isExpired || loadBalancing === 'youngest'
+  const byAge = isYoungestFirst ? b.startedAtMs - a.startedAtMs : a.startedAtMs - b.startedAtMs
+  if (byAge !== 0) return byAge
+  if (a.instanceId === b.instanceId) return 0
+  return a.instanceId < b.instanceId ? -1 : 1
+}
