@@ -3,34 +3,56 @@ const PURE = 'base|services|slots|scaling|raft-ts|gossip'
 const SHELLS = 'proxy|schedulers|store|control|router'
 const src = names => `^packages/(${names})/src`
 
-/** Folders of packages, from the top down. A folder imports only what is further down, types included. */
+/** Folders and files of packages, from the top down. Each imports only what is further down, types included. */
 const FLOORS = {
   control: ['leader', 'routers|versions|scheduler', 'state', 'services', 'agent', 'hosts|peers', 'rpc'],
   cluster: ['group|leading|host', 'decide'],
+  router: [
+    'router',
+    'api|stop-serving',
+    'pipeline',
+    'router-options',
+    'cluster',
+    'gates|request|reports',
+    'async|versions|gossip',
+    'services|auth',
+    'errors',
+    'access-log|client|metrics|questions|tokens',
+    'http|util',
+  ],
 }
 
 const noFolderImportsUpwards = Object.entries(FLOORS).flatMap(([name, floors]) =>
   floors.flatMap((floor, index) => {
-    const folder = `^packages/${name}/src/(${floor})/`
+    const folder = `^packages/${name}/src/(${floor})[/.]`
     const above = floors.slice(0, index).join('|')
     return [
       {
         name: `${name}-folders-import-downwards`,
         severity: 'error',
         from: { path: folder },
-        // `$1` is the folder itself: its neighbours on the same floor are none of its business.
+        // `$1` is the folder itself: it must not import its neighbours on the same floor.
         to: {
-          path: `^packages/${name}/src/(${[above, floor].filter(Boolean).join('|')})/`,
-          pathNot: `^packages/${name}/src/$1/`,
+          path: `^packages/${name}/src/(${[above, floor].filter(Boolean).join('|')})[/.]`,
+          pathNot: `^packages/${name}/src/$1[/.]`,
         },
       },
     ]
   }),
 )
 
+/** A new folder must get a floor. Otherwise no rule would apply to it. */
+const everyFolderHasAFloor = Object.entries(FLOORS).map(([name, floors]) => ({
+  name: `${name}-folders-are-listed-in-FLOORS`,
+  severity: 'error',
+  from: {},
+  to: { path: `^packages/${name}/src/(?!(${floors.join('|')}|generated)/)[^/]+/` },
+}))
+
 module.exports = {
   forbidden: [
     ...noFolderImportsUpwards,
+    ...everyFolderHasAFloor,
     {
       name: 'pure-knows-no-platform',
       comment: 'Pure packages take time, chance and input as parameters: no Node API, no npm package.',
@@ -103,7 +125,7 @@ module.exports = {
       comment: '`waiter up` starts the server: the command line may name its entry, and nothing else of it.',
       severity: 'error',
       from: { path: '^packages/([^/]+)/src' },
-      to: { path: '^packages/(server|cli|dashboard)/', pathNot: '^packages/$1/|^packages/server/src/index\\.ts$' },
+      to: { path: '^packages/(server|cli)/', pathNot: '^packages/$1/|^packages/server/src/index\\.ts$' },
     },
     {
       name: 'only-the-command-line-imports-the-server',

@@ -6,7 +6,7 @@ import { type OverridesRecord, STORE_PREFIXES, type SuspensionRecord, type Withd
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import { createApi } from './api/create-api.ts'
 import { createAsyncRequests } from './async/create-async-requests.ts'
-import { createAnswers } from './cluster/questions.ts'
+import { createAnswers } from './cluster/answers.ts'
 import { Drain } from './cluster/drain.ts'
 import { RouterGossip } from './gossip/router-gossip.ts'
 import { measureForPrometheus } from './reports/render-prometheus.ts'

@@ -3,6 +3,12 @@ import { OPINION_MS_MAX } from './lost-routers.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import type { RouterSession } from '../state/router-session.ts'
 
+/** What the leader itself asks routers, by topic. */
+export interface LeaderQuestions {
+  /** Does this router reach another one by gossip? The leader asks before it declares that one dead. */
+  'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
+}
+
 /** Whether any attached router hears another one by gossip. Never rejects: without an answer, nobody does. */
 export async function isHeardByOthers(
   routerId: RouterId,
@@ -10,7 +16,10 @@ export async function isHeardByOthers(
   sessions: Iterable<RouterSession>,
 ): Promise<boolean> {
   try {
-    const question = { topic: 'hears-router', argumentJson: JSON.stringify({ routerId }) }
+    const question = {
+      topic: 'hears-router' satisfies keyof LeaderQuestions,
+      argumentJson: JSON.stringify({ routerId }),
+    }
     const { answers } = await questions.ask(sessions, question, OPINION_MS_MAX)
     return answers.some(({ answerJson }) => answerJson === 'true')
   } catch {

@@ -3,8 +3,9 @@ import type { WaiterHeaders } from '@waiter/services'
 import type { Authentication } from '../auth/authenticator.ts'
 import type { Identity } from '../client/identity.ts'
 import type { RequestError } from '../errors/error-response.ts'
+import { isCorsByToken } from '../gates/cors-gate.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import type { Pipeline } from '../pipeline/pipeline.ts'
-import type { HeaderPair } from '../gates/admission.ts'
 import { FOREIGN_HOST, FOREIGN_ORIGIN } from '../gates/foreign-pages.ts'
 
 /** Who may call a path of the API. */
@@ -25,8 +26,6 @@ const STARTING: ReadonlySet<string> = new Set(['/waiter-ping'])
 /** Its page is of the token's own host; it looks closer itself (`findConsentProblem`). */
 const CONSENT_PATH = '/waiter-consent'
 const COOKIE_PATH = '/waiter-auth'
-/** On a token's host, the token says who may read them. */
-const CORS_BY_TOKEN = /^\/(?:\.well-known\/auth|waiter-async\/v2)\//
 /** Only who was given one of these addresses knows it. */
 const BY_TICKET = /^\/waiter-async\/v2\//
 
@@ -34,11 +33,6 @@ export function accessOf(path: string): Access {
   if (BY_TOKEN.has(path)) return 'token'
   if (BY_TICKET.test(path)) return 'ticket'
   return OPEN.test(path) ? 'open' : 'user'
-}
-
-/** Do a token's `cors-rules` hold for this path of the API? */
-export function isCorsByToken(path: string): boolean {
-  return CORS_BY_TOKEN.test(path)
 }
 
 export type Entry =

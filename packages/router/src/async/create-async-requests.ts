@@ -1,12 +1,17 @@
+import type { Logger } from '@waiter/base'
+import type { AuthenticationSettings } from '../auth/create-authentication.ts'
 import { createSealedBox } from '../auth/sealed-box.ts'
 import { nextRequestId } from '../client/request-context.ts'
-import type { RouterOptions } from '../router-options.ts'
 import { askStatus } from './ask-status.ts'
 import { AsyncRequests } from './async-requests.ts'
 import { AsyncTickets, TICKET_CHARS_MAX } from './async-tickets.ts'
 
 /** Asynchronous requests of one router, with its clocks and its secrets. */
-export function createAsyncRequests(options: RouterOptions): AsyncRequests {
+export function createAsyncRequests(options: {
+  readonly routerId: string
+  readonly authentication: AuthenticationSettings
+  readonly log: Logger
+}): AsyncRequests {
   const box = createSealedBox({ ...options.authentication, purpose: 'async request', charsMax: TICKET_CHARS_MAX })
   return new AsyncRequests({
     routerId: options.routerId,

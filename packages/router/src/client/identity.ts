@@ -1,5 +1,5 @@
 import { createUserNames } from '@waiter/services'
-import { toHeaderValue } from '../request/debug-headers.ts'
+import { toHeaderValue } from '../http/headers.ts'
 
 /** How somebody proved who he is. */
 export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trusted-header' | 'jwt'

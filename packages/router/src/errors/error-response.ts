@@ -1,3 +1,4 @@
+import { WaiterError } from '@waiter/base'
 import type { OwnResponse } from '@waiter/proxy'
 import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
@@ -243,4 +244,11 @@ function linkTo(value: string): string {
 /** Turns URLs of an escaped text into links. */
 function linkUrls(escaped: string): string {
   return escaped.replace(/https?:\/\/[^\s<&]+/g, url => `<a href="${url}">${url}</a>`)
+}
+
+/** Makes a request error of whatever was thrown; unknown things become a 500 without their text. */
+export function toRequestError(error: unknown): RequestError {
+  if (error instanceof WaiterError)
+    return { status: error.status, message: error.message, details: { ...error.details, code: error.code } }
+  return { status: 500, message: 'Internal error: see the router log', details: { code: 'WTR_INTERNAL' } }
 }

@@ -1,12 +1,12 @@
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
-import type { HeaderPair } from '../gates/admission.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import { isGrpcRequest } from './grpc.ts'
 import { nextRequestId, type RequestContext } from '../client/request-context.ts'
-import type { RouterOptions } from '../router-options.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import { type ErrorContext, type RequestError, renderRequestError } from './error-response.ts'
-import { withMessages } from './messages.ts'
+import { type Messages, withMessages } from './messages.ts'
+import type { SupportInfo } from './support-info.ts'
 
 /** Caches must know that pages of other origins may get another answer, whoever asked first. */
 export const VARY: HeaderPair = ['vary', 'origin']
@@ -21,7 +21,10 @@ export interface ErrorAbout {
   readonly token?: string | undefined
 }
 
-export interface OwnAnswersOptions extends Pick<RouterOptions, 'version' | 'messages' | 'supportInfo'> {
+export interface OwnAnswersOptions {
+  readonly version: string
+  readonly messages: Messages
+  readonly supportInfo: readonly SupportInfo[]
   readonly tokens: Pick<TokenReplica, 'find'>
   /** The one user that everybody is; null when there are several. */
   readonly onlyPrincipal: string | null

@@ -6,14 +6,13 @@ import type { Identity } from '../client/identity.ts'
 import type { RequestAuthentication } from '../auth/request-authentication.ts'
 import type { RequestError } from '../errors/error-response.ts'
 import type { ClientFacts } from '../client/client-facts.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import type { CorsGate } from './cors-gate.ts'
 import type { Requester, Selection } from '../versions/descriptor-cache.ts'
 import { FOREIGN_HOST, FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
 import type { Interstitials } from './interstitials.ts'
 import type { RequestContext } from '../client/request-context.ts'
 import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
-
-export type HeaderPair = readonly [name: string, value: string]
 
 /** What the gates before a service say about one request. */
 export type Admission =

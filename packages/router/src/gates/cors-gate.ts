@@ -10,8 +10,8 @@ import {
   preflightHeaders,
   ruleFor,
 } from '@waiter/services'
-import type { HeaderPair } from './admission.ts'
 import type { RequestError } from '../errors/error-response.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import type { ForeignPages } from './foreign-pages.ts'
 import { isForm } from '../http/form.ts'
 
@@ -148,4 +148,12 @@ function isNavigationByForm({ head }: Exchange): boolean {
 
 function refusal(reason: string, errorClass: string, advice: Readonly<Record<string, unknown>> = {}): RequestError {
   return { status: 403, message: 'Cross-origin request not allowed', errorClass, details: { reason, ...advice } }
+}
+
+/** On a token's host, the token says who may read them. */
+const CORS_BY_TOKEN = /^\/(?:\.well-known\/auth|waiter-async\/v2)\//
+
+/** Do a token's `cors-rules` hold for this path of the API? */
+export function isCorsByToken(path: string): boolean {
+  return CORS_BY_TOKEN.test(path)
 }

@@ -1,4 +1,3 @@
-import { WaiterError } from '@waiter/base'
 import type { Exchange, RequestHead } from '@waiter/proxy'
 import {
   computeRequestTimeouts,
@@ -15,21 +14,21 @@ import {
 import type { StoreMirror } from '@waiter/store/port'
 import type { AccessLog, MeantService, RequestType } from '../access-log/access-log.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
-import { isCorsByToken } from '../api/api-access.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
+import { type RequestError, toRequestError } from '../errors/error-response.ts'
 import { CONSENT_CHARS_MAX, Consents } from '../gates/consents.ts'
 import { createAuthentication } from '../auth/create-authentication.ts'
 import type { Identity } from '../client/identity.ts'
 import type { RequestAuthentication } from '../auth/request-authentication.ts'
 import { createSealedBox } from '../auth/sealed-box.ts'
-import type { RequestError } from '../errors/error-response.ts'
 import { type ErrorAbout, OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
-import { type Admission, AdmissionGates, type HeaderPair, type Visit } from '../gates/admission.ts'
+import { type Admission, AdmissionGates, type Visit } from '../gates/admission.ts'
+import { CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import { BackendFields } from '../request/backend-fields.ts'
 import { classifyRequest } from './classify.ts'
 import { type ClientFacts, createClientFacts } from '../client/client-facts.ts'
-import { CorsGate } from '../gates/cors-gate.ts'
 import { DescriptorCache, type Requester, type Resolution, type Selection } from '../versions/descriptor-cache.ts'
 import { ForeignPages } from '../gates/foreign-pages.ts'
 import { createPeerTest, ForwardedFields } from '../request/forwarded-fields.ts'
@@ -476,11 +475,4 @@ function namesOf({ authority, host }: RequestHead): readonly string[] {
 function isPerhapsNew({ discovery }: Selection): boolean {
   if (!discovery.ok) return discovery.error.kind === 'token-not-found'
   return discovery.value.source === 'host' && discovery.value.records.length === 0
-}
-
-/** Makes a request error of whatever was thrown; unknown things become a 500 without their text. */
-export function toRequestError(error: unknown): RequestError {
-  if (error instanceof WaiterError)
-    return { status: error.status, message: error.message, details: { ...error.details, code: error.code } }
-  return { status: 500, message: 'Internal error: see the router log', details: { code: 'WTR_INTERNAL' } }
 }

@@ -1,7 +1,6 @@
 import type { LeaderLink } from '@waiter/control'
 import type { ProxyStats } from '@waiter/proxy'
 import type { RouterGossip } from '../gossip/router-gossip.ts'
-import type { RouterOptions } from '../router-options.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import { renderMeter } from './render-service.ts'
@@ -9,7 +8,12 @@ import type { RouterMetrics } from '../metrics/router-metrics.ts'
 
 /** What the figures of a router are read from. */
 export interface MetricsSources {
-  readonly options: Pick<RouterOptions, 'nodeId' | 'routerId' | 'version' | 'worker'>
+  readonly options: {
+    readonly nodeId: string
+    readonly routerId: string
+    readonly version: string
+    readonly worker?: number | undefined
+  }
   readonly table: ServiceTable
   readonly tokens: TokenReplica
   readonly metrics: RouterMetrics

@@ -1,3 +1,4 @@
+import { toHeaderValue } from '../http/headers.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
 import type { RequestEnvironment } from './request-environment.ts'
 import { schemeOf } from '../http/scheme.ts'
@@ -41,14 +42,6 @@ export function debugRequestLines(
   for (const [name, value] of Object.entries(facts))
     if (value !== undefined && value !== null) lines += environment.renderHeader(name, toHeaderValue(String(value)))
   return lines
-}
-
-/** Percent-encodes what a header cannot carry: paths and user names may hold any character. */
-export function toHeaderValue(text: string): string {
-  return text
-    .toWellFormed()
-    .trim()
-    .replaceAll(/[^\x20-\x7e]+/g, encodeURIComponent)
 }
 
 /** What is known only once the backend answers. */

@@ -2,7 +2,7 @@ import type { Logger, ServiceId } from '@waiter/base'
 import type { LeaderLink } from '@waiter/control'
 import type { ServiceDescription } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
-import { askRouters } from '../cluster/questions.ts'
+import { askRouters } from '../questions/questions.ts'
 import type { ServiceTable } from './service-table.ts'
 
 /** Descriptions that somebody asked for by `/service-id` and that perhaps never run; the oldest go. */

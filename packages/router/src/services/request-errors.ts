@@ -4,7 +4,6 @@ import type { ServiceFailure } from '@waiter/slots'
 import type { RequestError } from '../errors/error-response.ts'
 import { startFacts } from '../errors/visible-details.ts'
 import type { ServiceRuntime } from './service-runtime.ts'
-import type { Resolution } from '../versions/descriptor-cache.ts'
 
 /** No slot came in time: says how long it waited and where to look. */
 export function queueTimeoutError(runtime: ServiceRuntime, queueTimeoutMs: number): RequestError {
@@ -162,7 +161,10 @@ export function requestErrorOf(error: DescriptorError): RequestError {
 }
 
 /** The token's owner took it down. */
-export function maintenanceError({ token, owner, message }: Maintenance): Resolution & { readonly ok: false } {
+export function maintenanceError({ token, owner, message }: Maintenance): {
+  readonly ok: false
+  readonly error: DescriptorError
+} {
   const details = { token, owner }
   return { ok: false, error: { kind: 'forbidden', status: 503, message, errorClass: 'waiter.Maintenance', details } }
 }

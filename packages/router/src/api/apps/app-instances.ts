@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { InstanceSignal } from '@waiter/control'
 import { z } from 'zod'
-import { askRouters, type GoalState } from '../../cluster/questions.ts'
+import { askRouters, type GoalState } from '../../questions/questions.ts'
 import { type ApiParts, answer, leaderOf, requireManager } from '../api-context.ts'
 import { findService } from './apps.ts'
 import type { Endpoints } from '../contract/endpoint.ts'

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { askRouters } from '../../cluster/questions.ts'
+import { askRouters } from '../../questions/questions.ts'
 import {
   type ApiCall,
   type ApiParts,

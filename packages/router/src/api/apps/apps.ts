@@ -1,7 +1,7 @@
 import type { ServiceView } from '@waiter/control'
 import { mayInspect, type ServiceDescription } from '@waiter/services'
 import { z } from 'zod'
-import { askRouters } from '../../cluster/questions.ts'
+import { askRouters } from '../../questions/questions.ts'
 import { aggregateMetrics } from '../../reports/aggregate.ts'
 import {
   type ApiCall,

@@ -1,8 +1,8 @@
 import { computeHealthCheckTarget, type Descriptor, healthCheckHost } from '@waiter/services'
 import { QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
-import { askRouters } from '../../cluster/questions.ts'
 import type { RequestError } from '../../errors/error-response.ts'
 import { visibleDetails } from '../../errors/visible-details.ts'
+import { askRouters } from '../../questions/questions.ts'
 import type { Resolution } from '../../versions/descriptor-cache.ts'
 import {
   queueTimeoutError,

@@ -1,21 +1,14 @@
 import { WaiterError } from '@waiter/base'
 import type { MembersView } from '@waiter/control'
 import { z } from 'zod'
-import { askRouters } from '../../cluster/questions.ts'
+import type { ClusterLink } from '../../cluster/cluster-link.ts'
+import { askRouters } from '../../questions/questions.ts'
 import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, text } from '../contract/query.ts'
 
 /** Routers of a node answer at once. */
 const TELL_TIMEOUT_MS = 2_000
-
-/** The control nodes, as the API needs them. */
-export interface ClusterLink {
-  members(): Promise<MembersView>
-  transferLeader(nodeId: string): Promise<void>
-  /** Resolves when it is noted. */
-  leave(nodeId: string, force: boolean): Promise<void>
-}
 
 const membersSchema: z.ZodType<Readonly<Record<string, unknown>>> = z.strictObject({
   'answered-by': z.string(),

@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { z } from 'zod'
-import { askRouters } from '../../cluster/questions.ts'
+import { askRouters } from '../../questions/questions.ts'
 import { type ApiParts, leaderOf, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, integer, text } from '../contract/query.ts'

@@ -1,6 +1,7 @@
-import type { AnswerQuestion, LeaderLink, RouterAnswers } from '@waiter/control'
+import type { AnswerQuestion } from '@waiter/control'
 import type { ServiceDescription } from '@waiter/services'
 import type { AsyncRequests } from '../async/async-requests.ts'
+import type { GoalState, Questions, UsageRow } from '../questions/questions.ts'
 import type { Drain } from './drain.ts'
 import type { RouterGossip } from '../gossip/router-gossip.ts'
 import { renderServiceMetrics } from '../reports/render-service.ts'
@@ -8,58 +9,6 @@ import type { ServiceTable } from '../services/service-table.ts'
 
 /** While somebody waits for a service that this router has not heard of, the leader is asked for it this often. */
 const FOLLOW_EVERY_MS = 1_000
-
-/** What a service is waited for to be. */
-export type GoalState = 'deleted' | 'exist' | 'healthy'
-
-interface Questions {
-  /** Overrides and suspension changed: read them anew. */
-  refresh: { readonly argument: { readonly serviceId: string }; readonly answer: true }
-  /** Wait until the service is what it is to be. */
-  await: { readonly argument: AwaitArgument; readonly answer: AwaitAnswer }
-  /** What this router measured of a service; null: it knows none of that name. */
-  metrics: { readonly argument: { readonly serviceId: string }; readonly answer: Record<string, unknown> | null }
-  /** The core description of a service; null: this router does not know it. */
-  description: { readonly argument: { readonly serviceId: string }; readonly answer: ServiceDescription | null }
-  /** Row per service of what this router counts. */
-  usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }
-  /** Does this router keep the slot of this asynchronous request? */
-  'async-held': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
-  /** The client of an asynchronous request was told that it is over; true: its slot was kept here. */
-  'async-complete': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
-  /** Does this router hear another one by gossip? The leader does not, and asks before it gives that one up. */
-  'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
-  /** The node's routers are about to go; every worker of the node says so. */
-  drain: {
-    readonly argument: { readonly nodeId: string; readonly timeoutMs: number; readonly isCrash: boolean }
-    readonly answer: boolean
-  }
-  /** They serve again; every worker of the node says so. */
-  undrain: { readonly argument: { readonly nodeId: string }; readonly answer: boolean }
-}
-
-interface AwaitArgument {
-  readonly serviceId: string
-  readonly goal: GoalState
-  readonly timeoutMs: number
-}
-
-interface AwaitAnswer {
-  readonly isReached: boolean
-  readonly exists: boolean
-  readonly isHealthy: boolean
-}
-
-/** One service's figures on one router, as `/state` shows them. */
-export interface UsageRow {
-  readonly 'last-request-time': string
-  readonly outstanding: number
-  readonly 'slots-available': number
-  readonly 'slots-in-use': number
-  readonly 'slots-received': number
-  readonly total: number
-  readonly 'waiting-for-available-instance': number
-}
 
 /** What a router knows that answers questions. */
 export interface QuestionParts {
@@ -127,23 +76,6 @@ export function createAnswers({
   return async (topic, argument) => {
     const answer = Object.hasOwn(answers, topic) ? answers[topic as keyof Questions] : undefined
     return answer === undefined ? null : await answer(argument as never)
-  }
-}
-
-/** Asks every router, this one included; those that said something, and those that did not in time. */
-export async function askRouters<Topic extends keyof Questions>(
-  link: Pick<LeaderLink, 'askRouters'>,
-  topic: Topic,
-  argument: Questions[Topic]['argument'],
-  timeoutMs: number,
-): Promise<{
-  readonly answers: ReadonlyMap<string, Questions[Topic]['answer']>
-  readonly silentRouterIds: RouterAnswers['silentRouterIds']
-}> {
-  const { answers, silentRouterIds } = await link.askRouters(topic, argument, timeoutMs)
-  return {
-    answers: new Map(answers.map(({ routerId, answer }) => [routerId, answer as Questions[Topic]['answer']])),
-    silentRouterIds,
   }
 }
 
