@@ -40,7 +40,7 @@ export interface Permission {
  */
 export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
   public: { to: 'read `/`, `/status`, `/metrics`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
-  user: { to: 'read tokens, services, `/state` and `/settings`; create tokens; run commands of his own', roles: USERS },
+  user: { to: 'read tokens, services, `/state` and `/settings`; create tokens; run their own commands', roles: USERS },
   use: { to: 'use a service', roles: ['permitted'] },
   'read-env': { to: "read the values of a token's `env`", roles: EDITORS },
   'change-token': { to: 'change a token', roles: EDITORS },

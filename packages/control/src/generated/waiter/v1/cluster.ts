@@ -23,7 +23,7 @@ export const protobufPackage = "waiter.v1";
 export const protobufFileName = "waiter/v1/cluster.proto";
 
 export interface ProposeRequest {
-  /** As the replicated map understands it (packages/raft-ts). */
+  /** An encoded command of the replicated map (packages/raft-ts). */
   command: Uint8Array;
   timeoutMs: number;
 }
@@ -49,9 +49,9 @@ export interface WatchLeaderRequest {
 }
 
 export interface WatchLeaderResponse {
-  /** A lower one than heard before is old news. */
+  /** A message with a lower term than an earlier one is outdated. */
   term: number;
-  /** Node id; empty: nobody leads, as far as this node knows. */
+  /** Node id. Empty if this node knows no leader. */
   leaderId: string;
   /** Where routers reach it. */
   address: string;
@@ -60,15 +60,15 @@ export interface WatchLeaderResponse {
   membersVersion: number;
 }
 
-/** Where a control node is. */
+/** The addresses of a control node. */
 export interface MemberAddress {
   id: number;
   nodeId: string;
   hostId: string;
-  /** Where nodes call it, and where members reach its log. */
+  /** Its addresses for gRPC and for Raft. */
   grpc: string;
   raft: string;
-  /** Since when it is there, in epoch milliseconds of its own clock: the later one counts. */
+  /** When it got these addresses, in epoch milliseconds of its own clock. The later entry wins. */
   sinceMs: number;
 }
 
@@ -76,7 +76,7 @@ export interface ListMembersRequest {
 }
 
 export interface ListMembersResponse {
-  /** Who answers. */
+  /** The node that answers. */
   nodeId: string;
   term: number;
   /** Node id; empty: none is known. */
@@ -85,7 +85,7 @@ export interface ListMembersResponse {
   /** The last entry that this node knows to be on a majority, and the last one that it has applied. */
   commitIndex: number;
   appliedIndex: number;
-  /** Told by the leader only. */
+  /** Only the leader sets this. */
   hosts: HostState[];
   routers: RouterState[];
 }
@@ -95,7 +95,7 @@ export interface RouterState {
   routerId: string;
   nodeId: string;
   httpUrl: string;
-  /** It is left out. */
+  /** The router is draining. */
   drains: boolean;
 }
 
@@ -120,16 +120,16 @@ export interface ClusterMember {
   /** voter, learner (receives everything, does not count), or leaving (counts until the present change is complete). */
   role: string;
   leads: boolean;
-  /** Told by the leader only: the last entry that this member is known to have, and whether it was heard lately. */
+  /** Only the leader sets these: the member's last known entry, and whether it was reachable recently. */
   matchIndex: number;
   active: boolean;
-  /** The host it runs on: of a data directory, for ever. */
+  /** The id of its host. It belongs to the data directory and never changes. */
   hostId: string;
   /** The release that it runs. */
   release: string;
-  /** Told by the leader only: since when it has not been heard, in milliseconds; 0: it is. */
+  /** Only the leader sets this: for how many milliseconds the member has been unreachable. 0 if it is reachable. */
   silentMs: number;
-  /** It is to leave, and does as soon as nothing is lost by it. */
+  /** The member is marked for removal. It is removed as soon as that is safe. */
   isLeaving: boolean;
 }
 
@@ -140,11 +140,11 @@ export interface TransferLeaderRequest {
 export interface TransferLeaderResponse {
 }
 
-/** Who calls, for those who can only work with their like. */
+/** Describes the caller, so that incompatible nodes can be refused. */
 export interface Caller {
-  /** Of this service; different ones cannot be members of one group. */
+  /** The version of this protocol. All members of a group must have the same. */
   protocol: number;
-  /** Of the software, for messages. */
+  /** The release of Waiter, for error messages. */
   release: string;
   /** Name of the cluster. */
   cluster: string;
@@ -163,9 +163,9 @@ export interface JoiningNode {
 }
 
 export interface JoinResponse {
-  /** Names the group for ever. */
+  /** The permanent id of the group. */
   group: string;
-  /** Of the nodes, in their order. */
+  /** The ids of the nodes, in the order of the request. */
   ids: number[];
   members: MemberAddress[];
 }
@@ -178,13 +178,13 @@ export interface AnnounceRequest {
 
 export interface AnnounceResponse {
   members: MemberAddress[];
-  /** The group has let it go, for good. Only the leader says so. */
+  /** The member was removed from the group. Only the leader sets this. */
   isRemoved: boolean;
 }
 
 export interface LeaveRequest {
   nodeIds: string[];
-  /** Also nodes that are not heard of. */
+  /** Also removes unreachable nodes. */
   force: boolean;
 }
 
@@ -1669,10 +1669,10 @@ export const LeaveResponse: MessageFns<LeaveResponse> = {
   },
 };
 
-/** What every control node answers about the group of control nodes, and what they ask of each other. */
+/** Calls about the group of control nodes. Every control node serves them. */
 export type ClusterServiceService = typeof ClusterServiceService;
 export const ClusterServiceService = {
-  /** A member's command for the replicated store. Only the leader takes it; whoever asks tries again elsewhere. */
+  /** A member's command for the replicated store. Only the leader takes it; the caller retries at another node. */
   propose: {
     path: "/waiter.v1.ClusterService/Propose" as const,
     requestStream: false as const,
@@ -1682,7 +1682,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: ProposeResponse): Buffer => Buffer.from(ProposeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ProposeResponse => ProposeResponse.decode(value),
   },
-  /** Who leads, as far as this node knows: at once, then whenever it changes. */
+  /** Streams the leader that this node knows: at once, and after each change. */
   watchLeader: {
     path: "/waiter.v1.ClusterService/WatchLeader" as const,
     requestStream: false as const,
@@ -1692,7 +1692,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: WatchLeaderResponse): Buffer => Buffer.from(WatchLeaderResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchLeaderResponse => WatchLeaderResponse.decode(value),
   },
-  /** The members, as this node knows them; the leader knows how far each of them is. */
+  /** Lists the members. Only the leader knows their progress. */
   listMembers: {
     path: "/waiter.v1.ClusterService/ListMembers" as const,
     requestStream: false as const,
@@ -1714,7 +1714,7 @@ export const ClusterServiceService = {
       Buffer.from(TransferLeaderResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TransferLeaderResponse => TransferLeaderResponse.decode(value),
   },
-  /** Takes control nodes in, each under an id that no other ever had; without any, only says who the members are. */
+  /** Adds control nodes, each with an id that was never used. Without nodes, it only lists the members. */
   join: {
     path: "/waiter.v1.ClusterService/Join" as const,
     requestStream: false as const,
@@ -1724,7 +1724,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: JoinResponse): Buffer => Buffer.from(JoinResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): JoinResponse => JoinResponse.decode(value),
   },
-  /** A member tells where it is, and hears where the others are. */
+  /** A member sends its address and receives those of the others. */
   announce: {
     path: "/waiter.v1.ClusterService/Announce" as const,
     requestStream: false as const,
@@ -1734,7 +1734,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: AnnounceResponse): Buffer => Buffer.from(AnnounceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AnnounceResponse => AnnounceResponse.decode(value),
   },
-  /** Lets control nodes go: it is noted, and the leader does it. Only the leader takes it. */
+  /** Marks control nodes for removal. Only the leader accepts it, and removes them later. */
   leave: {
     path: "/waiter.v1.ClusterService/Leave" as const,
     requestStream: false as const,
@@ -1747,24 +1747,24 @@ export const ClusterServiceService = {
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
-  /** A member's command for the replicated store. Only the leader takes it; whoever asks tries again elsewhere. */
+  /** A member's command for the replicated store. Only the leader takes it; the caller retries at another node. */
   propose: handleUnaryCall<ProposeRequest, ProposeResponse>;
-  /** Who leads, as far as this node knows: at once, then whenever it changes. */
+  /** Streams the leader that this node knows: at once, and after each change. */
   watchLeader: handleServerStreamingCall<WatchLeaderRequest, WatchLeaderResponse>;
-  /** The members, as this node knows them; the leader knows how far each of them is. */
+  /** Lists the members. Only the leader knows their progress. */
   listMembers: handleUnaryCall<ListMembersRequest, ListMembersResponse>;
   /** Hands leadership to another voter. Only the leader can. */
   transferLeader: handleUnaryCall<TransferLeaderRequest, TransferLeaderResponse>;
-  /** Takes control nodes in, each under an id that no other ever had; without any, only says who the members are. */
+  /** Adds control nodes, each with an id that was never used. Without nodes, it only lists the members. */
   join: handleUnaryCall<JoinRequest, JoinResponse>;
-  /** A member tells where it is, and hears where the others are. */
+  /** A member sends its address and receives those of the others. */
   announce: handleUnaryCall<AnnounceRequest, AnnounceResponse>;
-  /** Lets control nodes go: it is noted, and the leader does it. Only the leader takes it. */
+  /** Marks control nodes for removal. Only the leader accepts it, and removes them later. */
   leave: handleUnaryCall<LeaveRequest, LeaveResponse>;
 }
 
 export interface ClusterServiceClient extends Client {
-  /** A member's command for the replicated store. Only the leader takes it; whoever asks tries again elsewhere. */
+  /** A member's command for the replicated store. Only the leader takes it; the caller retries at another node. */
   propose(
     request: ProposeRequest,
     callback: (error: ServiceError | null, response: ProposeResponse) => void,
@@ -1780,14 +1780,14 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ProposeResponse) => void,
   ): ClientUnaryCall;
-  /** Who leads, as far as this node knows: at once, then whenever it changes. */
+  /** Streams the leader that this node knows: at once, and after each change. */
   watchLeader(request: WatchLeaderRequest, options?: Partial<CallOptions>): ClientReadableStream<WatchLeaderResponse>;
   watchLeader(
     request: WatchLeaderRequest,
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchLeaderResponse>;
-  /** The members, as this node knows them; the leader knows how far each of them is. */
+  /** Lists the members. Only the leader knows their progress. */
   listMembers(
     request: ListMembersRequest,
     callback: (error: ServiceError | null, response: ListMembersResponse) => void,
@@ -1819,7 +1819,7 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TransferLeaderResponse) => void,
   ): ClientUnaryCall;
-  /** Takes control nodes in, each under an id that no other ever had; without any, only says who the members are. */
+  /** Adds control nodes, each with an id that was never used. Without nodes, it only lists the members. */
   join(request: JoinRequest, callback: (error: ServiceError | null, response: JoinResponse) => void): ClientUnaryCall;
   join(
     request: JoinRequest,
@@ -1832,7 +1832,7 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: JoinResponse) => void,
   ): ClientUnaryCall;
-  /** A member tells where it is, and hears where the others are. */
+  /** A member sends its address and receives those of the others. */
   announce(
     request: AnnounceRequest,
     callback: (error: ServiceError | null, response: AnnounceResponse) => void,
@@ -1848,7 +1848,7 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AnnounceResponse) => void,
   ): ClientUnaryCall;
-  /** Lets control nodes go: it is noted, and the leader does it. Only the leader takes it. */
+  /** Marks control nodes for removal. Only the leader accepts it, and removes them later. */
   leave(
     request: LeaveRequest,
     callback: (error: ServiceError | null, response: LeaveResponse) => void,

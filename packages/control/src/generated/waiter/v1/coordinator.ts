@@ -39,14 +39,14 @@ export interface AttachRequest {
     | undefined;
 }
 
-/** Another router of the same host has ended: who runs it has seen its process end. Nobody need wait for it. */
+/** The launcher has seen the process of another router on this host end. The leader need not wait for that router. */
 export interface RouterEnded {
   routerId: string;
 }
 
-/** This router is to be left out: it gets no slots any more. Until its process ends. */
+/** This router is draining, and gets no more slots. */
 export interface RouterDraining {
-  /** It serves again. */
+  /** The drain has ended, and the router serves again. */
   isOver: boolean;
 }
 
@@ -58,8 +58,8 @@ export interface AttachResponse {
 }
 
 /**
- * Services that this router wants to hear of though nobody asks for them here; those that there are not are answered as
- * removed. After a while without requests it hears no more of them, and says so again if it has to.
+ * Subscribes this router to services for which it has no requests. Unknown services are reported as removed. The
+ * subscription ends after a while without requests, and the router renews it if needed.
  */
 export interface ServicesFollowed {
   serviceIds: string[];
@@ -82,15 +82,15 @@ export interface RouterHello {
   nodeId: string;
   /** Where clients reach this router: "http://127.0.0.1:9091". */
   httpUrl: string;
-  /** What an earlier leader assigned and the router still works from. */
+  /** The assignment of an earlier leader that the router still uses. */
   beliefs: ServiceBelief[];
   /** Which of the node's workers it is, from 1; the next router of the same node and worker replaces this one. */
   worker: number;
   /** Where other routers reach it: "127.0.0.1:41234". Empty: nowhere. */
   peerAddress: string;
-  /** Routers with which it has slots lent or borrowed. One that does not attach is dead after a while. */
+  /** Routers with which it has slots lent or borrowed. One that does not attach is declared dead after a while. */
   relatedRouterIds: string[];
-  /** The host it runs on, for ever, and which start of it: routers of earlier ones are gone. */
+  /** The permanent id of its host, and the id of the host's current start. Routers of earlier starts have ended. */
   hostId: string;
   startId: string;
   /** Where it gossips (UDP and TCP): "127.0.0.1:41236". Empty: it does not. */
@@ -137,7 +137,7 @@ export interface ServiceLoad {
   failed: number;
   /** Of `finished`, by time from the grant of a slot to the end of the answer (packages/services, latencyBucket). */
   latencyCounts: number[];
-  /** How long the slowest request of the last hour or two took that ended well, in milliseconds. */
+  /** The duration of the slowest successful request of the last one to two hours, in milliseconds. */
   slowestSuccessMs: number;
 }
 
@@ -161,7 +161,7 @@ export interface ServiceNeeded {
   sourceTokensJson: string;
 }
 
-/** Services that were reached in ways that this router had not met before. */
+/** References from tokens to services that are new to this router. */
 export interface ServicesReferenced {
   references: ServiceReference[];
 }
@@ -172,7 +172,10 @@ export interface ServiceReference {
   sourceTokensJson: string;
 }
 
-/** A newer version of a token is to take over: start it as large as the older one's load needs, and say when it may. */
+/**
+ * Asks the leader to start a token's new version with the size that the old one's load needs, and to report when it may
+ * take over.
+ */
 export interface SuccessionWanted {
   /** JSON of ServiceDefinition of the newer version. */
   definitionJson: string;
@@ -182,7 +185,7 @@ export interface SuccessionWanted {
   predecessorId: string;
   /** The part of the load that is to move, 0 to 1. */
   share: number;
-  /** Take it back when it turns out bad. */
+  /** Withdraw the new version if it is bad. */
   withdrawIfBad: boolean;
   /** The token whose change made the newer version, and which version of it that is. */
   token: string;
@@ -210,7 +213,7 @@ export interface InstanceUse {
   inUse: number;
 }
 
-/** Who may use which instance. A lower (term, version) than one applied is refused. */
+/** The slots that a router may use. A lower (term, version) than one applied is refused. */
 export interface Assignment {
   term: number;
   version: number;
@@ -219,21 +222,21 @@ export interface Assignment {
   upserts: ServiceAssignment[];
   removals: string[];
   /**
-   * Other routers that are new, or have moved; all of them when `full`. Who may have been given up before hears of nobody
-   * with `full`, and of all with the next one: in between it has ended everything with them.
+   * Other routers that are new, or have moved; all of them when `full`. A router that may have been declared dead gets
+   * none with `full`, and all with the next message. In between it closes its streams to them.
    */
   peers: PeerRouter[];
   /** Routers that are dead: what they have lent or borrowed ends. Their slots go to others once this is acknowledged. */
   deadRouterIds: string[];
   /**
-   * With `full`: other routers that may be serving and have not attached yet. When `names_all_routers`, who is neither among
-   * them nor among `peers` is dead.
+   * With `full`: other routers that may be serving and have not attached yet. When `names_all_routers`, a router that
+   * is neither here nor in `peers` is dead.
    */
   awaitedRouterIds: string[];
   namesAllRouters: boolean;
   /**
-   * The next message belongs to this one: they are applied together. The last one says whether they are `full`, and tells of
-   * routers. Only for routers that join pieces.
+   * The next message belongs to this one: they are applied together. The last one says whether they are `full`, and
+   * lists the routers. Only for routers that join pieces.
    */
   moreFollows: boolean;
 }
@@ -248,17 +251,20 @@ export interface PeerRouter {
 
 export interface ServiceAssignment {
   serviceId: string;
-  /** Empty: as told before on this stream. */
+  /** Empty if it has not changed on this stream. */
   definitionJson: string;
   instances: AssignedInstance[];
   summary:
     | ServiceSummary
     | undefined;
-  /** Requests that wait for a slot at other routers, as they reported last; told while it matters for `max-queue-length`. */
+  /**
+   * Requests that wait for a slot at other routers, as they reported last. Sent only while it matters for
+   * `max-queue-length`.
+   */
   waitingElsewhere: number;
-  /** Instances that are stopped in a moment, whatever still runs there: WebSockets are told so. */
+  /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   closingInstanceIds: string[];
-  /** Other routers that have slots of it, a few of them: who has none left asks there. */
+  /** A few other routers that have slots of this service. The router borrows from them when it has none free. */
   lenderIds: string[];
 }
 
@@ -273,7 +279,7 @@ export interface AssignedInstance {
   logDirectory: string;
 }
 
-/** What `/apps` tells of a service without asking the leader. */
+/** What `/apps` shows of a service without asking the leader. */
 export interface ServiceSummary {
   /** Failing, Inactive, Starting or Running. */
   status: string;
@@ -292,13 +298,13 @@ export interface ServiceSummary {
   successionsJson: string;
   /** Reached without any token at least once. */
   onTheFly: boolean;
-  /** Nothing leads to it any more. */
+  /** No token refers to the service any more. */
   stale: boolean;
-  /** Why no further instance comes up at present, though that is tried again and again; empty: nothing of that. */
+  /** Why further instances keep failing to start. Empty if they do not. */
   startTrouble: string;
-  /** What is known of instances that have not started yet; empty: nothing. */
+  /** The progress of starting instances. Empty if unknown. */
   startProgress: string;
-  /** The line that says most of what a failed instance wrote about either; only for who manages the service. */
+  /** The most relevant line of a failed instance's output. Only users who manage the service may see it. */
   startOutput: string;
   /** How an instance that served has failed lately; empty: none has. */
   recentFailure: string;
@@ -316,7 +322,10 @@ export interface DeploymentError {
 export interface ListServicesRequest {
   /** Empty: all. */
   serviceId: string;
-  /** With all: about so many characters of them, in the order of their ids, from the first one after `after_service_id`. 0: all at once. */
+  /**
+   * When all are listed: the approximate size of a page, in characters. Pages are ordered by id and begin after
+   * `after_service_id`. 0 lists all at once.
+   */
   pieceSize: number;
   afterServiceId: string;
 }
@@ -404,7 +413,7 @@ export interface SignalInstanceResponse {
 export interface AskRoutersRequest {
   topic: string;
   argumentJson: string;
-  /** Who has not answered by then is listed as silent. */
+  /** A router that has not answered by then is listed as silent. */
   timeoutMs: number;
 }
 
@@ -431,7 +440,7 @@ export interface ExternalInstanceMetrics {
 }
 
 export interface ReportExternalMetricsResponse {
-  /** False: nothing in it was news of an instance that runs. */
+  /** False if the report contained nothing new about a running instance. */
   used: boolean;
 }
 
@@ -4181,7 +4190,7 @@ export const ServiceInstances: MessageFns<ServiceInstances> = {
   },
 };
 
-/** What a router and the leader say to each other. The leader decides; routers report and obey. */
+/** The protocol between routers and the leader. Routers report their load, and the leader assigns slots. */
 export type CoordinatorServiceService = typeof CoordinatorServiceService;
 export const CoordinatorServiceService = {
   /** One stream per router. The first message is `hello`; the leader answers with `welcome` and a full assignment. */
@@ -4194,7 +4203,7 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: AttachResponse): Buffer => Buffer.from(AttachResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AttachResponse => AttachResponse.decode(value),
   },
-  /** The leader's view of services, for people who ask (`/apps`). */
+  /** The leader's view of services, for `/apps`. */
   listServices: {
     path: "/waiter.v1.CoordinatorService/ListServices" as const,
     requestStream: false as const,
@@ -4205,7 +4214,7 @@ export const CoordinatorServiceService = {
       Buffer.from(ListServicesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListServicesResponse => ListServicesResponse.decode(value),
   },
-  /** Stops every instance of a service and forgets it. The next request starts it anew. */
+  /** Stops every instance of a service and forgets it. The next request starts it again. */
   deleteService: {
     path: "/waiter.v1.CoordinatorService/DeleteService" as const,
     requestStream: false as const,
@@ -4236,7 +4245,7 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadLogResponse): Buffer => Buffer.from(ReadLogResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadLogResponse => ReadLogResponse.decode(value),
   },
-  /** Has one instance replaced, or stopped, because somebody asks for it. */
+  /** Replaces or stops one instance at a user's request. */
   signalInstance: {
     path: "/waiter.v1.CoordinatorService/SignalInstance" as const,
     requestStream: false as const,
@@ -4287,15 +4296,15 @@ export const CoordinatorServiceService = {
 export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   /** One stream per router. The first message is `hello`; the leader answers with `welcome` and a full assignment. */
   attach: handleBidiStreamingCall<AttachRequest, AttachResponse>;
-  /** The leader's view of services, for people who ask (`/apps`). */
+  /** The leader's view of services, for `/apps`. */
   listServices: handleUnaryCall<ListServicesRequest, ListServicesResponse>;
-  /** Stops every instance of a service and forgets it. The next request starts it anew. */
+  /** Stops every instance of a service and forgets it. The next request starts it again. */
   deleteService: handleUnaryCall<DeleteServiceRequest, DeleteServiceResponse>;
   /** Lists files of one instance's working directory. */
   listLogs: handleUnaryCall<ListLogsRequest, ListLogsResponse>;
   /** Reads a piece of a file in one instance's working directory. */
   readLog: handleUnaryCall<ReadLogRequest, ReadLogResponse>;
-  /** Has one instance replaced, or stopped, because somebody asks for it. */
+  /** Replaces or stops one instance at a user's request. */
   signalInstance: handleUnaryCall<SignalInstanceRequest, SignalInstanceResponse>;
   /** Puts a question to every attached router and gathers the answers. */
   askRouters: handleUnaryCall<AskRoutersRequest, AskRoutersResponse>;
@@ -4310,7 +4319,7 @@ export interface CoordinatorServiceClient extends Client {
   attach(): ClientDuplexStream<AttachRequest, AttachResponse>;
   attach(options: Partial<CallOptions>): ClientDuplexStream<AttachRequest, AttachResponse>;
   attach(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<AttachRequest, AttachResponse>;
-  /** The leader's view of services, for people who ask (`/apps`). */
+  /** The leader's view of services, for `/apps`. */
   listServices(
     request: ListServicesRequest,
     callback: (error: ServiceError | null, response: ListServicesResponse) => void,
@@ -4326,7 +4335,7 @@ export interface CoordinatorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListServicesResponse) => void,
   ): ClientUnaryCall;
-  /** Stops every instance of a service and forgets it. The next request starts it anew. */
+  /** Stops every instance of a service and forgets it. The next request starts it again. */
   deleteService(
     request: DeleteServiceRequest,
     callback: (error: ServiceError | null, response: DeleteServiceResponse) => void,
@@ -4374,7 +4383,7 @@ export interface CoordinatorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadLogResponse) => void,
   ): ClientUnaryCall;
-  /** Has one instance replaced, or stopped, because somebody asks for it. */
+  /** Replaces or stops one instance at a user's request. */
   signalInstance(
     request: SignalInstanceRequest,
     callback: (error: ServiceError | null, response: SignalInstanceResponse) => void,

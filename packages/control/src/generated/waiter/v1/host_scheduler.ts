@@ -22,7 +22,7 @@ export const protobufPackage = "waiter.v1";
 
 export const protobufFileName = "waiter/v1/host_scheduler.proto";
 
-/** Which host, and in whose name. */
+/** The host that is called, and the leader's term. */
 export interface HostOrder {
   hostId: string;
   term: number;
@@ -44,13 +44,13 @@ export interface WatchHostResponse {
     { $case: "eventJson"; value: string }
     | { $case: "signOfLife"; value: SignOfLife }
     | //
-    /** Of an event that is too large for one message. Only for callers that join pieces. */
+    /** A piece of an event that is too large for one message. Only for callers that join pieces. */
     { $case: "eventPiece"; value: EventPiece }
     | undefined;
 }
 
 export interface EventPiece {
-  /** Of what `event_json` would be, in UTF-8. */
+  /** A part of `event_json`, in UTF-8. */
   json: Uint8Array;
   moreFollows: boolean;
 }
@@ -61,7 +61,7 @@ export interface HostCapacity {
 }
 
 export interface SignOfLife {
-  /** The host is about to stop: what it runs is to be started elsewhere. */
+  /** The host is about to stop. Its instances must move to other hosts. */
   drains: boolean;
 }
 
@@ -132,7 +132,7 @@ export interface NoteHostedUseRequest {
   busy: BusyInstance[];
 }
 
-/** For so long from now on, a health check that this instance does not answer in time says nothing: requests run there. */
+/** For this long, health checks that time out are ignored, because the instance is busy with requests. */
 export interface BusyInstance {
   serviceId: string;
   instanceId: string;
@@ -1618,15 +1618,15 @@ export const ReadHostedLogResponse: MessageFns<ReadHostedLogResponse> = {
 };
 
 /**
- * What the leader has the scheduler of one host do. One control process of the host serves it; the others refuse with
+ * The leader's calls to the scheduler of one host. One control process of the host serves it; the others refuse with
  * WTR_NOT_HOST_KEEPER. Every call names the host that is meant and the leader's term: a lower one than any before is
  * refused (WTR_FENCED), for good, whichever process of the host serves it then.
  */
 export type HostSchedulerServiceService = typeof HostSchedulerServiceService;
 export const HostSchedulerServiceService = {
   /**
-   * What the host can carry, then everything that runs there, then every change; in between, a sign of life. It ends when
-   * a leader of a higher term watches.
+   * Streams the host's capacity, then everything that runs there, then every change, with heartbeats in between. It
+   * ends when a leader of a higher term watches.
    */
   watchHost: {
     path: "/waiter.v1.HostSchedulerService/WatchHost" as const,
@@ -1648,7 +1648,7 @@ export const HostSchedulerServiceService = {
       Buffer.from(CreateHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateHostedResponse => CreateHostedResponse.decode(value),
   },
-  /** Raises what is requested. */
+  /** Raises the requested number of instances. */
   scaleHosted: {
     path: "/waiter.v1.HostSchedulerService/ScaleHosted" as const,
     requestStream: false as const,
@@ -1658,7 +1658,7 @@ export const HostSchedulerServiceService = {
     responseSerialize: (value: ScaleHostedResponse): Buffer => Buffer.from(ScaleHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ScaleHostedResponse => ScaleHostedResponse.decode(value),
   },
-  /** Requests less, but not less than what runs. Hosts of earlier releases do not know it. */
+  /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
   lowerHosted: {
     path: "/waiter.v1.HostSchedulerService/LowerHosted" as const,
     requestStream: false as const,
@@ -1700,7 +1700,7 @@ export const HostSchedulerServiceService = {
       Buffer.from(UpdateHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): UpdateHostedResponse => UpdateHostedResponse.decode(value),
   },
-  /** Requests come for these services. Said again and again while they do. */
+  /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse: {
     path: "/waiter.v1.HostSchedulerService/NoteHostedUse" as const,
     requestStream: false as const,
@@ -1738,15 +1738,15 @@ export const HostSchedulerServiceService = {
 
 export interface HostSchedulerServiceServer extends UntypedServiceImplementation {
   /**
-   * What the host can carry, then everything that runs there, then every change; in between, a sign of life. It ends when
-   * a leader of a higher term watches.
+   * Streams the host's capacity, then everything that runs there, then every change, with heartbeats in between. It
+   * ends when a leader of a higher term watches.
    */
   watchHost: handleServerStreamingCall<WatchHostRequest, WatchHostResponse>;
   /** Makes a service known and requests instances. A known one is left alone. */
   createHosted: handleUnaryCall<CreateHostedRequest, CreateHostedResponse>;
-  /** Raises what is requested. */
+  /** Raises the requested number of instances. */
   scaleHosted: handleUnaryCall<ScaleHostedRequest, ScaleHostedResponse>;
-  /** Requests less, but not less than what runs. Hosts of earlier releases do not know it. */
+  /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
   lowerHosted: handleUnaryCall<LowerHostedRequest, LowerHostedResponse>;
   /** Stops one instance and requests one less. Answers when nothing of it runs any more. */
   killHosted: handleUnaryCall<KillHostedRequest, KillHostedResponse>;
@@ -1754,7 +1754,7 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
   deleteHosted: handleUnaryCall<DeleteHostedRequest, DeleteHostedResponse>;
   /** Overrides of a service changed. */
   updateHosted: handleUnaryCall<UpdateHostedRequest, UpdateHostedResponse>;
-  /** Requests come for these services. Said again and again while they do. */
+  /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse: handleUnaryCall<NoteHostedUseRequest, NoteHostedUseResponse>;
   /** Lists files of an instance's working directory. */
   listHostedLogs: handleUnaryCall<ListHostedLogsRequest, ListHostedLogsResponse>;
@@ -1764,8 +1764,8 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
 
 export interface HostSchedulerServiceClient extends Client {
   /**
-   * What the host can carry, then everything that runs there, then every change; in between, a sign of life. It ends when
-   * a leader of a higher term watches.
+   * Streams the host's capacity, then everything that runs there, then every change, with heartbeats in between. It
+   * ends when a leader of a higher term watches.
    */
   watchHost(request: WatchHostRequest, options?: Partial<CallOptions>): ClientReadableStream<WatchHostResponse>;
   watchHost(
@@ -1789,7 +1789,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateHostedResponse) => void,
   ): ClientUnaryCall;
-  /** Raises what is requested. */
+  /** Raises the requested number of instances. */
   scaleHosted(
     request: ScaleHostedRequest,
     callback: (error: ServiceError | null, response: ScaleHostedResponse) => void,
@@ -1805,7 +1805,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ScaleHostedResponse) => void,
   ): ClientUnaryCall;
-  /** Requests less, but not less than what runs. Hosts of earlier releases do not know it. */
+  /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
   lowerHosted(
     request: LowerHostedRequest,
     callback: (error: ServiceError | null, response: LowerHostedResponse) => void,
@@ -1869,7 +1869,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: UpdateHostedResponse) => void,
   ): ClientUnaryCall;
-  /** Requests come for these services. Said again and again while they do. */
+  /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse(
     request: NoteHostedUseRequest,
     callback: (error: ServiceError | null, response: NoteHostedUseResponse) => void,

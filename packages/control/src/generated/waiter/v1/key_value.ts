@@ -44,11 +44,11 @@ export interface CompareAndSetRequest {
   value?:
     | string
     | undefined;
-  /** Absent: the write must not be tried again when its end is not known. */
+  /** If absent, a write with an unknown outcome must not be retried. */
   id?: WriteId | undefined;
 }
 
-/** Names a write for ever: the same again is answered as the first time, and changes nothing. */
+/** Identifies a write. A retry gets the first result and changes nothing. */
 export interface WriteId {
   session: number;
   sequence: number;
@@ -57,7 +57,7 @@ export interface WriteId {
 }
 
 export interface CompareAndSetResponse {
-  /** True: written as `version`. False: somebody wrote first, `current` is what is there. */
+  /** True: written as `version`. False: another write came first, and `current` is the stored entry. */
   written: boolean;
   version: number;
   current?:
@@ -93,7 +93,7 @@ export interface Write {
 
 export interface CompareAndSetAllResponse {
   written: boolean;
-  /** Of the last one. */
+  /** The version of the last write. */
   version: number;
   current?: Entry | undefined;
 }
@@ -1048,8 +1048,8 @@ export const Deletion: MessageFns<Deletion> = {
 };
 
 /**
- * The cluster's small, strongly consistent memory: tokens, service definitions, overrides.
- * Any node may be asked; a node that cannot answer for a majority says UNAVAILABLE.
+ * The cluster's small, strongly consistent store: tokens, service definitions, overrides. Any node may be asked; a node
+ * that cannot answer for a majority says UNAVAILABLE.
  */
 export type KeyValueServiceService = typeof KeyValueServiceService;
 export const KeyValueServiceService = {
@@ -1082,7 +1082,7 @@ export const KeyValueServiceService = {
     responseSerialize: (value: OpenSessionResponse): Buffer => Buffer.from(OpenSessionResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): OpenSessionResponse => OpenSessionResponse.decode(value),
   },
-  /** All of them, or none: answers with the first one whose key has another version. */
+  /** Applies all writes or none. On a conflict, it returns the first write whose key has another version. */
   compareAndSetAll: {
     path: "/waiter.v1.KeyValueService/CompareAndSetAll" as const,
     requestStream: false as const,
@@ -1120,7 +1120,7 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
   compareAndSet: handleUnaryCall<CompareAndSetRequest, CompareAndSetResponse>;
   /** For writes that may be tried again, at another node too. */
   openSession: handleUnaryCall<OpenSessionRequest, OpenSessionResponse>;
-  /** All of them, or none: answers with the first one whose key has another version. */
+  /** Applies all writes or none. On a conflict, it returns the first write whose key has another version. */
   compareAndSetAll: handleUnaryCall<CompareAndSetAllRequest, CompareAndSetAllResponse>;
   list: handleServerStreamingCall<ListRequest, ListResponse>;
   /** Present entries, then `synced`, then changes as they happen. */
@@ -1171,7 +1171,7 @@ export interface KeyValueServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: OpenSessionResponse) => void,
   ): ClientUnaryCall;
-  /** All of them, or none: answers with the first one whose key has another version. */
+  /** Applies all writes or none. On a conflict, it returns the first write whose key has another version. */
   compareAndSetAll(
     request: CompareAndSetAllRequest,
     callback: (error: ServiceError | null, response: CompareAndSetAllResponse) => void,

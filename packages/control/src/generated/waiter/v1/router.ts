@@ -45,7 +45,7 @@ export interface MetricFamily {
   lines: string[];
 }
 
-/** Everything of one turn. Needs are to be heard before returns. */
+/** All messages of one turn of the event loop. The lender handles needs before returns. */
 export interface BorrowRequest {
   hello: BorrowHello | undefined;
   needs: SlotNeed[];
@@ -56,13 +56,13 @@ export interface BorrowRequest {
 
 export interface BorrowHello {
   borrowerId: string;
-  /** Whom it means: another router may have taken over the address. */
+  /** The intended lender. Another router may have taken over the address. */
   lenderId: string;
-  /** What is still in use of what was lent on an earlier stream. Anything else is not used and never will be. */
+  /** The grants of earlier streams that are still in use. All others are free. */
   heldGrantIds: number[];
 }
 
-/** Who waits for a slot of one service; replaces what was said before. */
+/** The requests that wait for a slot of one service. Replaces the previous need. */
 export interface SlotNeed {
   serviceId: string;
   /** The last grant seen when this was written; later ones have served the first of `waiting`. */
@@ -74,9 +74,9 @@ export interface WaitingRequest {
   ageMs: number;
   /** Bigger ones are served first. */
   priority: number;
-  /** Whose it is: requests of one priority with the same number take turns with those of other numbers. */
+  /** The request's flow. Flows of one priority take turns. */
   flow: number;
-  /** How long until it gives up; 0: it does not. */
+  /** The time until the request's deadline. 0 if it has none. */
   leftMs: number;
 }
 
@@ -101,7 +101,7 @@ export interface SlotGrant {
   port: number;
   startedAtMs: number;
   expired: boolean;
-  /** Requests that have waited longer than this may have the slot next without its going back. */
+  /** The borrower may reuse the slot for requests that have waited longer than this. */
   keepAgeMs: number;
   extraPorts: number[];
   logDirectory: string;
@@ -918,7 +918,7 @@ export const SlotGrant: MessageFns<SlotGrant> = {
   },
 };
 
-/** What routers say to each other: they lend slots, so that no request waits while a slot is free somewhere. */
+/** The protocol between routers. They lend slots, so that no request waits while a slot is free somewhere. */
 export type RouterServiceService = typeof RouterServiceService;
 export const RouterServiceService = {
   /**
@@ -934,7 +934,7 @@ export const RouterServiceService = {
     responseSerialize: (value: BorrowResponse): Buffer => Buffer.from(BorrowResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): BorrowResponse => BorrowResponse.decode(value),
   },
-  /** What it measures. Workers of one node ask each other: whichever is scraped answers for all. */
+  /** Returns the router's metrics. The worker that is scraped collects them from the other workers of its node. */
   measure: {
     path: "/waiter.v1.RouterService/Measure" as const,
     requestStream: false as const,
@@ -964,7 +964,7 @@ export interface RouterServiceServer extends UntypedServiceImplementation {
    * without `goodbye` is broken: what was lent stays lent until the borrower comes again, or is dead.
    */
   borrow: handleBidiStreamingCall<BorrowRequest, BorrowResponse>;
-  /** What it measures. Workers of one node ask each other: whichever is scraped answers for all. */
+  /** Returns the router's metrics. The worker that is scraped collects them from the other workers of its node. */
   measure: handleUnaryCall<MeasureRequest, MeasureResponse>;
   /** The same in pieces, so that requests get their turn in between. */
   measureInPieces: handleServerStreamingCall<MeasureInPiecesRequest, MeasureInPiecesResponse>;
@@ -978,7 +978,7 @@ export interface RouterServiceClient extends Client {
   borrow(): ClientDuplexStream<BorrowRequest, BorrowResponse>;
   borrow(options: Partial<CallOptions>): ClientDuplexStream<BorrowRequest, BorrowResponse>;
   borrow(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BorrowRequest, BorrowResponse>;
-  /** What it measures. Workers of one node ask each other: whichever is scraped answers for all. */
+  /** Returns the router's metrics. The worker that is scraped collects them from the other workers of its node. */
   measure(
     request: MeasureRequest,
     callback: (error: ServiceError | null, response: MeasureResponse) => void,
