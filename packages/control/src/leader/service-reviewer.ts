@@ -1,4 +1,4 @@
-import { type Logger, type RouterId, WaiterError } from '@waiter/base'
+import { WaiterError } from '@waiter/base'
 import {
   applyLimits,
   chooseVictims,
@@ -8,15 +8,11 @@ import {
   limitVainStarts,
   type ScaleAction,
   type ScaleSpec,
-  type ScalingPolicy,
   scaleSpecOf,
 } from '@waiter/scaling'
-import type { Fence, Scheduler } from '@waiter/schedulers'
-import type { LeaderClock } from '../clock.ts'
 import type { FollowerDesk } from '../routers/follower-desk.ts'
-import type { LeaderSettings } from './leader-settings.ts'
 import { isEnded, type ManagedService } from '../services/managed-service.ts'
-import type { RouterSession } from '../state/router-session.ts'
+import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionKeeper } from '../versions/succession-keeper.ts'
 
 const MS_PER_SECOND = 1_000
@@ -36,37 +32,26 @@ const USE_MS_MAX = 10_000
 /** So long before an instance is stopped with requests under way, its WebSockets get a close frame: time for an answer. */
 const GOODBYE_MS = 3_000
 
-export interface ReviewerOptions {
-  readonly scheduler: Scheduler
-  readonly policy: ScalingPolicy
-  readonly settings: LeaderSettings
-  readonly clock: LeaderClock
-  readonly log: Logger
-  readonly fence: Fence
-  readonly startedAtMs: number
-  readonly sessions: ReadonlyMap<RouterId, RouterSession>
-  readonly followers: FollowerDesk
-  readonly successions: SuccessionKeeper
-  /** Have the service reviewed at the end of the turn. */
-  readonly touch: (service: ManagedService) => void
-  /** The service is gone. */
-  readonly forget: (service: ManagedService) => void
-}
-
 /**
  * Looks at one service and does what is due: shares its slots out, scales it, stops what is released, deletes it when
  * nobody wants it. The decisions themselves are pure (`@waiter/scaling`, `@waiter/slots`); this is where they act.
  */
 export class ServiceReviewer {
-  readonly #options: ReviewerOptions
+  readonly #state: LeaderState
+  readonly #commands: ServiceCommands
+  readonly #followers: FollowerDesk
+  readonly #successions: SuccessionKeeper
 
-  constructor(options: ReviewerOptions) {
-    this.#options = options
+  constructor(state: LeaderState, commands: ServiceCommands, followers: FollowerDesk, successions: SuccessionKeeper) {
+    this.#state = state
+    this.#commands = commands
+    this.#followers = followers
+    this.#successions = successions
   }
 
   /** Starts a service that does not run yet; at least one instance, at once, whatever the smoothing would say. */
   create(service: ManagedService, countMin = 0): void {
-    const { clock, scheduler, fence, log } = this.#options
+    const { clock, scheduler, fence, log } = this.#state
     const count = Math.max(countMin, service.definition.effective['min-instances'])
     service.requested = count
     this.begin(service)
@@ -102,7 +87,7 @@ export class ServiceReviewer {
 
   /** From now on time counts for the smoothing. */
   begin(service: ManagedService): void {
-    const nowMs = this.#options.clock.nowMs()
+    const nowMs = this.#state.clock.nowMs()
     service.memory = service.requested
     service.lastDecision = {
       target: service.requested,
@@ -121,22 +106,22 @@ export class ServiceReviewer {
     // The end of that call is what to wait for.
     if (isScaling) return Number.POSITIVE_INFINITY
     if (lastDecision === undefined || !isCreated) return nowMs
-    return lastDecision.atMs + this.#options.settings.decisionFloorMs
+    return lastDecision.atMs + this.#state.settings.decisionFloorMs
   }
 
   /** @returns when the service wants to be reviewed again if nothing happens */
   review(service: ManagedService, nowMs: number): number {
-    const { settings, sessions, followers } = this.#options
+    const { settings, sessions } = this.#state
     const nextUseMs = this.#noteUse(service, nowMs)
     if (service.reviewProblem(settings.deploymentError, nowMs)) {
-      followers.tellAll(service)
+      this.#state.publish(service)
       this.#logFailure(service)
     }
-    const nextFollowerMs = Math.min(service.nextTellMs, followers.review(service, nowMs))
+    const nextFollowerMs = Math.min(service.nextTellMs, this.#followers.review(service, nowMs))
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
     if (service.deletion === undefined) {
       const nextCreateMs = this.#createAgain(service, nowMs)
-      const { floor, nextMs: nextSuccessionMs } = this.#options.successions.review(service, nowMs)
+      const { floor, nextMs: nextSuccessionMs } = this.#successions.review(service, nowMs)
       const nextDecisionMs = this.#decide(service, expired, nowMs, floor)
       const nextGarbageMs = this.#considerGarbage(service, nowMs)
       const nextHoldersMs = this.#share(service, expired, nowMs)
@@ -171,14 +156,14 @@ export class ServiceReviewer {
     const { startFailure: reason, healthyCount: healthy } = service
     if ((reason !== null) === service.isFailureLogged) return
     service.isFailureLogged = reason !== null
-    if (reason !== null) this.#options.log.warn({ serviceId: service.id, healthy, reason }, 'instances do not start')
+    if (reason !== null) this.#state.log.warn({ serviceId: service.id, healthy, reason }, 'instances do not start')
   }
 
   /** The scheduler looks less often at what nobody uses. @returns when it wants to hear again of use that lasts */
   #noteUse(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
     // By this clock, which is not that of the routers.
-    if (outstanding > 0 || nowMs - service.lastModifiedMs < USE_MS_MAX) this.#options.scheduler.noteUse?.(service.id)
+    if (outstanding > 0 || nowMs - service.lastModifiedMs < USE_MS_MAX) this.#state.scheduler.noteUse?.(service.id)
     return outstanding > 0 ? nowMs + USE_MS_MAX : Number.POSITIVE_INFINITY
   }
 
@@ -188,7 +173,7 @@ export class ServiceReviewer {
    * @returns when to look again whom to ask for slots
    */
   #share(service: ManagedService, expired: ReadonlySet<string>, nowMs: number): number {
-    const { sessions } = this.#options
+    const { sessions } = this.#state
     service.shareInstances(expired)
     const changed = service.ledger.rebalance(turnOf(service, nowMs))
     for (const { routerId } of changed) sessions.get(routerId)?.markDirty(service.id)
@@ -199,7 +184,7 @@ export class ServiceReviewer {
 
   /** Lets the policy decide, at most once per floor. @returns when it wants to decide again */
   #decide(service: ManagedService, expired: ReadonlySet<string>, nowMs: number, floor: number): number {
-    const { settings, policy } = this.#options
+    const { settings, policy } = this.#state.options
     const last = service.lastDecision
     if (service.isScaling || !service.isCreated || last === undefined) return Number.POSITIVE_INFINITY
     const notBeforeMs = last.atMs + settings.decisionFloorMs
@@ -239,11 +224,11 @@ export class ServiceReviewer {
         this.#scaleUp(service, action.to, action.reason)
         return
       case 'kill':
-        if (nowMs >= this.#options.startedAtMs + this.#options.settings.settleMs)
+        if (nowMs >= this.#state.startedAtMs + this.#state.settings.settleMs)
           this.#remove(service, action.count, action.reason, expired, nowMs)
         return
       case 'lower-request':
-        if (nowMs >= this.#options.startedAtMs + this.#options.settings.settleMs)
+        if (nowMs >= this.#state.startedAtMs + this.#state.settings.settleMs)
           this.#lowerRequest(service, action.to, action.reason)
         return
       case 'none':
@@ -253,7 +238,7 @@ export class ServiceReviewer {
 
   /** Takes instances back that were about to go, then starts new ones. */
   #scaleUp(service: ManagedService, to: number, reason: string): void {
-    const { scheduler, fence, log } = this.#options
+    const { scheduler, fence, log } = this.#state
     const wanted = to + service.pendingRemovals
     let spared = 0
     for (const [instanceId, removal] of service.removals) {
@@ -272,7 +257,7 @@ export class ServiceReviewer {
 
   /** What is requested and does not run is not needed any more. */
   #lowerRequest(service: ManagedService, to: number, reason: string): void {
-    const { scheduler, fence, log } = this.#options
+    const { scheduler, fence, log } = this.#state
     this.#act(service, 'lower', async () => {
       const isLowered = await scheduler.lower?.(service.id, to + service.pendingRemovals, fence)
       if (isLowered) log.info({ serviceId: service.id, to, reason }, 'requesting fewer instances')
@@ -289,12 +274,12 @@ export class ServiceReviewer {
       lingeringRequestMs: LINGERING_REQUEST_MS,
     })
     if (victims.length === 0) return
-    this.#options.log.info({ serviceId: service.id, victims, reason }, 'scaling down')
+    this.#state.log.info({ serviceId: service.id, victims, reason }, 'scaling down')
     for (const instanceId of victims) service.beginRemoval(instanceId, { reason, sinceMs: nowMs, isStopping: false })
   }
 
   #stopReleased(service: ManagedService, nowMs: number): void {
-    const { scheduler, fence, settings, log } = this.#options
+    const { scheduler, fence, settings, log } = this.#state
     const graceMs = Math.max(
       settings.killGraceMsMin,
       service.definition.effective['termination-grace-period-secs'] * MS_PER_SECOND,
@@ -321,14 +306,14 @@ export class ServiceReviewer {
             service.requested += 1
             service.endRemoval(instanceId)
           }
-          this.#options.touch(service)
+          this.#state.touch(service)
         },
         error => {
           log.error({ err: error, serviceId: service.id, instanceId }, 'could not stop an instance; trying again')
           service.requested += 1
-          this.#options.clock.schedule(RETRY_MS, () => {
+          this.#state.clock.schedule(RETRY_MS, () => {
             removal.isStopping = false
-            this.#options.touch(service)
+            this.#state.touch(service)
           })
         },
       )
@@ -339,7 +324,7 @@ export class ServiceReviewer {
   #sayGoodbye(service: ManagedService, leaving: { isClosing?: boolean }): void {
     if (leaving.isClosing) return
     leaving.isClosing = true
-    this.#options.followers.tellAll(service)
+    this.#state.publish(service)
   }
 
   /** @returns when the service will have been unused, or broken, for long enough */
@@ -358,7 +343,7 @@ export class ServiceReviewer {
               stale: {
                 sinceMs: service.staleness.sinceMs ?? service.lastModifiedMs,
                 keepMs: service.staleness.keepMs,
-                drainMs: this.#options.settings.drainTimeoutMs,
+                drainMs: this.#state.settings.drainTimeoutMs,
               },
             }),
         nowMs,
@@ -368,7 +353,7 @@ export class ServiceReviewer {
         failedHosts: broken?.failedHosts ?? 0,
         unchangedSinceMs: broken?.sinceMs ?? nowMs,
         gracePeriodSecs: effective['grace-period-secs'],
-        config: this.#options.settings.brokenService,
+        config: this.#state.settings.brokenService,
         nowMs,
       }),
     ]
@@ -376,7 +361,7 @@ export class ServiceReviewer {
     for (const verdict of verdicts) {
       if (verdict.kind === 'keep') nextMs = Math.min(nextMs, verdict.untilMs)
       else if (service.deletion === undefined) {
-        const settledAtMs = this.#options.startedAtMs + this.#options.settings.settleMs
+        const settledAtMs = this.#state.startedAtMs + this.#state.settings.settleMs
         if (nowMs < settledAtMs) return settledAtMs
         service.deletion = {
           reason: verdict.reason,
@@ -384,14 +369,14 @@ export class ServiceReviewer {
           isRevocable: true,
           isStarted: false,
         }
-        this.#options.touch(service)
+        this.#state.touch(service)
       }
     }
     return nextMs
   }
 
   #deleteWhenReleased(service: ManagedService, nowMs: number): void {
-    const { scheduler, fence, log, forget, clock } = this.#options
+    const { scheduler, fence, log, clock } = this.#state
     const { deletion } = service
     if (deletion === undefined || deletion.isStarted || service.isScaling) return
     const running = [...service.instances.values()].filter(record => !isEnded(record))
@@ -401,12 +386,12 @@ export class ServiceReviewer {
     deletion.isStarted = true
     log.info({ serviceId: service.id, reason: deletion.reason }, 'deleting a service')
     scheduler.delete(service.id, fence).then(
-      () => forget(service),
+      () => this.#commands.forget(service),
       error => {
         log.error({ err: error, serviceId: service.id }, 'could not delete a service; trying again')
         clock.schedule(RETRY_MS, () => {
           deletion.isStarted = false
-          this.#options.touch(service)
+          this.#state.touch(service)
         })
       },
     )
@@ -417,11 +402,11 @@ export class ServiceReviewer {
     service.isScaling = true
     const done = (): void => {
       service.isScaling = false
-      this.#options.touch(service)
+      this.#state.touch(service)
     }
     work().then(done, error => {
-      this.#options.log.error({ err: error, serviceId: service.id, what }, 'the scheduler failed a call; trying again')
-      this.#options.clock.schedule(RETRY_MS, done)
+      this.#state.log.error({ err: error, serviceId: service.id, what }, 'the scheduler failed a call; trying again')
+      this.#state.clock.schedule(RETRY_MS, done)
     })
   }
 }

@@ -1,16 +1,9 @@
-import type { Millis, RouterId, ServiceId } from '@waiter/base'
+import type { Millis, RouterId } from '@waiter/base'
 import { chooseHomes, EVERYBODY_MAX, ExpectedRouters, type HashedRouter, hashText, preferenceOf } from '@waiter/slots'
 import type { ServiceBeliefRow } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
-
-export interface FollowerDeskOptions {
-  readonly services: ReadonlyMap<ServiceId, ManagedService>
-  readonly sessions: ReadonlyMap<RouterId, RouterSession>
-  readonly nowMs: () => Millis
-  /** Have the service reviewed at the end of the turn. */
-  readonly touch: (service: ManagedService) => void
-}
 
 /**
  * Knows which routers follow which services: are told of them and have a share of their slots (rules H1 and H2, L10 to
@@ -19,12 +12,12 @@ export interface FollowerDeskOptions {
 export class FollowerDesk {
   /** Routers that an earlier leader had, and that have not been heard. */
   readonly expected: ExpectedRouters = new ExpectedRouters()
-  readonly #options: FollowerDeskOptions
+  readonly #state: LeaderState
   /** Routers that have attached, or are expected to, and are not dead. */
   readonly #routers: HashedRouter[] = []
 
-  constructor(options: FollowerDeskOptions) {
-    this.#options = options
+  constructor(state: LeaderState) {
+    this.#state = state
   }
 
   /** A router lives, and may use what runs; this leader has not heard it. */
@@ -43,7 +36,7 @@ export class FollowerDesk {
    * it can be told what it follows.
    */
   attached(session: RouterSession, beliefs: readonly ServiceBeliefRow[]): void {
-    const { services, touch } = this.#options
+    const { services } = this.#state
     const { routerId } = session
     const beliefByService = new Map(beliefs.map(row => [row.serviceId, row.instances]))
     this.#join(routerId)
@@ -51,14 +44,14 @@ export class FollowerDesk {
       const belief = beliefByService.get(service.id)
       const { followers } = service
       if (belief === undefined && !followers.has(routerId) && !followers.homes.includes(routerId)) continue
-      followers.note(routerId, this.#options.nowMs())
+      followers.note(routerId, this.#state.clock.nowMs())
       service.ledger.routerJoined(routerId, {
         slotsByInstance: new Map(belief?.map(row => [row.instanceId, row.slots])),
         inUseByInstance: new Map(belief?.map(row => [row.instanceId, row.inUse])),
       })
       this.#leaveOutIfDraining(service, routerId)
       // In this order: the review comes before the flush, which must not repeat an assignment from before.
-      touch(service)
+      this.#state.touch(service)
       session.markDirty(service.id)
     }
     this.#heard(routerId)
@@ -70,41 +63,41 @@ export class FollowerDesk {
     if (at < 0) return
     this.#routers.splice(at, 1)
     const isFew = this.#routers.length <= EVERYBODY_MAX
-    for (const service of this.#options.services.values())
+    for (const service of this.#state.services.values())
       if (isFew || service.followers.homes.includes(routerId)) this.#settle(service)
   }
 
   /** Everybody knows that the router is dead. */
   slotsFree(routerId: RouterId): void {
-    for (const service of this.#options.services.values()) {
+    for (const service of this.#state.services.values()) {
       if (!service.ledger.has(routerId) && !service.followers.has(routerId)) continue
       service.ledger.routerDead(routerId)
       service.followers.remove(routerId)
       service.lenders.drop(routerId)
-      this.#options.touch(service)
+      this.#state.touch(service)
     }
     this.#heard(routerId)
   }
 
   /** A router is asked for a service, or wants to know of it. */
   follow(service: ManagedService, routerId: RouterId): void {
-    if (!service.followers.note(routerId, this.#options.nowMs())) {
+    if (!service.followers.note(routerId, this.#state.clock.nowMs())) {
       service.ledger.routerStays(routerId)
       return
     }
     this.#welcome(service, routerId)
   }
 
-  /** Everybody who follows the service must hear of it (again). */
-  tellAll(service: ManagedService): void {
-    const { sessions } = this.#options
-    for (const routerId of service.followers.ids()) sessions.get(routerId)?.markDirty(service.id)
+  /** Like `follow`, but ignores a session that has ended or was replaced. */
+  followIfAttached(service: ManagedService, session: RouterSession | undefined): void {
+    if (session !== undefined && this.#state.sessions.get(session.routerId) === session)
+      this.follow(service, session.routerId)
   }
 
   /** Lets those go that have lost interest. @returns when to look again */
   review(service: ManagedService, nowMs: Millis): Millis {
     const { followers, ledger, loads } = service
-    const { sessions } = this.#options
+    const { sessions } = this.#state
     // One that is lost for the moment can acknowledge nothing; it is let go when it is back, or dead.
     for (const routerId of followers.lapsed(nowMs, id => (loads.of(id)?.outstanding ?? 0) > 0))
       if (sessions.has(routerId)) ledger.routerLeaving(routerId)
@@ -120,7 +113,7 @@ export class FollowerDesk {
 
   #heard(routerId: RouterId): void {
     if (!this.expected.settle(routerId)) return
-    for (const service of this.#options.services.values()) this.#options.touch(service)
+    for (const service of this.#state.services.values()) this.#state.touch(service)
   }
 
   #join(routerId: RouterId): void {
@@ -128,7 +121,7 @@ export class FollowerDesk {
     const router = { routerId, hash: hashText(routerId) }
     this.#routers.push(router)
     const isOften = this.#routers.length > EVERYBODY_MAX + 1
-    for (const service of this.#options.services.values())
+    for (const service of this.#state.services.values())
       if (!isOften || this.#isPreferred(service, router.hash)) this.#settle(service)
   }
 
@@ -139,20 +132,20 @@ export class FollowerDesk {
   }
 
   #settle(service: ManagedService): void {
-    const { sessions, nowMs } = this.#options
+    const { sessions, clock } = this.#state
     const homes = chooseHomes(service.hash, this.#routers)
     const isHere = (routerId: RouterId): boolean => sessions.has(routerId)
-    for (const routerId of service.followers.setHomes(homes, isHere, nowMs())) this.#welcome(service, routerId)
+    for (const routerId of service.followers.setHomes(homes, isHere, clock.nowMs())) this.#welcome(service, routerId)
   }
 
   #leaveOutIfDraining({ ledger }: ManagedService, routerId: RouterId): void {
-    if (this.#options.sessions.get(routerId)?.isDraining) ledger.routerDraining(routerId)
+    if (this.#state.sessions.get(routerId)?.isDraining) ledger.routerDraining(routerId)
   }
 
   #welcome(service: ManagedService, routerId: RouterId): void {
     if (!service.ledger.has(routerId)) service.ledger.routerJoined(routerId)
     this.#leaveOutIfDraining(service, routerId)
-    this.#options.touch(service)
-    this.#options.sessions.get(routerId)?.markDirty(service.id)
+    this.#state.touch(service)
+    this.#state.sessions.get(routerId)?.markDirty(service.id)
   }
 }

@@ -1,50 +1,32 @@
-import { type Logger, type RouterId, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import type { KeyValueStore } from '@waiter/store/port'
-import type { LeaderClock } from '../clock.ts'
+import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
 import { notLeader } from '../rpc/call-unary.ts'
+import type { LeaderState } from '../state/leader-state.ts'
 import type { FollowerDesk } from './follower-desk.ts'
 import { isHeardByOthers } from './hears-router.ts'
 import { LostRouters } from './lost-routers.ts'
-import type { ManagedService } from '../services/managed-service.ts'
 import { RouterBurials } from './router-burials.ts'
 import type { RouterQuestions } from './router-questions.ts'
-import { type HostStart, isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
+import { isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
 import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
 
-export interface RouterDeskOptions {
-  readonly leaderId: string
-  readonly term: Term
-  readonly host?: HostStart
-  /** What a deposed leader writes there does not count. */
-  readonly store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
-  readonly settings: { readonly routerDeadAfterMs: number }
-  readonly clock: LeaderClock
-  readonly log: Logger
-  /** Attached routers; this desk alone changes them. */
-  readonly sessions: Map<RouterId, RouterSession>
-  readonly services: ReadonlyMap<ServiceId, ManagedService>
-  readonly followers: FollowerDesk
-  readonly questions: RouterQuestions
-  readonly source: SessionSource
-  /** Others must hear how much waits, if it matters to them. */
-  readonly tellWaiting: (service: ManagedService) => void
-  /** Have the service reviewed at the end of the turn. */
-  readonly touch: (service: ManagedService) => void
-}
-
 /** Which routers there are: they attach, drain, get lost, come back, and are given up. */
-export class RouterDesk {
-  readonly #options: RouterDeskOptions
+export class RouterDesk implements SessionSource {
+  readonly #state: LeaderState
+  readonly #followers: FollowerDesk
+  readonly #questions: RouterQuestions
   readonly #lost: LostRouters
   readonly #burials = new RouterBurials()
   readonly #registry: RouterRegistry
   /** Lost ones that had drained: nobody need worry. */
   readonly #departed = new Set<RouterId>()
-  #isStopped = false
 
-  constructor(options: RouterDeskOptions) {
-    this.#options = options
-    const { clock, settings, questions, sessions, store, host, term, log } = options
+  constructor(state: LeaderState, followers: FollowerDesk, questions: RouterQuestions) {
+    this.#state = state
+    this.#followers = followers
+    this.#questions = questions
+    const { clock, settings, sessions, log, options } = state
+    const { host, term } = options
+    const store = options.ownStore ?? options.store
     this.#lost = new LostRouters({
       clock,
       deadAfterMs: settings.routerDeadAfterMs,
@@ -61,16 +43,33 @@ export class RouterDesk {
   }
 
   /** Routers that may have slots, and are not to be asked for any: lost ones, and those that are not introduced yet. */
-  get awaitedIds(): readonly RouterId[] {
-    const strangers = [...this.#options.sessions.values()].filter(({ isIntroduced }) => !isIntroduced)
+  get awaitedRouterIds(): readonly RouterId[] {
+    const strangers = [...this.#state.sessions.values()].filter(({ isIntroduced }) => !isIntroduced)
     const lostIds = [...this.#lost.ids].filter(routerId => this.#registry.has(routerId))
     return [...lostIds, ...strangers.map(({ routerId }) => routerId)]
+  }
+
+  peersOf(routerId: RouterId): ReturnType<SessionSource['peersOf']> {
+    const others = [...this.#state.sessions.values()].filter(
+      other => other.routerId !== routerId && other.peerAddress !== '' && other.isIntroduced,
+    )
+    return others.map(({ routerId: id, peerAddress: address, gossipAddress }) => ({
+      routerId: id,
+      address,
+      gossipAddress,
+    }))
+  }
+
+  leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
+    const service = this.#state.services.get(serviceId)
+    if (!service?.followers.has(routerId)) return undefined
+    return { leases: service.leasesFor(routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
   }
 
   /** Routers that attached to an earlier leader may serve from what it assigned: they are heard first, or given up. */
   async expectEarlier(signal: AbortSignal): Promise<void> {
     for (const router of await this.#registry.takeOver(signal)) {
-      const isHere = [...this.#options.sessions.values()].some(session => isSameSeat(session, router))
+      const isHere = [...this.#state.sessions.values()].some(session => isSameSeat(session, router))
       if (isHere || this.#lost.has(router.routerId) || signal.aborted) continue
       this.#lost.add(router.routerId, router)
     }
@@ -80,10 +79,10 @@ export class RouterDesk {
   drain(session: RouterSession): void {
     if (session.isDraining) return
     session.isDraining = true
-    this.#options.log.info({ routerId: session.routerId }, 'a router drains: it gets no slots any more')
-    for (const service of this.#options.services.values()) {
+    this.#state.log.info({ routerId: session.routerId }, 'a router drains: it gets no slots any more')
+    for (const service of this.#state.services.values()) {
       service.ledger.routerDraining(session.routerId)
-      this.#options.touch(service)
+      this.#state.touch(service)
     }
   }
 
@@ -91,49 +90,49 @@ export class RouterDesk {
   serve(session: RouterSession): void {
     if (!session.isDraining) return
     session.isDraining = false
-    this.#options.log.info({ routerId: session.routerId }, 'a router does not drain any more')
-    for (const service of this.#options.services.values()) {
+    this.#state.log.info({ routerId: session.routerId }, 'a router does not drain any more')
+    for (const service of this.#state.services.values()) {
       service.ledger.routerServing(session.routerId)
-      this.#options.touch(service)
+      this.#state.touch(service)
     }
   }
 
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
     // Deposed, and not replaced yet: nobody would ever close this session.
-    if (this.#isStopped) throw notLeader('')
+    if (this.#state.isStopped) throw notLeader('')
     const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
     // What others have lent it counts as free for those who have heard of its death, and not for the others: as long as they
     // differ, nothing that it hears here could be right for both. It goes on with what it has, and comes again.
     if (this.#burials.isPending(routerId)) throw beingGivenUp(routerId)
-    const former = this.#options.sessions.get(routerId)
+    const former = this.#state.sessions.get(routerId)
     if (former !== undefined) this.#close(former)
     this.#lost.remove(routerId)
     this.#departed.delete(routerId)
     this.#buryPredecessors(router)
-    const { term, clock } = this.#options
+    const { term, leaderId, clock } = this.#state.options
     const isStranger = !this.#registry.has(routerId)
     const session = new RouterSession({
       ...{ ...router, peerAddress, gossipAddress },
-      ...{ stream, source: this.#options.source, term, isStranger, soon: task => clock.soon(task) },
+      ...{ stream, source: this, term, isStranger, soon: task => clock.soon(task) },
     })
     if (!isStranger) this.#introduceToOthers(session)
-    this.#options.sessions.set(routerId, session)
+    this.#state.sessions.set(routerId, session)
     for (const deadId of this.#burials.unheardBy(routerId)) session.markDead(deadId)
     for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
-    this.#options.followers.attached(session, beliefs)
-    session.begin(this.#options.leaderId)
+    this.#followers.attached(session, beliefs)
+    session.begin(leaderId)
     // It may hold slots only when a later leader would know that.
     this.#registry.register(router, () => session.allow())
-    this.#options.log.info({ routerId, httpUrl }, 'a router attached')
+    this.#state.log.info({ routerId, httpUrl }, 'a router attached')
     return session
   }
 
   detach(session: RouterSession): void {
-    this.#options.questions.left(session)
+    this.#questions.left(session)
     const { routerId } = session
-    if (this.#options.sessions.get(routerId) !== session || this.#isStopped) return
-    this.#options.sessions.delete(routerId)
-    const { settings, log } = this.#options
+    if (this.#state.sessions.get(routerId) !== session || this.#state.isStopped) return
+    this.#state.sessions.delete(routerId)
+    const { settings, log } = this.#state
     if (session.isDraining) {
       this.#departed.add(routerId)
       log.info({ routerId }, 'a drained router has gone')
@@ -147,9 +146,9 @@ export class RouterDesk {
 
   /** Its host saw its process end. */
   ended(routerId: RouterId): void {
-    const session = this.#options.sessions.get(routerId)
+    const session = this.#state.sessions.get(routerId)
     if (session === undefined && !this.#lost.has(routerId)) return
-    this.#options.log.info({ routerId }, 'a router has ended: its host says so')
+    this.#state.log.info({ routerId }, 'a router has ended: its host says so')
     this.#end(routerId, session)
   }
 
@@ -164,30 +163,29 @@ export class RouterDesk {
   }
 
   stop(): void {
-    this.#isStopped = true
     this.#lost.stop()
     this.#registry.stop()
-    for (const session of this.#options.sessions.values()) session.close()
+    for (const session of this.#state.sessions.values()) session.close()
   }
 
   /** From now on they may ask it for slots, and lend it some. */
   #introduceToOthers({ routerId }: RouterSession): void {
-    for (const other of this.#options.sessions.values()) if (other.routerId !== routerId) other.markPeer(routerId)
+    for (const other of this.#state.sessions.values()) if (other.routerId !== routerId) other.markPeer(routerId)
   }
 
   #close(session: RouterSession): void {
     session.close()
-    this.#options.questions.left(session)
+    this.#questions.left(session)
   }
 
   /** It is here, or waited for, or given up already. */
   #isKnown(routerId: RouterId): boolean {
-    return this.#options.sessions.has(routerId) || this.#lost.has(routerId) || this.#burials.isPending(routerId)
+    return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#burials.isPending(routerId)
   }
 
   /** The seat's new router is the proof that its former one has ended: no need to wait for that one's slots. */
   #buryPredecessors(router: RouterIntroduction): void {
-    for (const session of [...this.#options.sessions.values()]) {
+    for (const session of [...this.#state.sessions.values()]) {
       if (!isSameSeat(session, router) || session.routerId === router.routerId) continue
       this.#end(session.routerId, session)
     }
@@ -198,7 +196,7 @@ export class RouterDesk {
   #end(routerId: RouterId, session: RouterSession | undefined): void {
     if (session !== undefined) {
       if (session.isDraining) this.#departed.add(routerId)
-      this.#options.sessions.delete(routerId)
+      this.#state.sessions.delete(routerId)
       this.#close(session)
     }
     this.#bury(routerId)
@@ -207,24 +205,24 @@ export class RouterDesk {
   #bury(routerId: RouterId): void {
     this.#lost.remove(routerId)
     const isExpected = this.#departed.delete(routerId)
-    this.#options.log[isExpected ? 'info' : 'warn']({ routerId }, 'gave a lost router up; its slots go to others')
-    for (const session of this.#options.sessions.values()) session.markDead(routerId)
-    this.#options.followers.died(routerId)
-    for (const service of this.#options.services.values()) {
+    this.#state.log[isExpected ? 'info' : 'warn']({ routerId }, 'gave a lost router up; its slots go to others')
+    for (const session of this.#state.sessions.values()) session.markDead(routerId)
+    this.#followers.died(routerId)
+    for (const service of this.#state.services.values()) {
       if (!service.followers.has(routerId)) continue
       // Its clients come again through another router: the time without requests begins now, not with the last one.
-      if ((service.loads.of(routerId)?.outstanding ?? 0) > 0) service.lastModifiedMs = this.#options.clock.nowMs()
+      if ((service.loads.of(routerId)?.outstanding ?? 0) > 0) service.lastModifiedMs = this.#state.clock.nowMs()
       service.loads.drop(routerId)
-      this.#options.tellWaiting(service)
-      this.#options.touch(service)
+      this.#state.publishWaiting(service)
+      this.#state.touch(service)
     }
-    const survivors = [...this.#options.sessions.keys(), ...this.#lost.ids].filter(id => id !== routerId)
+    const survivors = [...this.#state.sessions.keys(), ...this.#lost.ids].filter(id => id !== routerId)
     for (const deadId of this.#burials.begin(routerId, survivors)) this.#freeSlots(deadId)
   }
 
   /** Everybody knows that it is dead. Should it live, no later leader must believe what it says that it has. */
   #freeSlots(deadId: RouterId): void {
-    this.#registry.remove(deadId, () => this.#options.followers.slotsFree(deadId))
+    this.#registry.remove(deadId, () => this.#followers.slotsFree(deadId))
   }
 }
 

@@ -2,6 +2,7 @@ import type { Logger, RouterId, Term } from '@waiter/base'
 import type { KeyValueStore, Version } from '@waiter/store'
 import type { ServiceBeliefRow } from '../agent/leader-link.ts'
 import type { Turns } from '../clock.ts'
+import type { HostStart } from '../state/leader-options.ts'
 
 /** A store that does not answer is asked again after this. */
 const STORE_RETRY_MS = 200
@@ -52,12 +53,6 @@ interface SeatRecord {
   readonly term?: Term
   /** Others are being told that it is dead. What it has is its own as long as the record is there. */
   readonly 'given-up'?: true
-}
-
-/** A host as of one start. */
-export interface HostStart {
-  readonly hostId: string
-  readonly startId: string
 }
 
 export interface RouterRegistryOptions {

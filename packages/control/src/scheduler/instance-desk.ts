@@ -1,29 +1,20 @@
-import { type InstanceId, type Logger, type ServiceId, WaiterError } from '@waiter/base'
-import type { LogEntry, LogPiece, LogRange, Scheduler } from '@waiter/schedulers'
+import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
+import type { LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
 import type { InstanceSignal } from '../agent/leader-link.ts'
-import type { LeaderClock } from '../clock.ts'
-import { isEnded, type ManagedService } from '../services/managed-service.ts'
-
-export interface InstanceDeskOptions {
-  readonly services: ReadonlyMap<ServiceId, ManagedService>
-  readonly scheduler: Scheduler
-  readonly clock: LeaderClock
-  readonly log: Logger
-  /** Have the service reviewed at the end of the turn. */
-  readonly touch: (service: ManagedService) => void
-}
+import { isEnded } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
 
 /** What people want of single instances: that they go, and what they have written. */
 export class InstanceDesk {
-  readonly #options: InstanceDeskOptions
+  readonly #state: LeaderState
 
-  constructor(options: InstanceDeskOptions) {
-    this.#options = options
+  constructor(state: LeaderState) {
+    this.#state = state
   }
 
   /** @returns false when no such instance runs */
   signal({ serviceId, instanceId, kind, drainTimeoutMs }: InstanceSignal): boolean {
-    const { services, clock, log, touch } = this.#options
+    const { services, clock, log } = this.#state
     const service = services.get(serviceId)
     const record = service?.instances.get(instanceId)
     if (service === undefined || record === undefined || isEnded(record)) return false
@@ -40,23 +31,23 @@ export class InstanceDesk {
         ...(kind === 'force-kill' ? { drainUntilMs: sinceMs } : {}),
         ...(kind === 'soft-kill' && drainTimeoutMs > 0 ? { drainUntilMs: sinceMs + drainTimeoutMs } : {}),
       })
-    touch(service)
+    this.#state.touch(service)
     return true
   }
 
   async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
     this.#requireInstance(serviceId, instanceId)
-    return await this.#options.scheduler.readLog({ serviceId, instanceId }, path, range)
+    return await this.#state.scheduler.readLog({ serviceId, instanceId }, path, range)
   }
 
   async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
     this.#requireInstance(serviceId, instanceId)
-    return await this.#options.scheduler.logs({ serviceId, instanceId }, path)
+    return await this.#state.scheduler.logs({ serviceId, instanceId }, path)
   }
 
   /** Ended ones that are remembered count as well. */
   #requireInstance(serviceId: ServiceId, instanceId: InstanceId): void {
-    if (this.#options.services.get(serviceId)?.instances.has(instanceId)) return
+    if (this.#state.services.get(serviceId)?.instances.has(instanceId)) return
     throw new WaiterError(`no such instance: ${instanceId}`, { code: 'WTR_NO_SUCH_INSTANCE', status: 404 })
   }
 }

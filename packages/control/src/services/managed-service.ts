@@ -212,6 +212,12 @@ export class ManagedService {
     this.#change()
   }
 
+  /** Keeps a service that was about to be deleted as unused. @returns false if it is deleted nevertheless */
+  revokeDeletion(): boolean {
+    if (this.deletion?.isRevocable && !this.deletion.isStarted) this.deletion = undefined
+    return this.deletion === undefined
+  }
+
   /** Has one instance taken away from the routers, then stopped. */
   beginRemoval(instanceId: InstanceId, removal: Removal): void {
     this.#removals.set(instanceId, removal)

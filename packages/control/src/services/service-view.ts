@@ -3,12 +3,6 @@ import type { ServiceView } from '../agent/leader-link.ts'
 import { recordOf } from './followed-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
-/** Somebody wants the service: one that is merely collected stays. @returns false when it is too late for that */
-export function revokeDeletion(service: ManagedService): boolean {
-  if (service.deletion?.isRevocable && !service.deletion.isStarted) service.deletion = undefined
-  return service.deletion === undefined
-}
-
 /** A service in full, with times by the wall clock. */
 export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
   const { lastDecision, expireRequests } = service

@@ -1,54 +1,48 @@
-import type { Logger, ServiceId } from '@waiter/base'
+import type { ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   findStatusPage,
   isHealthCheckUrlChosen,
   noteStatusPage,
-  type ServicesConfig,
   STORE_PREFIXES,
   type StatusPage,
   type StatusPageRecord,
 } from '@waiter/services'
-import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { changeRecord } from './change-record.ts'
+import type { TokenFollowers } from './token-followers.ts'
+import type { TokenKnowledge } from './token-knowledge.ts'
 
 /** Nobody waits for what is learnt, so that writing it must not delay the first request. */
 const LEARN_DELAY_MS = 1_000
 /** Services that are remembered without a token. */
 const SHOWN_MAX = 1_000
 
-export interface StatusPagesOptions {
-  readonly store: KeyValueStore
-  readonly services: ServicesConfig
-  readonly log: Logger
-  readonly schedule: (delayMs: number, task: () => void) => void
-  /** True as well while that is not known. */
-  readonly hasToken: (name: string) => boolean
-  readonly servicesOf: (token: string) => Iterable<ManagedService>
-  /** `find` may answer something else for it. */
-  readonly redefine: (service: ManagedService) => void
-}
-
 /**
  * Learns from instances whether their application has the page that health checks ask for when nobody has chosen one, and
  * remembers it for every token: later starts, on any host and under any leader, are judged by it.
  */
 export class StatusPages {
-  readonly #options: StatusPagesOptions
+  readonly #state: LeaderState
+  readonly #commands: ServiceCommands
+  readonly #knowledge: TokenKnowledge
   readonly #mirror: StoreMirror<StatusPageRecord>
   /** Services whose instances have passed health checks under this leader: with 2xx? */
   readonly #shown = new Map<ServiceId, boolean>()
 
-  constructor(options: StatusPagesOptions) {
-    this.#options = options
-    const { store, log, servicesOf, redefine } = options
+  constructor(state: LeaderState, commands: ServiceCommands, knowledge: TokenKnowledge, tracker: TokenFollowers) {
+    this.#state = state
+    this.#commands = commands
+    this.#knowledge = knowledge
+    const { store, log } = state.options
     this.#mirror = new StoreMirror({
       store,
       prefix: STORE_PREFIXES.statusPages,
       parse: text => JSON.parse(text) as StatusPageRecord,
       onChange: token => {
-        for (const service of servicesOf(token)) redefine(service)
+        for (const service of tracker.servicesOf(token)) commands.redefine(service.id)
       },
       log,
     })
@@ -78,7 +72,7 @@ export class StatusPages {
     if (shown) return undefined
     const records = [...tokens].flatMap(token => this.#mirror.find(token) ?? [])
     if (shown === false) records.push(noteStatusPage(undefined, id, false))
-    return findStatusPage({ serviceId: id, core: definition.core, config: this.#options.services, records })
+    return findStatusPage({ serviceId: id, core: definition.core, config: this.#state.options.services, records })
   }
 
   /** Takes an instance's news. */
@@ -87,12 +81,12 @@ export class StatusPages {
     const isFound = status >= 200 && status < 300
     const shown = this.#shown.get(service.id)
     if (shown === true || shown === isFound) return
-    if (isHealthCheckUrlChosen(service.definition.core, this.#options.services)) return
+    if (isHealthCheckUrlChosen(service.definition.core, this.#state.options.services)) return
     this.#shown.set(service.id, isFound)
     if (this.#shown.size > SHOWN_MAX) this.#shown.delete(this.#shown.keys().next().value ?? '')
-    this.#options.schedule(LEARN_DELAY_MS, () => {
+    this.#state.later(LEARN_DELAY_MS, () => {
       this.remember(service)
-      this.#options.redefine(service)
+      this.#commands.redefine(service.id)
     })
   }
 
@@ -103,14 +97,14 @@ export class StatusPages {
     for (const token of tokensOf(service)) {
       const known = this.#mirror.find(token)
       const isNews = JSON.stringify(noteStatusPage(known, service.id, isFound)) !== JSON.stringify(known)
-      if (isNews && this.#options.hasToken(token))
+      if (isNews && this.#knowledge.hasToken(token))
         this.#change(token, stored => noteStatusPage(stored, service.id, isFound))
     }
   }
 
   /** Tokens come and go; the store holds only what is about those that there are. */
   prune(token: string): void {
-    if (this.#mirror.find(token) !== undefined && !this.#options.hasToken(token)) this.#change(token, () => undefined)
+    if (this.#mirror.find(token) !== undefined && !this.#knowledge.hasToken(token)) this.#change(token, () => undefined)
   }
 
   pruneAll(): void {
@@ -118,7 +112,7 @@ export class StatusPages {
   }
 
   #change(token: string, change: (stored: StatusPageRecord | undefined) => StatusPageRecord | undefined): void {
-    const { store, log } = this.#options
+    const { store, log } = this.#state.options
     changeRecord({ store, mirror: this.#mirror, prefix: STORE_PREFIXES.statusPages, name: token, change }).catch(
       error => log.warn({ err: error, token }, 'could not remember whether an application has a status page'),
     )

@@ -1,34 +1,24 @@
-import type { Logger, Millis } from '@waiter/base'
+import type { Millis } from '@waiter/base'
 import type { Withdrawal, WithdrawalCode } from '@waiter/services'
 import type { SuccessionRequest } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
-import { Succession, type SuccessionSettings } from '../services/succession.ts'
+import { Succession } from '../services/succession.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import type { TokenKnowledge } from './token-knowledge.ts'
 
 /** Versions that one service takes over from at the same time. */
 const SUCCESSIONS_MAX = 16
 /** A withdrawal that could not be recorded is tried again after this. */
 const RECORD_RETRY_MS = 1_000
 
-export interface SuccessionKeeperOptions {
-  readonly settings: SuccessionSettings
-  readonly log: Logger
-  /** Remembers a withdrawal for good. */
-  readonly record: (withdrawal: Withdrawal) => Promise<void>
-  /** Epoch milliseconds, for what is recorded. */
-  readonly wallMs: () => Millis
-  readonly schedule: (delayMs: number, task: () => void) => void
-  /** Routers must hear of the service's state. */
-  readonly tell: (service: ManagedService) => void
-  /** Have the service reviewed at the end of the turn. */
-  readonly touch: (service: ManagedService) => void
-}
-
 /** Brings new versions up to size, lets them take over, watches them, and takes bad ones back. */
 export class SuccessionKeeper {
-  readonly #options: SuccessionKeeperOptions
+  readonly #state: LeaderState
+  readonly #knowledge: TokenKnowledge
 
-  constructor(options: SuccessionKeeperOptions) {
-    this.#options = options
+  constructor(state: LeaderState, knowledge: TokenKnowledge) {
+    this.#state = state
+    this.#knowledge = knowledge
   }
 
   /**
@@ -38,13 +28,13 @@ export class SuccessionKeeper {
    * @returns how many instances the successor needs
    */
   want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService, nowMs: Millis): number {
-    const { log, settings, tell, touch } = this.#options
+    const { log } = this.#state
     const known = successor.successions.get(predecessor.id)
     // A newer version of the token that describes the withdrawn service again is a new try.
     if (known !== undefined && known.request.version === request.version) {
-      known.restart(settings, nowMs)
-      touch(successor)
-      tell(successor)
+      known.restart(this.#state.settings.succession, nowMs)
+      this.#state.touch(successor)
+      this.#state.publish(successor)
       return known.computeWanted()
     }
     const succession = new Succession(request, successor, predecessor, nowMs)
@@ -54,21 +44,21 @@ export class SuccessionKeeper {
       successor.successions.delete(successor.successions.keys().next().value ?? '')
     const { token } = request
     log.info({ serviceId: successor.id, predecessorId: predecessor.id, token, wanted }, 'a new version is to take over')
-    touch(successor)
-    tell(successor)
+    this.#state.touch(successor)
+    this.#state.publish(successor)
     return wanted
   }
 
   /** @returns how many instances its successions ask for, and when to look again */
   review(service: ManagedService, nowMs: Millis): { readonly floor: number; readonly nextMs: Millis } {
-    const { settings, tell, touch } = this.#options
+    const settings = this.#state.settings.succession
     let floor = 0
     let nextMs = Number.POSITIVE_INFINITY
     for (const [predecessorId, succession] of service.successions) {
       const isMoot = service.staleness !== undefined && !succession.isWithdrawn
       if (isMoot || succession.isOver(settings, nowMs)) {
         service.successions.delete(predecessorId)
-        tell(service)
+        this.#state.publish(service)
         continue
       }
       const outcome = succession.review(settings, nowMs)
@@ -79,7 +69,7 @@ export class SuccessionKeeper {
       const holdUntilMs = succession.holdsPredecessorUntilMs(settings)
       if (holdUntilMs > succession.predecessor.hold.untilMs) {
         succession.predecessor.hold = { untilMs: holdUntilMs, size: succession.predecessor.requested }
-        touch(succession.predecessor)
+        this.#state.touch(succession.predecessor)
       }
     }
     return { floor, nextMs }
@@ -87,14 +77,14 @@ export class SuccessionKeeper {
 
   #tookOver(service: ManagedService, succession: Succession): void {
     const { predecessorId, reason } = succession.describe()
-    this.#options.log.info({ serviceId: service.id, predecessorId, reason }, 'a new version takes over')
-    this.#options.tell(service)
+    this.#state.log.info({ serviceId: service.id, predecessorId, reason }, 'a new version takes over')
+    this.#state.publish(service)
   }
 
   /** @returns true when the version was withdrawn */
   #judge(service: ManagedService, succession: Succession, nowMs: Millis): boolean {
     if (succession.isWithdrawn || !succession.request.withdrawIfBad) return succession.isWithdrawn
-    const verdict = succession.judge(this.#options.settings, nowMs)
+    const verdict = succession.judge(this.#state.settings.succession, nowMs)
     if (verdict.kind === 'keep') return false
     this.#withdraw(service, succession, verdict)
     return true
@@ -105,23 +95,31 @@ export class SuccessionKeeper {
     succession: Succession,
     { code, reason }: { readonly code: WithdrawalCode; readonly reason: string },
   ): void {
-    const { log, tell, touch } = this.#options
+    const { log } = this.#state
     const { predecessorId, request, predecessor } = succession
     const { token, version } = request
     succession.withdraw(reason)
     log.warn({ serviceId: service.id, predecessorId, token, version, code, reason }, 'withdrew a bad version')
     // Whoever waits to be collected is wanted again.
-    if (predecessor.deletion?.isRevocable && !predecessor.deletion.isStarted) predecessor.deletion = undefined
-    tell(service)
-    touch(predecessor)
-    this.#record({ token, version, serviceId: service.id, predecessorId, code, reason, atMs: this.#options.wallMs() })
+    predecessor.revokeDeletion()
+    this.#state.publish(service)
+    this.#state.touch(predecessor)
+    this.#record({
+      token,
+      version,
+      serviceId: service.id,
+      predecessorId,
+      code,
+      reason,
+      atMs: this.#state.clock.wallMs(),
+    })
   }
 
   #record(withdrawal: Withdrawal): void {
-    const { record, log, schedule } = this.#options
-    record(withdrawal).catch(error => {
+    const { log } = this.#state
+    this.#knowledge.withdraw(withdrawal).catch(error => {
       log.warn({ err: error, token: withdrawal.token }, 'could not record a withdrawal; trying again')
-      schedule(RECORD_RETRY_MS, () => this.#record(withdrawal))
+      this.#state.later(RECORD_RETRY_MS, () => this.#record(withdrawal))
     })
   }
 }

@@ -5,7 +5,12 @@ import type { ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { LeaderClock } from '../clock.ts'
 import type { LeaderSettings } from './leader-settings.ts'
-import type { HostStart } from '../routers/router-registry.ts'
+
+/** A host as of one start. */
+export interface HostStart {
+  readonly hostId: string
+  readonly startId: string
+}
 
 /** What a leader works with. */
 export interface LeaderOptions {

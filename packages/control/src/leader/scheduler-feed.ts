@@ -1,0 +1,81 @@
+import type { ServiceId } from '@waiter/base'
+import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '@waiter/schedulers'
+import type { LeaderState } from '../state/leader-state.ts'
+import type { ServiceLifecycle } from './service-lifecycle.ts'
+
+/** A lost scheduler watch is opened anew after this. */
+const WATCH_RETRY_MS = 1_000
+
+/** Follows the scheduler: what runs, and what it was asked for. */
+export class SchedulerFeed {
+  readonly #state: LeaderState
+  readonly #lifecycle: ServiceLifecycle
+
+  constructor(state: LeaderState, lifecycle: ServiceLifecycle) {
+    this.#state = state
+    this.#lifecycle = lifecycle
+  }
+
+  /** Until the signal: a watch that breaks is opened anew. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { scheduler, log, clock } = this.#state
+    while (!signal.aborted) {
+      try {
+        for await (const event of scheduler.watch(signal)) this.#onEvent(event)
+      } catch (error) {
+        log.error({ err: error, scheduler: scheduler.name }, 'lost the scheduler; what runs goes on, nothing is scaled')
+      }
+      if (!signal.aborted) await new Promise<void>(resolve => clock.schedule(WATCH_RETRY_MS, resolve))
+    }
+  }
+
+  #onEvent(event: SchedulerEvent): void {
+    switch (event.kind) {
+      case 'listing':
+        this.#onListing(event.services)
+        return
+      case 'service': {
+        const service = this.#state.services.get(event.definition.id)
+        if (service === undefined) return
+        service.setRequested(event)
+        this.#state.touch(service)
+        return
+      }
+      case 'service-removed':
+        return
+      case 'instance':
+        this.#onInstance(event.instance)
+    }
+  }
+
+  #onListing(listing: readonly ServiceRecord[]): void {
+    const { clock, log } = this.#state
+    const listed = new Set<ServiceId>()
+    for (const { definition, ...state } of listing) {
+      listed.add(definition.id)
+      const service = this.#state.services.get(definition.id) ?? this.#lifecycle.adoptRunning(definition)
+      service.isCreated = true
+      if (JSON.stringify(service.definition) !== JSON.stringify(definition)) this.#lifecycle.update(service)
+      service.setRequested(state)
+      service.listInstances(state.instances, clock)
+      for (const instance of state.instances) this.#lifecycle.observe(service, instance)
+      service.forgetVainRemovals()
+      this.#lifecycle.reviewer.begin(service)
+      this.#state.touch(service)
+    }
+    for (const service of this.#state.services.values())
+      if (!listed.has(service.id) && !service.isScaling) this.#lifecycle.forget(service)
+    log.info({ services: listing.length }, 'the scheduler said what runs')
+    this.#lifecycle.onListed()
+  }
+
+  #onInstance(record: InstanceRecord): void {
+    const service = this.#state.services.get(record.serviceId)
+    if (service === undefined) return
+    const { clock, scheduler } = this.#state
+    const isFresh = scheduler.isUnheard?.(record) === true && !service.instances.has(record.instanceId)
+    service.setInstance(record, clock, isFresh)
+    this.#lifecycle.observe(service, record)
+    this.#state.touch(service)
+  }
+}

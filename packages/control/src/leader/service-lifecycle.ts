@@ -1,0 +1,203 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { InstanceRecord } from '@waiter/schedulers'
+import {
+  computeEffectiveDescription,
+  type OverridesRecord,
+  type ServiceDefinition,
+  STORE_PREFIXES,
+} from '@waiter/services'
+import type { ExpectedRouters } from '@waiter/slots'
+import { StoreMirror } from '@waiter/store/port'
+import type { ReferenceRow, SourceToken, SuccessionRequest } from '../agent/leader-link.ts'
+import { BusyInstances } from '../scheduler/busy-instances.ts'
+import type { FollowerDesk } from '../routers/follower-desk.ts'
+import { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import type { RouterDesk } from '../routers/router-desk.ts'
+import type { RouterSession } from '../state/router-session.ts'
+import { ServiceReviewer } from './service-reviewer.ts'
+import { VersionDesk } from '../versions/version-desk.ts'
+
+/** Adds services to the leader's state, keeps their definitions up to date, has them reviewed, and removes them. */
+export class ServiceLifecycle implements ServiceCommands {
+  readonly reviewer: ServiceReviewer
+  readonly #state: LeaderState
+  readonly #followers: FollowerDesk
+  readonly #routers: RouterDesk
+  readonly #overrides: StoreMirror<OverridesRecord>
+  readonly #versions: VersionDesk
+  readonly #busy: BusyInstances
+  /** Needs that came before the scheduler's first listing. */
+  readonly #early: {
+    readonly definition: ServiceDefinition
+    readonly sourceTokens: readonly SourceToken[]
+    readonly session: RouterSession | undefined
+  }[] = []
+  readonly #firstListing = Promise.withResolvers<void>()
+  #isListed = false
+
+  constructor(state: LeaderState, followers: FollowerDesk, routers: RouterDesk) {
+    this.#state = state
+    this.#followers = followers
+    this.#routers = routers
+    this.#overrides = new StoreMirror({
+      store: state.options.store,
+      prefix: STORE_PREFIXES.overrides,
+      parse: text => JSON.parse(text) as OverridesRecord,
+      onChange: serviceId => this.redefine(serviceId),
+      log: state.log,
+    })
+    this.#versions = new VersionDesk(state, this)
+    this.reviewer = new ServiceReviewer(state, this, followers, this.#versions.successions)
+    this.#busy = new BusyInstances(state.scheduler)
+  }
+
+  /** Resolves when the scheduler has listed what runs. */
+  get listed(): Promise<void> {
+    return this.#firstListing.promise
+  }
+
+  /** Watches overrides and tokens until `stop`. */
+  async run(): Promise<void> {
+    const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
+    // A running service may still have overrides that were dropped while there was no leader.
+    void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
+      for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
+    })
+    await watching
+  }
+
+  stop(): void {
+    this.#overrides.stop()
+    this.#versions.stop()
+  }
+
+  /** A request waits for this service somewhere: make sure that it runs, and that the router at which it waits hears of it. */
+  need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {
+    if (!this.#isListed) {
+      this.#early.push({ definition, sourceTokens, session })
+      return
+    }
+    const known = this.#state.services.get(definition.id)
+    const service = known ?? this.#adopt(definition, { sourceTokens })
+    this.#followers.followIfAttached(service, session)
+    if (known === undefined) this.reviewer.create(service)
+    else if (!service.revokeDeletion()) service.isWantedAgain = true
+    this.#versions.addReference(service, sourceTokens, known === undefined)
+    this.#state.touch(service)
+  }
+
+  /** A newer version of a token is to take over from an older one (`SuccessionKeeper`). */
+  succeed(request: SuccessionRequest, session?: RouterSession): void {
+    const predecessor = this.#state.services.get(request.predecessorId)
+    if (!this.#isListed || predecessor === undefined) {
+      this.need(request.definition, request.sourceTokens, session)
+      return
+    }
+    const known = this.#state.services.get(request.definition.id)
+    const successor = known ?? this.#adopt(request.definition, { sourceTokens: request.sourceTokens })
+    this.#followers.followIfAttached(successor, session)
+    this.#followers.followIfAttached(predecessor, session)
+    const wanted = this.#versions.want(request, successor, predecessor)
+    if (known === undefined) this.reviewer.create(successor, wanted)
+    else if (!successor.revokeDeletion()) successor.isWantedAgain = true
+    this.#versions.addReference(successor, request.sourceTokens, known === undefined)
+  }
+
+  /** Routers reached services in ways that they had not met before. */
+  reference(rows: readonly ReferenceRow[]): void {
+    for (const { serviceId, sourceTokens } of rows) {
+      const service = this.#state.services.get(serviceId)
+      if (service !== undefined) this.#versions.addReference(service, sourceTokens, false)
+    }
+  }
+
+  /** Takes the scheduler's latest record of an instance. */
+  observe(service: ManagedService, record: InstanceRecord): void {
+    this.#versions.observe(service, record)
+    this.#busy.observe(record)
+  }
+
+  /** The scheduler has listed what runs. After the first listing, new services may start. */
+  onListed(): void {
+    if (this.#isListed) return
+    this.#isListed = true
+    for (const { definition, sourceTokens, session } of this.#early.splice(0))
+      this.need(definition, sourceTokens, session)
+    void this.#versions.restore()
+    this.#firstListing.resolve()
+  }
+
+  /**
+   * @param expected routers that may use it from before; of a service that is only about to start nobody can
+   * @param sourceTokens what leads to it, if that is known: its definition depends on them
+   */
+  #adopt(
+    definition: ServiceDefinition,
+    { expected, sourceTokens }: { expected?: ExpectedRouters; sourceTokens?: readonly SourceToken[] },
+  ): ManagedService {
+    const service = new ManagedService(definition, this.#state.clock.nowMs(), expected)
+    this.#state.services.set(service.id, service)
+    if (sourceTokens !== undefined) service.addSourceTokens(sourceTokens)
+    if (this.#overrides.isSynced) this.redefine(service.id)
+    this.#followers.admit(service)
+    return service
+  }
+
+  /** Overrides, and what was learnt of its health checks, apply to what runs: neither the id nor any instance changes. */
+  redefine(serviceId: ServiceId): void {
+    const service = this.#state.services.get(serviceId)
+    if (service === undefined) return
+    const overrides = this.#overrides.find(serviceId)?.overrides
+    const { core } = service.definition
+    const effective = computeEffectiveDescription(core, this.#state.options.services, overrides)
+    if (!service.redefine(effective, this.#versions.statusPageOf(service))) return
+    this.#state.publish(service)
+    if (service.isCreated) this.update(service)
+    this.#state.touch(service)
+  }
+
+  /** Routers that are missing may use it from before. */
+  adoptRunning(definition: ServiceDefinition): ManagedService {
+    for (const routerId of this.#routers.lostIds) this.#followers.expect(routerId)
+    return this.#adopt(definition, { expected: this.#followers.expected })
+  }
+
+  /** Sends the current definition to the scheduler. */
+  update(service: ManagedService): void {
+    const { scheduler, log } = this.#state
+    scheduler
+      .update(service.definition, this.#state.fence)
+      .catch(error => log.error({ err: error, serviceId: service.id }, 'the scheduler did not take changed overrides'))
+  }
+
+  forget(service: ManagedService): void {
+    this.#state.services.delete(service.id)
+    this.#state.watchers.mark(service.id)
+    this.#state.reviews.forget(service)
+    this.#busy.forget(service.id)
+    for (const routerId of service.followers.ids()) this.#state.sessions.get(routerId)?.forget(service.id)
+    service.resolveGone()
+    this.#versions.forget(service)
+    if (service.isWantedAgain) this.#revive(service)
+  }
+
+  /** Starts it anew, with what is known of it: routers report a figure again only when it changes. */
+  #revive(former: ManagedService): void {
+    const { definition, id } = former
+    this.#versions.needAgain({ definition, id, references: former.references() })
+    const service = this.#state.services.get(former.id)
+    if (service === undefined) return
+    for (const routerId of former.followers.ids()) this.#followers.follow(service, routerId)
+    for (const [routerId, row] of former.loads.entries()) {
+      service.loads.set(routerId, { ...row, instances: [] }, this.#state.clock)
+      service.ledger.setDemand(routerId, row.outstanding)
+    }
+  }
+
+  /** @returns when the next review is due */
+  review(service: ManagedService, nowMs: Millis): Millis {
+    this.#busy.review(service, nowMs)
+    return Math.min(this.#versions.review(service, nowMs), this.reviewer.review(service, nowMs))
+  }
+}

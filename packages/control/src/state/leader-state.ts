@@ -1,0 +1,90 @@
+import type { Logger, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { Fence, Scheduler } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { SourceToken } from '../agent/leader-link.ts'
+import type { LeaderClock } from '../clock.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import { InstanceWatchers } from './instance-watchers.ts'
+import type { LeaderOptions } from './leader-options.ts'
+import type { LeaderSettings } from './leader-settings.ts'
+import { ReviewQueue } from './review-queue.ts'
+import type { RouterSession } from './router-session.ts'
+
+/** What the parts of `ServiceLifecycle` may ask of it. */
+export interface ServiceCommands {
+  /** Makes sure that the service runs. */
+  need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
+  /** Computes the service's definition again, because one of its inputs has changed. */
+  redefine(serviceId: ServiceId): void
+  /** Drops a service that the scheduler no longer has. */
+  forget(service: ManagedService): void
+}
+
+/** The state that all parts of a leader share. It lasts for one term. */
+export class LeaderState {
+  readonly options: LeaderOptions
+  readonly scheduler: Scheduler
+  readonly fence: Fence
+  readonly settings: LeaderSettings
+  readonly clock: LeaderClock
+  readonly log: Logger
+  readonly startedAtMs: Millis
+  /** Only `ServiceLifecycle` adds and removes services. */
+  readonly services: Map<ServiceId, ManagedService> = new Map()
+  /** The attached routers. Only `RouterDesk` adds and removes them. */
+  readonly sessions: Map<RouterId, RouterSession> = new Map()
+  readonly reviews: ReviewQueue<ManagedService>
+  readonly watchers: InstanceWatchers
+  #isStopped = false
+
+  /** @param review reviews one service, and returns when its next review is due */
+  constructor(options: LeaderOptions, review: (service: ManagedService, nowMs: Millis) => Millis) {
+    this.options = options
+    this.scheduler = options.scheduler
+    this.fence = { term: options.term }
+    this.settings = options.settings
+    this.clock = options.clock
+    this.log = options.log
+    this.startedAtMs = options.clock.nowMs()
+    this.reviews = new ReviewQueue(options.clock, review)
+    this.watchers = new InstanceWatchers(this.services, task => options.clock.soon(task))
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
+  /** Queues the service for a review at the end of this turn of the event loop. */
+  touch(service: ManagedService): void {
+    // A call to the scheduler may end after its service was deleted.
+    if (this.services.get(service.id) !== service) return
+    this.watchers.mark(service.id)
+    this.reviews.touch(service)
+  }
+
+  /** Sends the service's state to the routers that follow it. */
+  publish(service: ManagedService, except?: RouterSession): void {
+    for (const routerId of service.followers.ids()) {
+      const session = this.sessions.get(routerId)
+      if (session !== except) session?.markDirty(service.id)
+    }
+  }
+
+  /** Sends the length of the queues, if routers need it to enforce `max-queue-length`. */
+  publishWaiting(service: ManagedService, reporter?: RouterSession): void {
+    if (service.observeWaiting()) this.publish(service, reporter)
+  }
+
+  /** Runs a task after a delay, unless the leader has stopped by then. */
+  later(delayMs: number, task: () => void): void {
+    this.clock.schedule(delayMs, () => {
+      if (!this.#isStopped) task()
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.reviews.stop()
+    this.watchers.close()
+  }
+}
