@@ -77,9 +77,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     successions: () => versions.successions.all(),
   })
   const exchange = options.createSlotExchange?.(serviceId => table.get(serviceId))
-  table.share(exchange)
   const gossip = options.gossip && new RouterGossip({ ...options, settings: options.gossip, table, nowMs })
-  table.gossipThrough(gossip)
   const versions: VersionChooser = new VersionChooser({
     table,
     findWithdrawals: token => withdrawals.find(token),
@@ -103,6 +101,14 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     pipeline: () => pipeline,
   })
   const pipeline = new Pipeline(options, { table, tokens, overrides, descriptions, versions, asyncRequests, api })
+
+  // These parts were built before the parts that they notify.
+  table.share(exchange)
+  table.gossipThrough(gossip)
+  table.onServiceChange = serviceId => versions.serviceChanged(serviceId)
+  versions.onChange = (from, to, user) => pipeline.moveWaiting(from, to, user)
+  references.onNews = () => link?.noteLoadChange()
+
   const server = options.createProxyServer(proxyOptionsOf(options, pipeline))
   proxy = server
   pipeline.authentication.identityProvider?.start()

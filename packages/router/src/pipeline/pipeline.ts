@@ -141,7 +141,6 @@ export class Pipeline {
       findOverrides: serviceId => parts.overrides.find(serviceId)?.overrides,
       versions: parts.versions,
     })
-    parts.versions.onChange = (from, to, user) => this.#moveWaiting(from, to, user)
     this.interstitials = new Interstitials(parts.table, systemClocks)
     this.#gates = new AdmissionGates({
       authentication,
@@ -352,12 +351,12 @@ export class Pipeline {
   }
 
   /** A version cannot serve any more: what waits for it and was not sent anywhere goes to the one that serves instead. */
-  #moveWaiting(from: Descriptor, to: Descriptor, user: string | undefined): void {
-    const waiters = this.#table.get(from.serviceId)?.machine.queuedRequests() ?? []
+  moveWaiting(from: Descriptor, to: Descriptor, user: string | undefined): void {
+    const queued = this.#table.get(from.serviceId)?.machine.queuedRequests() ?? []
     const runtime = this.#table.open(to.definition)
-    for (const waiter of waiters) {
-      const isMeant = waiter instanceof ProxiedRequest && waiter.isFor(from, user)
-      const parts = isMeant ? waiter.leaveQueue() : undefined
+    for (const request of queued) {
+      const isMeant = request instanceof ProxiedRequest && request.isFor(from, user)
+      const parts = isMeant ? request.leaveQueue() : undefined
       if (parts === undefined) continue
       this.#table.countFallback(from.serviceId, runtime)
       const { logPart } = this.#planOf(to)

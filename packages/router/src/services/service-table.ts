@@ -76,7 +76,6 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   constructor(options: ServiceTableOptions) {
     this.#options = options
     this.#time = options.time ?? systemTime
-    options.references.onNews = () => this.#link?.noteLoadChange()
   }
 
   /** Connects the table with the leader, once; before that, changes are only remembered. */

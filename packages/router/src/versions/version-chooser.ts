@@ -59,7 +59,6 @@ export class VersionChooser implements VersionFacts {
   constructor(options: VersionChooserOptions) {
     this.#options = options
     this.successions = new SuccessionBook({ leader: options.leader, nowMs: () => options.clocks.nowMs() })
-    options.table.onServiceChange = serviceId => this.#serviceChanged(serviceId)
   }
 
   /**
@@ -120,7 +119,8 @@ export class VersionChooser implements VersionFacts {
     return this.#options.table.get(serviceId)?.summary
   }
 
-  #serviceChanged(serviceId: ServiceId): void {
+  /** The leader has sent news of a service. Chooses again wherever it is one of the versions. */
+  serviceChanged(serviceId: ServiceId): void {
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 

@@ -26,6 +26,7 @@ export function createVersions(entitlements: Entitlements, nowMs: () => number =
     leader: () => link,
     clocks: { nowMs, wallMs: nowMs },
   })
+  table.onServiceChange = serviceId => versions.serviceChanged(serviceId)
   return { versions, table, references, wanted, withdrawals, link }
 }
 

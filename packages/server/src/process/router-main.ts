@@ -97,7 +97,8 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     gossipAddress: () => gossip?.address() ?? '',
     ...{ host: router.table, answer: router.answer, log },
   })
-  connect(router, agent, parent)
+  router.connect(agent)
+  parent.onRouterEnded(routerId => agent.tellEnded(routerId))
   parent.onDrain(isDraining => router.setDraining(isDraining))
   const end = (graceMs: number): Promise<unknown> => Promise.all([gossip?.stop(), router.stop(graceMs)])
   log.info({ httpUrl, httpsUrl, routerId }, 'the router serves')
@@ -114,11 +115,6 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     },
   }
 })
-
-function connect(router: Router, agent: RouterAgent, parent: ParentLink): void {
-  router.connect(agent)
-  parent.onRouterEnded(routerId => agent.tellEnded(routerId))
-}
 
 function toControlAddress({ nodeId, grpc }: ControlMember): ControlAddress {
   return { nodeId, address: grpc }
