@@ -16,6 +16,7 @@ import type { RouterState } from '../generated/waiter/v1/cluster.ts'
 import { notLeader } from '../rpc/call-unary.ts'
 import { FollowerDesk } from '../routers/follower-desk.ts'
 import { InstanceDesk } from '../scheduler/instance-desk.ts'
+import { applyExternalMetrics } from '../services/external-metrics.ts'
 import type { InstanceWatcher } from '../state/instance-watchers.ts'
 import type { LeaderOptions } from '../state/leader-options.ts'
 import { LeaderState } from '../state/leader-state.ts'
@@ -239,7 +240,7 @@ export class Leader {
     let isUsed = false
     for (const row of rows) {
       const service = this.#state.services.get(row.serviceId)
-      if (service === undefined || !service.setExternalMetrics(row, this.#state.clock)) continue
+      if (service === undefined || !applyExternalMetrics(service, row, this.#state.clock)) continue
       this.#state.touch(service)
       isUsed = true
     }

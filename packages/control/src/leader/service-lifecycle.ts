@@ -138,7 +138,7 @@ export class ServiceLifecycle implements ServiceCommands {
   ): ManagedService {
     const service = new ManagedService(definition, this.#state.clock.nowMs(), expected)
     this.#state.services.set(service.id, service)
-    if (sourceTokens !== undefined) service.addSourceTokens(sourceTokens)
+    if (sourceTokens !== undefined) service.references.add(sourceTokens)
     if (this.#overrides.isSynced) this.redefine(service.id)
     this.#followers.admit(service)
     return service
@@ -184,8 +184,7 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Starts it anew, with what is known of it: routers report a figure again only when it changes. */
   #revive(former: ManagedService): void {
-    const { definition, id } = former
-    this.#versions.needAgain({ definition, id, references: former.references() })
+    this.#versions.needAgain(former)
     const service = this.#state.services.get(former.id)
     if (service === undefined) return
     for (const routerId of former.followers.ids()) this.#followers.follow(service, routerId)

@@ -11,7 +11,9 @@ import {
   scaleSpecOf,
 } from '@waiter/scaling'
 import type { FollowerDesk } from '../routers/follower-desk.ts'
-import { isEnded, type ManagedService } from '../services/managed-service.ts'
+import { isEnded } from '../services/followed-instance.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionKeeper } from '../versions/succession-keeper.ts'
 
@@ -200,7 +202,7 @@ export class ServiceReviewer {
     service.memory = memory
     service.lastDecision = { ...decision, atMs: nowMs }
     // Who would have to go is looked at only when somebody has to.
-    const candidates = decision.amount < 0 ? service.victimCandidates(expired, nowMs) : []
+    const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
     const action = applyLimits({
       decision,
       requested: snapshot.requested,
@@ -267,7 +269,7 @@ export class ServiceReviewer {
   /** Chooses who goes and takes them away from the routers; they are stopped once every router has let go. */
   #remove(service: ManagedService, count: number, reason: string, expired: ReadonlySet<string>, nowMs: number): void {
     const victims = chooseVictims({
-      instances: service.victimCandidates(expired, nowMs),
+      instances: victimCandidatesOf(service, expired, nowMs),
       count,
       loadBalancing: service.definition.effective['load-balancing'],
       nowMs,

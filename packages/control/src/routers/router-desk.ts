@@ -1,5 +1,6 @@
 import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
 import { notLeader } from '../rpc/call-unary.ts'
+import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { FollowerDesk } from './follower-desk.ts'
 import { isHeardByOthers } from './hears-router.ts'
@@ -63,7 +64,7 @@ export class RouterDesk implements SessionSource {
   leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
     const service = this.#state.services.get(serviceId)
     if (!service?.followers.has(routerId)) return undefined
-    return { leases: service.leasesFor(routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
+    return { leases: leasesOf(service, routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
   }
 
   /** Routers that attached to an earlier leader may serve from what it assigned: they are heard first, or given up. */

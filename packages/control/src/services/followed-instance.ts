@@ -33,3 +33,7 @@ export function followInstance(record: InstanceRecord, clocks: Clocks, known?: F
 export function recordOf({ told, ...instance }: FollowedInstance): InstanceRecord {
   return { ...instance, ...told }
 }
+
+export function isEnded(record: InstanceRecord): boolean {
+  return record.state === 'failed' || record.state === 'killed'
+}

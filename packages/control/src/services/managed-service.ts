@@ -1,51 +1,39 @@
-import type { Clocks, InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { Clocks, InstanceId, Millis, ServiceId } from '@waiter/base'
 import {
   type DeploymentErrorConfig,
   decideExpired,
   type ScaleDecision,
   type ScaleSnapshot,
   statusLabel,
-  type VictimCandidate,
 } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
-  RAW_SERVICE_ID_PREFIX,
   type ServiceDefinition,
-  type ServiceReference,
   type Staleness,
   type StatusPage,
 } from '@waiter/services'
-import { EVERYBODY_MAX, type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
-import type {
-  ExternalMetricsRow,
-  InstanceLease,
-  ServiceLeases,
-  ServiceProblem,
-  ServiceSummary,
-  SourceToken,
-} from '../agent/leader-link.ts'
+import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
+import type { ExternalMetricsRow, ServiceProblem, ServiceSummary } from '../agent/leader-link.ts'
+import { type FollowedInstance, followInstance, isEnded } from './followed-instance.ts'
 import { Followers } from './followers.ts'
 import { LenderLists } from './lender-lists.ts'
+import { ServiceReferences } from './service-references.ts'
 import type { Succession } from './succession.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
-import { type FollowedInstance, followInstance } from './followed-instance.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import type { Deletion, Removal } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
+import { SummaryThrottle } from './summary-throttle.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 import { Unanswering } from './unanswering.ts'
 
 /** Ended instances that are remembered for people. */
 const FAILED_MAX = 10
 const KILLED_MAX = 12
-/** Very many routers hear at most this often that there are more instances, or fewer; the more they are, the less often. */
-const FIGURES_FLOOR_MS = 1_000
-const FIGURES_MS_PER_FOLLOWER = 50
 
 const NONE_EXPIRED: ReadonlySet<InstanceId> = new Set()
-const NO_INSTANCES: readonly InstanceId[] = []
 
 /** Instances that are to be replaced, and when the next one will be. */
 export interface Expired {
@@ -81,10 +69,7 @@ export class ManagedService {
   readonly #expireRequests = new Set<InstanceId>()
   /** What instances of a bypass service say of themselves. */
   readonly externalMetrics: Map<InstanceId, ExternalMetricsRow> = new Map()
-  readonly #sourceTokens = new Map<string, readonly SourceToken[]>()
-  #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
-  /** Reached without any token at least once. */
-  isOnTheFly = false
+  readonly references: ServiceReferences = new ServiceReferences()
   /** Set by the leader: nothing leads to it any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
@@ -118,15 +103,11 @@ export class ManagedService {
   #deletion: Deletion | undefined
   /** A request came for it meanwhile: it is created anew as soon as it is gone. */
   isWantedAgain = false
-  #hadHealthyAtMs: Millis
+  #hadHealthyAtMs: Millis = 0
   /** For how long nothing but failures has been seen, and on how many hosts at most. */
   #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
   readonly #unanswering = new Unanswering()
-  #told: { readonly state: string; readonly figures: string; readonly atMs: Millis } = {
-    state: '',
-    figures: '',
-    atMs: 0,
-  }
+  readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
   /** Grow with every change to the instances, and to anything that routers hear of; what follows is kept until then. */
   #instancesRevision = 0
@@ -139,9 +120,9 @@ export class ManagedService {
   #isAnyAway = false
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
   #ledgerKey: unknown
-  #resolveGone: () => void = () => undefined
+  readonly #gone = Promise.withResolvers<void>()
   /** Resolves when the service is deleted. */
-  readonly gone: Promise<void>
+  readonly gone: Promise<void> = this.#gone.promise
 
   /** @param expected routers that may use it from before and have not been heard; absent: it is new */
   constructor(definition: ServiceDefinition, nowMs: Millis, expected?: ExpectedRouters) {
@@ -151,10 +132,6 @@ export class ManagedService {
     this.lenders = new LenderLists(this.ledger, this.followers)
     this.#definition = definition
     this.lastModifiedMs = nowMs
-    this.#hadHealthyAtMs = 0
-    this.gone = new Promise(resolve => {
-      this.#resolveGone = resolve
-    })
   }
 
   get definition(): ServiceDefinition {
@@ -248,56 +225,13 @@ export class ManagedService {
   }
 
   resolveGone(): void {
-    this.#resolveGone()
-  }
-
-  get sourceTokens(): readonly (readonly SourceToken[])[] {
-    this.#sourceTokensNow ??= [...this.#sourceTokens.values()]
-    return this.#sourceTokensNow
-  }
-
-  /** @returns true when this way of reaching the service is new */
-  addSourceTokens(tokens: readonly SourceToken[]): boolean {
-    const SOURCES_MAX = 100
-    if (tokens.length === 0) {
-      const isNew = !this.isOnTheFly
-      this.isOnTheFly = true
-      return isNew
-    }
-    // Asking for a service by its id says nothing about whether anybody still means it.
-    if (tokens.every(source => source.token.startsWith(RAW_SERVICE_ID_PREFIX))) return false
-    const key = JSON.stringify(tokens)
-    if (this.#sourceTokens.has(key)) return false
-    if (this.#sourceTokens.size >= SOURCES_MAX) this.#sourceTokens.delete(this.#sourceTokens.keys().next().value ?? '')
-    this.#sourceTokens.set(key, tokens)
-    this.#sourceTokensNow = undefined
-    return true
-  }
-
-  /** Takes what an instance says of its load itself. @returns false when that is no news of an instance that runs */
-  setExternalMetrics(row: ExternalMetricsRow, clocks: Clocks): boolean {
-    const record = this.instances.get(row.instanceId)
-    if (record === undefined || isEnded(record)) return false
-    const before = this.externalMetrics.get(row.instanceId)
-    // What is from the future was said before somebody set the clock back: all that comes now is newer.
-    const known = before !== undefined && before.updatedAtMs <= clocks.wallMs() ? before : undefined
-    if (known !== undefined && known.updatedAtMs >= row.updatedAtMs) return false
-    const lastRequestMs = Math.max(row.lastRequestMs, known?.lastRequestMs ?? 0)
-    this.externalMetrics.set(row.instanceId, { ...row, lastRequestMs })
-    const isNews = row.activeRequests !== (known?.activeRequests ?? 0) || lastRequestMs !== known?.lastRequestMs
-    if (isNews) this.noteUse(clocks.nowMs())
-    return true
+    this.#gone.resolve()
   }
 
   /** Requests have come, or ended. */
   noteUse(nowMs: Millis): void {
     this.lastModifiedMs = nowMs
     this.lastUsedMs = nowMs
-  }
-
-  references(): readonly ServiceReference[] {
-    const named = this.sourceTokens.map(sources => ({ sources }))
-    return this.isOnTheFly ? [{ sources: [] }, ...named] : named
   }
 
   /** Requests that have begun on an instance, and those that have ended, as long as this leader has heard of them. */
@@ -353,7 +287,7 @@ export class ManagedService {
   }
 
   /** Those whose host answers: only they can be stopped. */
-  #reachable(): readonly FollowedInstance[] {
+  reachable(): readonly FollowedInstance[] {
     const staying = this.staying()
     return this.#isAnyAway ? staying.filter(record => record.hostContact === undefined) : staying
   }
@@ -404,6 +338,10 @@ export class ManagedService {
     return wasNearlyFull || this.#isQueueNearlyFull
   }
 
+  get isQueueNearlyFull(): boolean {
+    return this.#isQueueNearlyFull
+  }
+
   usage(): Usage {
     const { waiting, total } = this.loads
     let { outstanding, lastRequestMs } = this.loads
@@ -426,13 +364,13 @@ export class ManagedService {
     const isKnown = known?.revision === revision && known.failingRevision === failingRevision
     if (isKnown && nowMs < known.nextMs) return known
     const { expired, nextExpiryMs } = decideExpired({
-      instances: this.#reachable(),
+      instances: this.reachable(),
       nowMs,
       instanceExpiryMins: this.definition.effective['instance-expiry-mins'],
       suspects: this.loads.suspects(suspectAfterFailures),
     })
     const due = expired.map(entry => entry.instanceId)
-    for (const { instanceId, hostDrains } of this.#reachable())
+    for (const { instanceId, hostDrains } of this.reachable())
       if (hostDrains || this.#expireRequests.has(instanceId)) due.push(instanceId)
     const ids = due.length === 0 ? NONE_EXPIRED : new Set(due)
     this.#expiredNow = { ids, nextMs: nextExpiryMs, revision, failingRevision }
@@ -453,26 +391,6 @@ export class ManagedService {
       expiredHealthy,
       expiredUnhealthy: expired.size - expiredHealthy,
     }
-  }
-
-  /** Running instances as the choice of victims sees them. */
-  victimCandidates(expired: ReadonlySet<InstanceId>, nowMs: Millis): VictimCandidate[] {
-    const inUseByInstance = this.loads.inUseByInstance()
-    return this.#reachable().map(record => {
-      // Its host does not wait until nobody asks for anything: what runs there may finish, and nothing more comes.
-      const inUse = record.hostDrains ? 0 : (inUseByInstance.get(record.instanceId) ?? 0)
-      return {
-        instanceId: record.instanceId,
-        inUse,
-        // Routers do not report when requests began: now protects them.
-        newestRequestStartedAtMs: inUse === 0 ? null : nowMs,
-        startedAtMs: record.startedAtMs,
-        health: record.state === 'healthy' ? 'healthy' : record.state === 'starting' ? 'starting' : 'unhealthy',
-        isEjected: false,
-        isExpired: expired.has(record.instanceId),
-        isLeaving: false,
-      }
-    })
   }
 
   /** What the scheduler says of the number of instances. */
@@ -516,21 +434,9 @@ export class ManagedService {
       nowMs,
     })
     const { nextMs, ...known } = this.#starts
-    this.#nextTellMs = nextMs
-    // Routers answer with these figures ("is it starting, failing, scaling?"): they hear of every change, very many of them
-    // of mere numbers once a second.
-    const { status, healthy, unhealthy: sick, requested, startTrouble } = this.summary()
-    const state = JSON.stringify({ ...known, startTrouble, status, isHealthy: healthy > 0, isSick: sick > 0 })
-    const figures = `${healthy} ${sick} ${requested}`
-    if (state === this.#told.state && figures === this.#told.figures) return false
-    const { size } = this.followers
-    const floorMs = size > EVERYBODY_MAX ? Math.max(FIGURES_FLOOR_MS, size * FIGURES_MS_PER_FOLLOWER) : 0
-    if (state === this.#told.state && nowMs < this.#told.atMs + floorMs) {
-      this.#nextTellMs = Math.min(nextMs, this.#told.atMs + floorMs)
-      return false
-    }
-    this.#told = { state, figures, atMs: nowMs }
-    return true
+    const { isDue, postponedUntilMs } = this.#throttle.offer(this.summary(), known, this.followers.size, nowMs)
+    this.#nextTellMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
+    return isDue
   }
 
   /** Why nothing of it comes up, though it is tried. */
@@ -573,36 +479,12 @@ export class ManagedService {
       startProgress: this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,
-      sourceTokens: this.sourceTokens,
-      isOnTheFly: this.isOnTheFly,
+      sourceTokens: this.references.sourceTokens,
+      isOnTheFly: this.references.isOnTheFly,
       isStale: this.staleness !== undefined,
       successions: [...this.successions.values()].map(succession => succession.describe()),
       ...this.usage(),
     }
-  }
-
-  /** What one router is to work from. */
-  leasesFor(routerId: RouterId): ServiceLeases {
-    const assigned = this.ledger.assignmentOf(routerId)?.instances ?? []
-    const leases: InstanceLease[] = []
-    for (const { instanceId, host, port, slots, startedAtMs, expired = false } of assigned) {
-      const record = this.instances.get(instanceId)
-      if (record === undefined) continue
-      const { extraPorts, logDirectory } = record
-      leases.push({ instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory })
-    }
-    const waitingElsewhere = this.#isQueueNearlyFull ? this.loads.waiting - (this.loads.of(routerId)?.waiting ?? 0) : 0
-    const closingInstanceIds = this.#closingInstanceIds()
-    const lenderIds = this.lenders.of(routerId)
-    const summary = this.summary()
-    return { definition: this.definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
-  }
-
-  #closingInstanceIds(): readonly InstanceId[] {
-    if (this.deletion === undefined && this.removals.size === 0) return NO_INSTANCES
-    if (this.deletion?.isClosing)
-      return [...this.instances.values()].filter(it => !isEnded(it)).map(it => it.instanceId)
-    return [...this.removals].filter(([, removal]) => removal.isClosing).map(([instanceId]) => instanceId)
   }
 
   #forgetEnded(state: InstanceRecord['state'], keep: number): void {
@@ -610,8 +492,4 @@ export class ManagedService {
     ended.sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
     for (const record of ended.slice(keep)) this.#instances.delete(record.instanceId)
   }
-}
-
-export function isEnded(record: InstanceRecord): boolean {
-  return record.state === 'failed' || record.state === 'killed'
 }

@@ -32,8 +32,8 @@ export class ServiceArchive {
   save(service: ManagedService): void {
     const value: ArchivedService = {
       core: service.definition.core,
-      'source-tokens': service.sourceTokens,
-      ...(service.isOnTheFly ? { 'on-the-fly': true } : {}),
+      'source-tokens': service.references.sourceTokens,
+      ...(service.references.isOnTheFly ? { 'on-the-fly': true } : {}),
     }
     this.#enqueue(service.id, JSON.stringify(value))
   }
@@ -70,8 +70,8 @@ export class ServiceArchive {
   #restore(service: ManagedService, value: string): void {
     try {
       const archived = JSON.parse(value) as ArchivedService
-      for (const tokens of archived['source-tokens']) service.addSourceTokens(tokens)
-      if (archived['on-the-fly'] === true) service.addSourceTokens([])
+      for (const tokens of archived['source-tokens']) service.references.add(tokens)
+      if (archived['on-the-fly'] === true) service.references.add([])
     } catch (error) {
       this.#log.warn({ err: error, serviceId: service.id }, 'could not read what is recorded about a service')
     }

@@ -63,11 +63,11 @@ export class StatusPages {
 
   /** Which answers to a health check count for a service. */
   find(service: ManagedService): StatusPage | undefined {
-    const { id, definition, isOnTheFly } = service
+    const { id, definition, references } = service
     const shown = this.#shown.get(id)
     const tokens = tokensOf(service)
     // Until it is known what leads to a service that runs, that holds which its scheduler knows.
-    const isKnown = this.#mirror.isSynced && (tokens.size > 0 || isOnTheFly)
+    const isKnown = this.#mirror.isSynced && (tokens.size > 0 || references.isOnTheFly)
     if (shown === undefined && !isKnown) return definition.statusPage
     if (shown) return undefined
     const records = [...tokens].flatMap(token => this.#mirror.find(token) ?? [])
@@ -119,6 +119,6 @@ export class StatusPages {
   }
 }
 
-function tokensOf({ sourceTokens }: ManagedService): ReadonlySet<string> {
-  return new Set(sourceTokens.flat().map(({ token }) => token))
+function tokensOf({ references }: ManagedService): ReadonlySet<string> {
+  return new Set(references.sourceTokens.flat().map(({ token }) => token))
 }

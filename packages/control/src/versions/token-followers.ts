@@ -17,7 +17,7 @@ export class TokenFollowers {
   readonly #supersededAt = new Map<ManagedService, { readonly toldMs: Millis; readonly momentMs: Millis }>()
 
   add(service: ManagedService, nowMs: Millis): void {
-    for (const { token } of service.sourceTokens.flat()) {
+    for (const { token } of service.references.sourceTokens.flat()) {
       const services = this.#servicesByToken.get(token) ?? new Set()
       services.add(service)
       this.#servicesByToken.set(token, services)
@@ -29,7 +29,7 @@ export class TokenFollowers {
   forget(service: ManagedService): void {
     this.#dueAt.delete(service)
     this.#supersededAt.delete(service)
-    for (const { token } of service.sourceTokens.flat()) {
+    for (const { token } of service.references.sourceTokens.flat()) {
       const services = this.#servicesByToken.get(token)
       services?.delete(service)
       if (services?.size === 0) this.#servicesByToken.delete(token)

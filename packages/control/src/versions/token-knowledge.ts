@@ -78,7 +78,7 @@ export class TokenKnowledge {
     if (!this.#tokens.isSynced || !this.#withdrawals.isSynced) return undefined
     return computeStaleness({
       serviceId: service.id,
-      references: service.references(),
+      references: service.references.all(),
       findToken: name => this.#tokens.find(name)?.(),
       findWithdrawals: name => this.#withdrawals.find(name),
       config: this.#options.services,
@@ -86,14 +86,14 @@ export class TokenKnowledge {
   }
 
   isWithdrawn(service: ManagedService): boolean {
-    return service.sourceTokens.some(
+    return service.references.sourceTokens.some(
       tokens => findWithdrawal({ serviceId: service.id, tokens }, name => this.#withdrawals.find(name)) !== undefined,
     )
   }
 
   /** What a service's only token means now; undefined when that depends on who asks, or on several tokens. */
   latestOf(service: ManagedService): Descriptor | undefined {
-    const names = new Set(service.sourceTokens.flat().map(source => source.token))
+    const names = new Set(service.references.sourceTokens.flat().map(source => source.token))
     const [token] = names
     if (names.size !== 1 || token === undefined) return undefined
     const input = {

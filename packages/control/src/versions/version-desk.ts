@@ -69,7 +69,7 @@ export class VersionDesk {
 
   /** A service was reached through these tokens, or on the fly. */
   addReference(service: ManagedService, sourceTokens: readonly SourceToken[], isNewService: boolean): void {
-    const isNews = service.addSourceTokens(sourceTokens)
+    const isNews = service.references.add(sourceTokens)
     if (!isNews && !isNewService) return
     this.#follow(service)
     this.#archive.save(service)
@@ -103,11 +103,9 @@ export class VersionDesk {
   }
 
   /** Has a service that is gone started anew, with all that led to it. */
-  needAgain({
-    definition,
-    id,
-    references,
-  }: Pick<ManagedService, 'definition' | 'id'> & { references: readonly { sources: readonly SourceToken[] }[] }): void {
+  needAgain(former: ManagedService): void {
+    const { definition, id } = former
+    const references = former.references.all()
     const raw = [{ token: RAW_SERVICE_ID_PREFIX + id, version: '' }]
     const sources = references.length === 0 ? [raw] : references.map(reference => reference.sources)
     for (const tokens of sources) this.#commands.need(definition, tokens)

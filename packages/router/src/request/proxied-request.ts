@@ -2,26 +2,27 @@ import type { InstanceId } from '@waiter/base'
 import type { InstanceLease } from '@waiter/control'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
-import { flowOf, QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
-import type { LoggedInstance, RequestType, ResponseLogPart } from '../access-log/access-log.ts'
-import { answeredRequest } from './answered-request.ts'
-import type { AsyncWork } from '../async/async-requests.ts'
-import type { RequestError } from '../errors/error-response.ts'
-import { debugRequestLines, debugResponseLines } from './debug-headers.ts'
-import { afterFailureNews } from './failure-news.ts'
-import { GRPC_HTTP_STATUS, grpcStatusOf, isBusyStatus, isGrpcRequest } from '../errors/grpc.ts'
-import { hasLocation, locationForClient } from './instance-location.ts'
-import { grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
-import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
+import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import {
   isBrokenOff,
   isOwnProblem,
+  queueFullError,
   responseTimeoutError,
   serviceFailureError,
   totalTimeoutError,
   unansweredError,
   unsentError,
 } from '../services/request-errors.ts'
+import { answeredRequest } from './answered-request.ts'
+import type { AsyncWork } from '../async/async-requests.ts'
+import type { RequestError } from '../errors/error-response.ts'
+import { debugRequestLines, debugResponseLines } from './debug-headers.ts'
+import { afterFailureNews } from './failure-news.ts'
+import { isBusyStatus } from '../errors/grpc.ts'
+import { hasLocation, locationForClient } from './instance-location.ts'
+import { LoggedRequest, NEVER } from './logged-request.ts'
+import { grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
+import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 
 /** Connections that nothing was sent on may be replaced this often: an instance that just died is gone within that. */
 const UNSENT_ATTEMPTS_MAX = 10
@@ -31,8 +32,6 @@ const SWITCHING_PROTOCOLS = 101
 /** What a client over HTTP/2 sees when its WebSocket is accepted (RFC 8441): it has no 101. */
 const ACCEPTED_CONNECT = 200
 const ACCEPTED = 202
-/** Of a moment that did not come. */
-const NEVER = -1
 
 /**
  * One request on its way through this router: gets a slot at once or waits for one, is forwarded, and gives the slot
@@ -40,8 +39,7 @@ const NEVER = -1
  *
  * It is its own `ForwardTarget`, filled in anew for each grant: one object less for every request.
  */
-export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
-  readonly parts: ProxiedRequestParts
+export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   readonly protocol: BackendProtocol
   host = ''
   port = 0
@@ -58,28 +56,15 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
   readonly tunnelIdleTimeoutMs: number
   readonly requestTarget: string | undefined
   readonly lateResponseHead: (() => string) | undefined
-  readonly #environment: RequestEnvironment
   readonly #deadlineMs: number
   #slot: Slot | undefined
-  #grantedAtMs = NEVER
-  #answeredAtMs = NEVER
-  #status: number | undefined
-  /** For the request log. */
-  #type: RequestType = 'waiter-proxy'
-  #instance: LoggedInstance | undefined
-  #response: ResponseLogPart | undefined
   #isBusy = false
-  #grpcStatus: string | undefined
   /** The instance that it has a tunnel to. */
   #tunnelOn: InstanceId | undefined
   /** Goes on behind the answer. */
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
-  /** Of both kinds, as they were made. */
-  #retries = 0
   #problem: string | undefined
-  /** What the instance did wrong last. */
-  #backendFailure: string | undefined
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
   /** The instance works on, though nobody waits for its answer. */
@@ -88,9 +73,7 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
   #unfinished: { readonly slot: Slot; readonly status: ReleaseStatus; readonly count: CountName } | undefined
 
   constructor(parts: ProxiedRequestParts, environment: RequestEnvironment) {
-    super()
-    this.parts = parts
-    this.#environment = environment
+    super(parts, environment)
     const { timeouts } = parts
     this.requestTarget = parts.requestTarget
     this.connectTimeoutMs = environment.connectTimeoutMs
@@ -114,7 +97,7 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
 
   start(): void {
     const { runtime, exchange } = this.parts
-    const nowMs = this.#environment.nowMs()
+    const nowMs = this.environment.nowMs()
     runtime.accept()
     runtime.metrics.onRequest(nowMs)
     exchange.onClientGone = () => this.#onClientGone()
@@ -122,7 +105,7 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
     if (totalTimeoutMs !== Number.POSITIVE_INFINITY) {
       // It may have waited for another version before.
       const leftMs = Math.max(0, totalTimeoutMs - (nowMs - exchange.arrivedAtMs))
-      this.#cancelTotalTimer = this.#environment.after(leftMs, () => this.#onTotalTimeout())
+      this.#cancelTotalTimer = this.environment.after(leftMs, () => this.#onTotalTimeout())
     }
     const slot = runtime.machine.reserve(nowMs)
     if (slot === undefined) this.#wait(0)
@@ -130,22 +113,22 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
   }
 
   granted(slot: Slot): void {
-    this.#forward(slot, this.#environment.nowMs())
+    this.#forward(slot, this.environment.nowMs())
   }
 
   #forward(slot: Slot, nowMs: number): void {
     const { exchange, runtime, cid, isDebug } = this.parts
-    const environment = this.#environment
+    const environment = this.environment
     const cidLine = `x-cid: ${cid}\r\n`
     this.#slot = slot
-    this.#instance = slot
+    this.instance = slot
     this.host = slot.host
     this.port = slot.port
     this.extraRequestHead = environment.requestLinesOf(this.parts) + cidLine
     this.extraRequestHead += timeLeftLine(exchange.arrivedAtMs, this.parts.timeouts, nowMs)
     this.changedRequestField = grpcTimeLeft(exchange.arrivedAtMs, this.parts.timeouts, nowMs)
     this.extraResponseHead = environment.responseLinesOf(this.protocol) + cidLine
-    this.#grantedAtMs = nowMs
+    this.grantedAtMs = nowMs
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     for (const [name, value] of this.parts.answerHeaders)
       this.extraResponseHead += environment.renderHeader(name, value)
@@ -163,24 +146,11 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
         this.#fail(lateError(runtime, this.parts.timeouts), 'generic-error')
         return
       case 'queue-full':
-        runtime.metrics.onError('queue-length', this.#environment.nowMs())
-        this.#fail(
-          {
-            status: 503,
-            message: 'Max queue length exceeded',
-            errorClass: 'waiter.QueueLength',
-            details: {
-              'current-queue-length': runtime.machine.waiting + runtime.machine.waitingElsewhere,
-              'max-queue-length': failure.maxQueueLength,
-              'outstanding-requests': runtime.counts.outstanding,
-              'service-id': runtime.id,
-            },
-          },
-          'generic-error',
-        )
+        runtime.metrics.onError('queue-length', this.environment.nowMs())
+        this.#fail(queueFullError(runtime, failure.maxQueueLength), 'generic-error')
         return
       case 'service-failure':
-        runtime.metrics.onError('deployment-error', this.#environment.nowMs())
+        runtime.metrics.onError('deployment-error', this.environment.nowMs())
         this.#fail(serviceFailureError(runtime, failure.failure), 'generic-error')
     }
   }
@@ -195,7 +165,7 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
     }
     if (!this.isWaiting) return
     runtime.armTimer()
-    if (runtime.leases.size === 0) this.#environment.needService(runtime, descriptor)
+    if (runtime.leases.size === 0) this.environment.needService(runtime, descriptor)
   }
 
   /** A method, not a closure: with one closure more per request the collector took a third of the CPU. */
@@ -208,12 +178,12 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
     if (this.protocol !== 'h2c' && this.protocol !== 'h2') return
     const status = get('grpc-status')
     if (status === undefined) return
-    this.#grpcStatus = status
+    this.grpcStatus = status
     if (isBusyStatus(status)) this.#isBusy = true
   }
 
   #lateDebugLines(): string {
-    return debugResponseLines(this.#environment, this.#environment.nowMs() - this.#grantedAtMs, this.#retries)
+    return debugResponseLines(this.environment, this.environment.nowMs() - this.grantedAtMs, this.retries)
   }
 
   onProgress(): void {
@@ -222,22 +192,22 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
 
   /** The backend answers. */
   onResponseHead(status: number, get: HeaderGetter, fieldCount: number): void {
-    this.#status = status
-    this.#answeredAtMs = this.#environment.nowMs()
+    this.status = status
+    this.answeredAtMs = this.environment.nowMs()
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
     else if (hasLocation(status)) this.#correctLocation(get('location'))
     this.#noteGrpcStatus(get)
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
-    this.parts.runtime.metrics.onAnswered(this.#answeredAtMs - this.#grantedAtMs)
-    const { accessLog } = this.#environment
+    this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
+    const { accessLog } = this.environment
     if (accessLog === undefined) return
-    this.#response = accessLog.responsePart(get, fieldCount)
+    this.response = accessLog.responsePart(get, fieldCount)
     if (status !== SWITCHING_PROTOCOLS) return
-    if (this.parts.exchange.head.httpVersion === '2.0') this.#status = ACCEPTED_CONNECT
+    if (this.parts.exchange.head.httpVersion === '2.0') this.status = ACCEPTED_CONNECT
     // The end of the tunnel has a line of its own.
-    this.#type = 'websocket-upgrade'
-    this.#record(undefined)
-    this.#type = 'waiter-proxy'
+    this.type = 'websocket-upgrade'
+    this.record(undefined)
+    this.type = 'waiter-proxy'
   }
 
   #openTunnel(): void {
@@ -255,14 +225,14 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
   #acceptAsync(location: string | undefined): void {
     const slot = this.#slot
     if (slot === undefined) return
-    this.#asyncWork = this.#environment.asyncRequests.accept(answeredRequest(this, slot, this.#environment), location)
+    this.#asyncWork = this.environment.asyncRequests.accept(answeredRequest(this, slot, this.environment), location)
     if (this.#asyncWork !== undefined)
-      this.replacedLocation = this.#environment.renderHeader('location', this.#asyncWork.url)
+      this.replacedLocation = this.environment.renderHeader('location', this.#asyncWork.url)
   }
 
   #correctLocation(location: string | undefined): void {
     const corrected = locationForClient(location, this.parts.exchange, this.port)
-    if (corrected !== undefined) this.replacedLocation = this.#environment.renderHeader('location', corrected)
+    if (corrected !== undefined) this.replacedLocation = this.environment.renderHeader('location', corrected)
   }
 
   /** Whatever became of the answer, or of the client: the instance works on, in the slot that it has. */
@@ -270,10 +240,10 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
     this.#isOver = true
     this.#cancelTotalTimer?.()
     const { runtime, exchange } = this.parts
-    this.#record(kind === 'completed' ? undefined : kind)
+    this.record(kind === 'completed' ? undefined : kind)
     runtime.metrics.onStatus(ACCEPTED)
     this.#tally(false)
-    runtime.metrics.onEnd(this.#environment.nowMs() - exchange.arrivedAtMs)
+    runtime.metrics.onEnd(this.environment.nowMs() - exchange.arrivedAtMs)
   }
 
   /** An instance is done with a request that nobody waited for: its slot is free, and the request is not outstanding any more. */
@@ -315,8 +285,8 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
         )
         return
       case 'failed-mid-response':
-        this.#backendFailure = outcome.detail
-        this.#record(outcome.kind)
+        this.backendFailure = outcome.detail
+        this.record(outcome.kind)
         this.#tally(true)
         this.#end(slot, 'instance-error', 'instance-error')
         return
@@ -324,20 +294,20 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
       case 'client-stalled':
       case 'client-malformed':
         this.#isAbandoned = outcome.isBackendBusy === true
-        this.#record(outcome.kind)
+        this.record(outcome.kind)
         this.#end(slot, 'client-error', 'client-error')
         return
       case 'aborted':
         this.#isAbandoned = outcome.isBackendBusy === true
-        this.#record(this.#problem ?? outcome.kind)
+        this.record(this.#problem ?? outcome.kind)
         this.#end(slot, 'generic-error', 'generic-error')
     }
   }
 
   /** Looks at the clock once: that costs as much as all its metrics. */
   #complete(slot: Slot, { status, tunnelEnd }: Extract<Outcome, { kind: 'completed' }>): void {
-    const nowMs = this.#environment.nowMs()
-    this.#record(undefined, undefined, nowMs)
+    const nowMs = this.environment.nowMs()
+    this.record(undefined, undefined, nowMs)
     this.parts.runtime.metrics.onStatus(status)
     // A gRPC backend says in a trailer that it is unavailable: as bad as status 503.
     if (tunnelEnd === undefined) this.#tally(status >= 500 || this.#isBusy, nowMs)
@@ -349,7 +319,7 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
     this.#unsentAttempts += 1
     if (!this.#mayRetry(this.#unsentAttempts <= UNSENT_ATTEMPTS_MAX)) {
       const status = isOwnProblem(outcome) ? 'unused' : 'connect-failed'
-      this.#backendFailure = outcome.code
+      this.backendFailure = outcome.code
       this.#endWithError(slot, status, unsentError(outcome, this.#unsentAttempts, this.parts.runtime.id))
       return
     }
@@ -374,22 +344,22 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
       this.#wait(RETRY_PRIORITY)
       return
     }
-    this.#backendFailure = outcome.detail
+    this.backendFailure = outcome.detail
     const { runtime } = this.parts
     this.#slot = undefined
     runtime.release(slot, 'instance-error')
     this.#tally(true)
     const isKnown = (): boolean => !isBrokenOff(outcome) || Boolean(runtime.summary?.recentFailure)
-    afterFailureNews(this.#environment, isKnown, () =>
+    afterFailureNews(this.environment, isKnown, () =>
       this.#fail(unansweredError(outcome, runtime.id, runtime.summary?.recentFailure), 'instance-error'),
     )
   }
 
   /** @param isAllowed by the rules for one request; the service's budget has the last word */
   #mayRetry(isAllowed: boolean): boolean {
-    const nowMs = this.#environment.nowMs()
+    const nowMs = this.environment.nowMs()
     if (!isAllowed || nowMs >= this.#deadlineMs || !this.parts.runtime.retries.take(nowMs)) return false
-    this.#retries += 1
+    this.retries += 1
     return true
   }
 
@@ -403,7 +373,7 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
       if (!runtime.machine.cancel(this)) return
       runtime.armTimer()
       this.#fail(error, 'generic-error')
-    } else if (this.#answeredAtMs === NEVER) {
+    } else if (this.answeredAtMs === NEVER) {
       // Answering cancels the forward, whose outcome is ours already.
       this.#slot = undefined
       this.#endWithError(slot, 'generic-error', error)
@@ -439,25 +409,25 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
     // Once forwarded, the engine reports an outcome; only a request that waits ends here.
     if (this.parts.runtime.machine.cancel(this)) {
       this.parts.runtime.armTimer()
-      this.#record('client-gone')
+      this.record('client-gone')
       this.#finish('client-error')
     }
   }
 
   /** What the instance made of it: versions are judged by that. */
-  #tally(isFailed: boolean, nowMs: number = this.#environment.nowMs()): void {
-    this.parts.runtime.record(isFailed, nowMs - this.#grantedAtMs)
+  #tally(isFailed: boolean, nowMs: number = this.environment.nowMs()): void {
+    this.parts.runtime.record(isFailed, nowMs - this.grantedAtMs)
   }
 
   #endWithError(slot: Slot, status: ReleaseStatus, error: RequestError): void {
-    this.#recordError(error)
+    this.recordError(error)
     this.parts.runtime.metrics.onStatus(error.status)
     if (status !== 'unused') this.#tally(true)
-    this.#environment.answerError(this, error)
+    this.environment.answerError(this, error)
     this.#end(slot, status, 'instance-error')
   }
 
-  #end(slot: Slot, status: ReleaseStatus, count: CountName, nowMs: number = this.#environment.nowMs()): void {
+  #end(slot: Slot, status: ReleaseStatus, count: CountName, nowMs: number = this.environment.nowMs()): void {
     if (this.#isOver) return
     this.#leave(nowMs)
     if (this.#isAbandoned) {
@@ -471,56 +441,21 @@ export class ProxiedRequest extends QueuedRequest implements ForwardTarget {
   /** As load balancing takes it: an instance that fails is not fast. */
   get #latencyMs(): number {
     if (!this.parts.runtime.machine.wantsLatency) return NEVER
-    if (this.#isBusy || (this.#status ?? 0) >= 500) return Number.POSITIVE_INFINITY
-    return this.#answeredAtMs === NEVER ? NEVER : this.#answeredAtMs - this.#grantedAtMs
+    if (this.#isBusy || (this.status ?? 0) >= 500) return Number.POSITIVE_INFINITY
+    return this.answeredAtMs === NEVER ? NEVER : this.answeredAtMs - this.grantedAtMs
   }
 
   #fail(error: RequestError, count: CountName): void {
     if (this.#isOver) return
-    this.#recordError(error)
+    this.recordError(error)
     this.parts.runtime.metrics.onStatus(error.status)
-    this.#environment.answerError(this, error)
+    this.environment.answerError(this, error)
     this.#finish(count)
-  }
-
-  #recordError(error: RequestError): void {
-    const isGrpc = isGrpcRequest(this.parts.exchange.head)
-    this.#status = isGrpc ? GRPC_HTTP_STATUS : error.status
-    this.#grpcStatus = isGrpc ? grpcStatusOf(error.status) : undefined
-    this.#backendFailure ??= error.explanation
-    this.#record(undefined, error.errorClass)
-  }
-
-  /** Writes the request's line, before its connection may go on with another head. */
-  #record(problem: string | undefined, errorClass?: string, endedAtMs: number = this.#environment.nowMs()): void {
-    const { accessLog } = this.#environment
-    const { logPart, exchange, cid } = this.parts
-    if (accessLog === undefined || logPart === undefined) return
-    accessLog.proxied(
-      exchange,
-      {
-        status: this.#status,
-        cid,
-        service: logPart,
-        instance: this.#instance,
-        response: this.#response,
-        grantedAtMs: this.#grantedAtMs,
-        answeredAtMs: this.#answeredAtMs,
-        endedAtMs,
-        retries: this.#retries,
-        problem,
-        backendFailure: this.#backendFailure,
-        errorClass,
-        grpcStatus: this.#grpcStatus,
-        identity: this.parts.identity,
-      },
-      this.#type,
-    )
   }
 
   /** Ends a request that has no slot. */
   #finish(count: CountName): void {
-    this.#leave(this.#environment.nowMs())
+    this.#leave(this.environment.nowMs())
     this.#count(count)
   }
 

@@ -181,3 +181,18 @@ export function suspendedError(runtime: ServiceRuntime, suspension: SuspensionRe
     },
   }
 }
+
+/** The service's queue has no room for another request. */
+export function queueFullError(runtime: ServiceRuntime, maxQueueLength: number): RequestError {
+  return {
+    status: 503,
+    message: 'Max queue length exceeded',
+    errorClass: 'waiter.QueueLength',
+    details: {
+      'current-queue-length': runtime.machine.waiting + runtime.machine.waitingElsewhere,
+      'max-queue-length': maxQueueLength,
+      'outstanding-requests': runtime.counts.outstanding,
+      'service-id': runtime.id,
+    },
+  }
+}

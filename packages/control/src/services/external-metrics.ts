@@ -1,0 +1,19 @@
+import type { Clocks } from '@waiter/base'
+import type { ExternalMetricsRow } from '../agent/leader-link.ts'
+import { isEnded } from './followed-instance.ts'
+import type { ManagedService } from './managed-service.ts'
+
+/** Takes what an instance says of its load itself. @returns false when that is no news of an instance that runs */
+export function applyExternalMetrics(service: ManagedService, row: ExternalMetricsRow, clocks: Clocks): boolean {
+  const record = service.instances.get(row.instanceId)
+  if (record === undefined || isEnded(record)) return false
+  const before = service.externalMetrics.get(row.instanceId)
+  // What is from the future was said before somebody set the clock back: all that comes now is newer.
+  const known = before !== undefined && before.updatedAtMs <= clocks.wallMs() ? before : undefined
+  if (known !== undefined && known.updatedAtMs >= row.updatedAtMs) return false
+  const lastRequestMs = Math.max(row.lastRequestMs, known?.lastRequestMs ?? 0)
+  service.externalMetrics.set(row.instanceId, { ...row, lastRequestMs })
+  const isNews = row.activeRequests !== (known?.activeRequests ?? 0) || lastRequestMs !== known?.lastRequestMs
+  if (isNews) service.noteUse(clocks.nowMs())
+  return true
+}

@@ -1,0 +1,32 @@
+import type { InstanceId, RouterId } from '@waiter/base'
+import type { InstanceLease, ServiceLeases } from '../agent/leader-link.ts'
+import { isEnded } from './followed-instance.ts'
+import type { ManagedService } from './managed-service.ts'
+
+const NO_INSTANCES: readonly InstanceId[] = []
+
+/** What one router is to work from. */
+export function leasesOf(service: ManagedService, routerId: RouterId): ServiceLeases {
+  const assigned = service.ledger.assignmentOf(routerId)?.instances ?? []
+  const leases: InstanceLease[] = []
+  for (const { instanceId, host, port, slots, startedAtMs, expired = false } of assigned) {
+    const record = service.instances.get(instanceId)
+    if (record === undefined) continue
+    const { extraPorts, logDirectory } = record
+    leases.push({ instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory })
+  }
+  const waitingElsewhere = service.isQueueNearlyFull
+    ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
+    : 0
+  const closingInstanceIds = findClosing(service)
+  const lenderIds = service.lenders.of(routerId)
+  const summary = service.summary()
+  return { definition: service.definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
+}
+
+function findClosing(service: ManagedService): readonly InstanceId[] {
+  if (service.deletion === undefined && service.removals.size === 0) return NO_INSTANCES
+  if (service.deletion?.isClosing)
+    return [...service.instances.values()].filter(it => !isEnded(it)).map(it => it.instanceId)
+  return [...service.removals].filter(([, removal]) => removal.isClosing).map(([instanceId]) => instanceId)
+}

@@ -1,0 +1,70 @@
+import { QueuedRequest } from '@waiter/slots'
+import type { LoggedInstance, RequestType, ResponseLogPart } from '../access-log/access-log.ts'
+import type { RequestError } from '../errors/error-response.ts'
+import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
+import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
+
+/** The time of something that has not happened. */
+export const NEVER = -1
+
+/** What the request log needs of a `ProxiedRequest`. It is a base class, so that a request stays a single object. */
+export abstract class LoggedRequest extends QueuedRequest {
+  readonly parts: ProxiedRequestParts
+  protected readonly environment: RequestEnvironment
+  protected grantedAtMs: number = NEVER
+  protected answeredAtMs: number = NEVER
+  protected status: number | undefined
+  protected type: RequestType = 'waiter-proxy'
+  protected instance: LoggedInstance | undefined
+  protected response: ResponseLogPart | undefined
+  protected grpcStatus: string | undefined
+  /** Retries of both unsent and unanswered attempts. */
+  protected retries = 0
+  /** What the instance did wrong last. */
+  protected backendFailure: string | undefined
+
+  constructor(parts: ProxiedRequestParts, environment: RequestEnvironment) {
+    super()
+    this.parts = parts
+    this.environment = environment
+  }
+
+  protected recordError(error: RequestError): void {
+    const isGrpc = isGrpcRequest(this.parts.exchange.head)
+    this.status = isGrpc ? GRPC_HTTP_STATUS : error.status
+    this.grpcStatus = isGrpc ? grpcStatusOf(error.status) : undefined
+    this.backendFailure ??= error.explanation
+    this.record(undefined, error.errorClass)
+  }
+
+  /** Writes the request's line, before its connection may go on with another head. */
+  protected record(
+    problem: string | undefined,
+    errorClass?: string,
+    endedAtMs: number = this.environment.nowMs(),
+  ): void {
+    const { accessLog } = this.environment
+    const { logPart, exchange, cid } = this.parts
+    if (accessLog === undefined || logPart === undefined) return
+    accessLog.proxied(
+      exchange,
+      {
+        status: this.status,
+        cid,
+        service: logPart,
+        instance: this.instance,
+        response: this.response,
+        grantedAtMs: this.grantedAtMs,
+        answeredAtMs: this.answeredAtMs,
+        endedAtMs,
+        retries: this.retries,
+        problem,
+        backendFailure: this.backendFailure,
+        errorClass,
+        grpcStatus: this.grpcStatus,
+        identity: this.parts.identity,
+      },
+      this.type,
+    )
+  }
+}
