@@ -86,7 +86,7 @@ async function serve(t: Test, port = 0): Promise<{ control: FakeControl; server:
 }
 
 function open(t: Test, servers: readonly RpcServer[]): ControlDirectory {
-  const controls = servers.map(({ address }, index) => ({ nodeId: `node-${index + 1}`, address }))
+  const controls = servers.map(({ address }) => address)
   const directory = new ControlDirectory({ controls, clients, log: silentLogger })
   t.teardown(() => directory.close())
   return directory
@@ -128,7 +128,7 @@ t.test('control nodes say where the others are; the latest list counts, beside w
   const [one, two, three] = [await serve(t), await serve(t), await serve(t)]
   const told = createRecorder<number>()
   const directory = new ControlDirectory({
-    controls: [{ nodeId: 'node-1', address: one.server.address }],
+    controls: [one.server.address],
     onMembers: (_, version) => told.push(version),
     clients,
     log: silentLogger,
@@ -153,7 +153,7 @@ t.test('control nodes may come, go and move', async t => {
   const directory = open(t, [one.server])
   await eventually(() => one.control.listeners.size === 1 || undefined, 'the watch')
   t.notOk(directory.hasOthers)
-  directory.setControls([{ nodeId: 'node-1', address: two.server.address }])
+  directory.setControls([two.server.address])
   await eventually(
     () => (one.control.listeners.size === 0 && two.control.listeners.size === 1) || undefined,
     'the move',

@@ -17,7 +17,7 @@ import { openRaftStore, type RaftStore } from '@waiter/store'
 import { NONE, type NodeId } from 'raft-ts'
 import { createIntervalTicker, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
 import { Silence } from '../decide/silence.ts'
-import { AddressBook } from './address-book.ts'
+import { AddressBook } from '../decide/address-book.ts'
 import { MemberRecords, toAddress } from './member-records.ts'
 
 /**

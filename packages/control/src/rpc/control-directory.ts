@@ -9,13 +9,6 @@ import type { ControlLocator } from './control-locator.ts'
 const RETRY_MS_FIRST = 20
 const RETRY_MS_MAX = 500
 
-/** A control node that can be called. */
-export interface ControlAddress {
-  readonly nodeId: string
-  /** `host:port` */
-  readonly address: string
-}
-
 /** Who leads. */
 export interface KnownLeader {
   readonly term: Term
@@ -24,7 +17,8 @@ export interface KnownLeader {
 }
 
 export interface ControlDirectoryOptions {
-  readonly controls: readonly ControlAddress[]
+  /** The gRPC addresses of the control nodes, as `host:port`. */
+  readonly controls: readonly string[]
   /** The control nodes say where all of them are. */
   readonly onMembers?: (members: readonly MemberAddress[], version: number) => void
   readonly clients: Pick<RpcClients, 'cluster'>
@@ -41,10 +35,9 @@ export class ControlDirectory implements ControlLocator {
   readonly #watches = new Map<string, ControlWatch>()
   readonly #listeners = new Set<() => void>()
   #known: KnownLeader | undefined
-  /** What the node was told itself, and what the control nodes say of each other. */
-  #told: readonly ControlAddress[] = []
-  #heard: readonly ControlAddress[] = []
-  #heardVersion = 0
+  #fromLauncher: readonly string[] = []
+  #fromCluster: readonly string[] = []
+  #clusterVersion = 0
   #isClosed = false
 
   constructor({ controls, ...options }: ControlDirectoryOptions) {
@@ -79,14 +72,14 @@ export class ControlDirectory implements ControlLocator {
   }
 
   /** A control node came back at another address, or others belong to the group now. */
-  setControls(controls: readonly ControlAddress[]): void {
-    this.#told = controls
+  setControls(controls: readonly string[]): void {
+    this.#fromLauncher = controls
     this.#followAll()
   }
 
   #followAll(): void {
     if (this.#isClosed) return
-    const wanted = new Set([...this.#told, ...this.#heard].map(({ address }) => address))
+    const wanted = new Set([...this.#fromLauncher, ...this.#fromCluster])
     for (const [address, watch] of this.#watches) {
       if (wanted.has(address)) continue
       watch.close()
@@ -110,9 +103,9 @@ export class ControlDirectory implements ControlLocator {
   }
 
   #onMembers(members: readonly MemberAddress[], version: number): void {
-    if (version <= this.#heardVersion) return
-    this.#heardVersion = version
-    this.#heard = members.flatMap(({ nodeId, grpc }) => (grpc === '' ? [] : [{ nodeId, address: grpc }]))
+    if (version <= this.#clusterVersion) return
+    this.#clusterVersion = version
+    this.#fromCluster = members.map(({ grpc }) => grpc).filter(address => address !== '')
     this.#options.onMembers?.(members, version)
     this.#followAll()
   }

@@ -1,11 +1,12 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Logger, WaiterError } from '@waiter/base'
-import type { KnownControls, Members } from '@waiter/cluster/host'
+import type { AddressFile, Members } from '@waiter/cluster/host'
+import type { MemberAddress } from '@waiter/control'
 import { findOpenFilesLimit } from '@waiter/schedulers/machine'
 import type { NodePorts } from '../host.ts'
 import { controlEngineFlags } from '../process/control-engine-flags.ts'
-import type { ChildContext, ChildNews, ControlMember, ControlStart, HostContext } from '../process/messages.ts'
+import type { ChildContext, ChildNews, ControlStart, HostContext } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
 import { portOf } from './router-workers.ts'
 
@@ -16,14 +17,14 @@ const RETIRE_GRACE_MS = 1_000
 
 export interface ControlGroupOptions {
   readonly members: Members
-  readonly known: KnownControls
+  readonly known: AddressFile
   readonly host: HostContext
   readonly ports: NodePorts
   readonly schedulerDirectory: string
   /** What a control process of this node needs. */
   readonly context: (nodeId: string) => ChildContext
   /** Control processes came or went, or have other addresses. */
-  readonly onChange: (members: readonly ControlMember[]) => void
+  readonly onChange: (members: readonly MemberAddress[]) => void
   /** The group has let this node go. Its control process ends when that resolves. */
   readonly onRemoved: (nodeId: string) => Promise<void>
   /** That has ended. */
@@ -67,7 +68,7 @@ export class ControlGroup {
   }
 
   /** Those that run here, and where; and those of other hosts, as far as is known. */
-  get members(): readonly ControlMember[] {
+  get members(): readonly MemberAddress[] {
     const { hostId } = this.#options.host
     const own = [...this.#seats.values()].flatMap(({ id, nodeId, child }) => {
       const { address, raftAddress, sinceMs = 0 } = child.addresses ?? {}
@@ -182,7 +183,7 @@ export class ControlGroup {
   }
 
   /** A child of this host says where all control nodes are. */
-  hear(members: readonly ControlMember[], version: number): void {
+  hear(members: readonly MemberAddress[], version: number): void {
     if (this.#options.known.take(members, version)) this.#announce()
   }
 
@@ -286,7 +287,7 @@ export class ControlGroup {
   }
 }
 
-function toAddresses({ id, grpc, raft }: ControlMember) {
+function toAddresses({ id, grpc, raft }: MemberAddress) {
   return { id, address: grpc, raftAddress: raft }
 }
 

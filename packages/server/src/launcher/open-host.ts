@@ -3,7 +3,7 @@ import {
   type ClusterAccess,
   countControlNodes,
   joinGroup,
-  KnownControls,
+  AddressFile,
   type Members,
   membersFileOf,
   type Newcomer,
@@ -23,7 +23,7 @@ export interface OpenedHost {
   readonly nodeIds: readonly string[]
   /** Those with a control process. */
   readonly controlIds: readonly string[]
-  readonly known: KnownControls
+  readonly known: AddressFile
   readonly members: Members
 }
 
@@ -49,7 +49,7 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
   )
   const controlIds = options.roles === 'router' ? [] : nodeIds.slice(0, countControlNodes(nodeIds.length))
   if (stored === undefined && !isJoining && controlIds.length === 0) throw nothingToFollow()
-  const known = new KnownControls(data.paths.controls, log)
+  const known = new AddressFile(data.paths.controls, log)
   const access = accessOf(contextOf(host, nodeIds[0] ?? name))
   const ask = (patienceMs?: number) =>
     joinGroup({
@@ -70,7 +70,7 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
 /** A host that has been a member before does not depend on seeds; but what they say must fit. */
 async function checkSeeds(
   ask: (patienceMs: number) => ReturnType<typeof joinGroup>,
-  known: KnownControls,
+  known: AddressFile,
   log: Logger,
 ): Promise<string | undefined> {
   try {

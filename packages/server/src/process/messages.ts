@@ -39,7 +39,7 @@ export interface ControlStart extends ChildContext {
   readonly kind: 'start-control'
   readonly raft: RaftStart
   /** Where this member was before, and where others were. */
-  readonly known: readonly ControlMember[]
+  readonly known: readonly MemberAddress[]
   readonly schedulerDirectory: string
   /** Soft limit of open files in the shell that started Waiter; null: unknown. */
   readonly openFiles: number | null
@@ -73,7 +73,7 @@ export interface RouterStart extends ChildContext {
   /** Where snapshots wait while they are sent or checked; files there have no names. */
   readonly spoolDirectory: string
   /** The control nodes, as of now. */
-  readonly controls: readonly ControlMember[]
+  readonly controls: readonly MemberAddress[]
   /** Where other routers reach this one to borrow slots. */
   readonly peerBind: Bind
   /** Where it gossips, by UDP and TCP. */
@@ -90,13 +90,10 @@ export interface StopMessage {
   readonly stopsInstances: boolean
 }
 
-/** A control process that runs, and where. All addresses are `host:port`. */
-export type ControlMember = MemberAddress
-
 /** Who the control processes are: again whenever one has another address, or they are others. */
 export interface MembersMessage {
   readonly kind: 'members'
-  readonly members: readonly ControlMember[]
+  readonly members: readonly MemberAddress[]
 }
 
 /** Where the other workers of a router's node are asked what they measured: again whenever one has another address. */
@@ -153,7 +150,7 @@ export type ChildNews =
   /** The group has let this member go, for good. */
   | { readonly kind: 'removed' }
   /** Where all control nodes are; of a later version counts more. */
-  | { readonly kind: 'controls'; readonly members: readonly ControlMember[]; readonly version: number }
+  | { readonly kind: 'controls'; readonly members: readonly MemberAddress[]; readonly version: number }
 
 /** Child to parent. */
 export type FromChild =

@@ -2,7 +2,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
-  type ControlAddress,
   ControlDirectory,
   createClusterCalls,
   createMeasureHandler,
@@ -31,7 +30,7 @@ import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
 import { keepGossip } from './keep-gossip.ts'
-import type { ControlMember, RouterStart } from './messages.ts'
+import type { RouterStart } from './messages.ts'
 import { type ParentLink, runChild } from './run-child.ts'
 
 const nowMs = (): number => performance.now()
@@ -116,21 +115,17 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   }
 })
 
-function toControlAddress({ nodeId, grpc }: ControlMember): ControlAddress {
-  return { nodeId, address: grpc }
-}
-
 /** Where the control nodes are, and what is asked of them as a group. */
 function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, log: Logger) {
   const siblings = openSiblings(message, auth, parent, log)
   const directory = new ControlDirectory({
-    controls: message.controls.map(toControlAddress),
+    controls: message.controls.map(({ grpc }) => grpc),
     onMembers: (members, version) => parent.tell({ kind: 'controls', members, version }),
     clients: createRpcClients(auth),
     log,
   })
   const calls = createClusterCalls(auth)
-  parent.onMembers(members => directory.setControls(members.map(toControlAddress)))
+  parent.onMembers(members => directory.setControls(members.map(({ grpc }) => grpc)))
   return {
     directory,
     siblings,

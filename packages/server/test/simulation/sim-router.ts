@@ -83,7 +83,7 @@ export class SimRouter {
         exchange.handlers.borrow(call as never)
       },
     })
-    const controls = [1, 2, 3].map(member => ({ nodeId: `c${member}`, address: `c${member}` }))
+    const controls = ['c1', 'c2', 'c3']
     this.directory = new ControlDirectory({ controls, clients, clock, log })
     this.agent = new RouterAgent({
       locator: this.directory,

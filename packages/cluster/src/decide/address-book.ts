@@ -4,8 +4,11 @@ import type { MemberAddress } from '@waiter/control'
 const HEARD_MAX = 64
 
 /**
- * Where the members are. The store keeps it, but without a leader nobody can write there; so members also tell each
- * other. Of two addresses of one member the later one counts.
+ * The addresses of the control nodes. The store records them, but cannot be written without a leader. So members also
+ * announce their addresses to each other. The later of two addresses wins.
+ *
+ * Only this class decides which address is current. Other processes get its list: the launcher saves it (`AddressFile`),
+ * and routers connect to its entries (`ControlDirectory`).
  */
 export class AddressBook {
   readonly #heard = new Map<number, MemberAddress>()

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import type { Logger } from '@waiter/base'
 import type { MemberAddress } from '@waiter/control'
 import { z } from 'zod'
+import { AddressBook } from '../decide/address-book.ts'
 import { writeDurably } from './write-durably.ts'
 
 const MODE = 0o600
@@ -23,10 +24,10 @@ const knownFile = z.strictObject({
 })
 
 /**
- * Where the control nodes of the whole cluster are, as this host heard it last: with it a host finds the others again,
- * whatever has become of those it joined by. Losing the file loses nothing but that.
+ * The launcher's copy of the `AddressBook`, on disk. With it a restarted host finds the cluster, even if the nodes that it
+ * joined through are gone. If the file is lost, `--join` restores it.
  */
-export class KnownControls {
+export class AddressFile {
   readonly #file: string
   readonly #log: Logger
   #version = 0
@@ -68,10 +69,10 @@ export class KnownControls {
 
   /** What somebody else knows: of two addresses of one member the later one counts. */
   merge(members: readonly MemberAddress[]): void {
-    const byId = new Map(this.#members.map(member => [member.id, member]))
-    for (const member of members)
-      if (member.grpc !== '' && member.sinceMs > (byId.get(member.id)?.sinceMs ?? -1)) byId.set(member.id, member)
-    this.#set([...byId.values()], this.#version)
+    const book = new AddressBook()
+    book.setRecorded(this.#members)
+    book.hear(members)
+    this.#set(book.all, this.#version)
   }
 
   #set(members: readonly MemberAddress[], version: number): void {
