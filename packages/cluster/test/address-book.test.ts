@@ -12,8 +12,8 @@ function member(id: number, sinceMs: number, grpc = `host-${sinceMs}:9190`): Mem
 t.test('the later address wins, until the store drops the member', async t => {
   const book = new AddressBook()
   book.setRecorded([member(1, 10)])
-  t.notOk(book.hear([member(1, 9), member(1, 11, '')]), 'older and empty addresses are ignored')
-  t.ok(book.hear([member(1, 11)]))
+  t.notOk(book.learn([member(1, 9), member(1, 11, '')]), 'older and empty addresses are ignored')
+  t.ok(book.learn([member(1, 11)]))
   t.same(book.all, [member(1, 11)])
   book.setRecorded([member(1, 12)])
   t.same(book.all, [member(1, 12)])

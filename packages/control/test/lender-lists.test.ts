@@ -1,20 +1,20 @@
 import { SlotLedger } from '@waiter/slots'
 import t from 'tap'
-import { Followers } from '../src/services/followers.ts'
+import { Subscribers } from '../src/services/subscribers.ts'
 import { LenderLists } from '../src/services/lender-lists.ts'
 
-function world(routers: number, slots: number): { ledger: SlotLedger; followers: Followers; lists: LenderLists } {
+function world(routers: number, slots: number): { ledger: SlotLedger; subscribers: Subscribers; lists: LenderLists } {
   const ledger = new SlotLedger()
-  const followers = new Followers()
+  const subscribers = new Subscribers()
   for (let index = 0; index < routers; index++) {
     const routerId = `r${String(index).padStart(2, '0')}`
     ledger.routerJoined(routerId)
     ledger.setDemand(routerId, index < slots ? 1 : 0)
-    followers.note(routerId, 0)
+    subscribers.note(routerId, 0)
   }
   ledger.setInstances([{ instanceId: 'a', host: 'h', port: 1, slots, startedAtMs: 1 }])
   for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, new Map())
-  return { ledger, followers, lists: new LenderLists(ledger, followers) }
+  return { ledger, subscribers, lists: new LenderLists(ledger, subscribers) }
 }
 
 t.test('L10 few holders: everybody hears of each at once', async t => {
@@ -30,12 +30,12 @@ t.test('L10 few holders: everybody hears of each at once', async t => {
 })
 
 t.test('P12 very many holders are looked at once a second; who comes is told at once', async t => {
-  const { ledger, followers, lists } = world(20, 20)
+  const { ledger, subscribers, lists } = world(20, 20)
   t.equal(lists.observe(1_000).length, 20)
   const [first] = lists.of('r00')
   ledger.routerDead(first!)
   ledger.routerJoined('r99')
-  followers.note('r99', 0)
+  subscribers.note('r99', 0)
   t.equal(lists.dueMs, 2_000)
   t.same(lists.observe(1_500), ['r99'])
   t.equal(lists.of('r99').length, 8)

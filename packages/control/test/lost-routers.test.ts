@@ -5,16 +5,16 @@ import { FakeClock } from './support/fake-clock.ts'
 const DEAD_AFTER_MS = 10_000
 
 /** Lost routers of which others say what the test wants. */
-function lostRouters(isHeard: (routerId: string) => Promise<boolean>) {
+function lostRouters(isReachable: (routerId: string) => Promise<boolean>) {
   const clock = new FakeClock()
   const asked: string[] = []
   const dead: string[] = []
   const lost = new LostRouters({
     clock,
     deadAfterMs: DEAD_AFTER_MS,
-    isHeard: routerId => {
+    isReachable: routerId => {
       asked.push(routerId)
-      return isHeard(routerId)
+      return isReachable(routerId)
     },
     onDead: routerId => {
       lost.remove(routerId)
@@ -29,8 +29,8 @@ const SEAT = { nodeId: 'n', worker: 1 }
 t.test(
   'who is not heard, or of whom nothing is said in time, is given up when its time is over, not earlier',
   async t => {
-    for (const isHeard of [async () => false, () => new Promise<boolean>(() => undefined)]) {
-      const { clock, lost, asked, dead } = lostRouters(isHeard)
+    for (const isReachable of [async () => false, () => new Promise<boolean>(() => undefined)]) {
+      const { clock, lost, asked, dead } = lostRouters(isReachable)
       lost.add('a', SEAT, true)
       await clock.advance(DEAD_AFTER_MS - 1)
       t.same([asked, dead], [['a'], []])

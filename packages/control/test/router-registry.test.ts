@@ -53,7 +53,7 @@ t.test('a router that is given up is struck off last; until then, a later leader
   await world.clock.settle()
   registry.register(router('r1'), note('again'))
   t.same(happened, ['registered', 'again'], 'what is written down already is so at once')
-  registry.giveUp('r1', note('marked'))
+  registry.markDead('r1', note('marked'))
   t.same(await world.settled(happened), ['registered', 'again', 'marked'])
   const records = async () => {
     const found: string[] = []
@@ -65,7 +65,7 @@ t.test('a router that is given up is struck off last; until then, a later leader
   t.same(await world.settled(happened), ['registered', 'again', 'marked', 'removed'])
   t.same(await records(), [])
   registry.remove('r1', note('removed again'))
-  registry.giveUp('r2', note('unknown'))
+  registry.markDead('r2', note('unknown'))
   t.same(happened.slice(4), ['removed again', 'unknown'], 'there is nothing to be written')
 })
 
@@ -93,7 +93,7 @@ t.test('a later leader takes it over: what a former one still writes comes too l
   former.register(router('r1'), note('r1'))
   await world.clock.settle()
   t.same(idsOf(await world.leader().takeOver(signal)), ['r1'])
-  former.giveUp('r1', note('r1 given up'))
+  former.markDead('r1', note('r1 given up'))
   former.register(router('r2', 'east-2'), note('r2'))
   t.same((await world.settled(happened)).includes('r1 given up'), false, 'it does not lead, and gives nobody up')
   former.remove('r1', note('r1 removed'))

@@ -11,7 +11,7 @@
  *    them (`SlotLedger.isReleased` in `@waiter/slots`).
  *
  * `decideDeploymentError` says that a service cannot start, `explainStart` why an instance does not, `describeProgress` and
- * `describeVainStarts` what is known meanwhile; `decideIdle` and `decideBroken` say when a service is deleted.
+ * `describeFailingStarts` what is known meanwhile; `decideIdle` and `decideBroken` say when a service is deleted.
  * Whatever depends on time answers with the next moment at which its answer can change, so nobody has to poll.
  *
  * Rules are numbered in SPEC.md.
@@ -56,7 +56,7 @@ export {
 export { explainStart, type StartCause } from './explain-start.ts'
 export type { InstanceFacts } from './instance-facts.ts'
 export { tellingLineOf } from './last-output.ts'
-export { limitVainStarts } from './limit-vain-starts.ts'
+export { limitFailingStarts } from './limit-failing-starts.ts'
 export { scaleSpecOf } from './scale-spec.ts'
 export type {
   PolicyInput,
@@ -70,10 +70,10 @@ export type {
 export {
   type DescribeProgressInput,
   type DescribeRecentFailureInput,
-  type DescribeVainStartsInput,
+  type DescribeFailingStartsInput,
   describeProgress,
   describeRecentFailure,
-  describeVainStarts,
+  describeFailingStarts,
   type StartNews,
 } from './start-progress.ts'
 export { type StatusFacts, type StatusLabel, statusLabel } from './status-label.ts'

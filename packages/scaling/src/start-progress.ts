@@ -50,7 +50,7 @@ export function describeProgress({ definition, failed, starting, nowMs }: Descri
   return cause === undefined ? NO_NEWS : { ...NO_NEWS, text: join(cause.text, cause.advice) }
 }
 
-export interface DescribeVainStartsInput {
+export interface DescribeFailingStartsInput {
   readonly definition: ServiceDefinition
   /** Instances that have failed to start since one succeeded last. */
   readonly failed: readonly InstanceFacts[]
@@ -58,7 +58,7 @@ export interface DescribeVainStartsInput {
 }
 
 /** Says why no further instance comes up beside those that serve (rule D15). */
-export function describeVainStarts({ definition, failed, nowMs }: DescribeVainStartsInput): StartNews {
+export function describeFailingStarts({ definition, failed, nowMs }: DescribeFailingStartsInput): StartNews {
   const failure = newestOf(failed)
   if (failure === undefined || failed.length < VAIN_STARTS_MIN) return NO_NEWS
   const graceMs = definition.effective['grace-period-secs'] * 1_000

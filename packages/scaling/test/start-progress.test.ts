@@ -1,4 +1,4 @@
-import { describeProgress, describeRecentFailure, describeVainStarts, limitVainStarts } from '@waiter/scaling'
+import { describeProgress, describeRecentFailure, describeFailingStarts, limitFailingStarts } from '@waiter/scaling'
 import t from 'tap'
 import { define, facts } from './instance-facts.ts'
 import { SPEC } from './simulate.ts'
@@ -39,12 +39,12 @@ t.test('D14 a failure is told at once, while the next start runs', async t => {
 t.test('D15 two failures beside instances that run say why no more come, for a while', async t => {
   const ended = { endedAtMs: 10_000, exitCode: 1, stderrTail: 'EADDRINUSE' }
   const failed = [facts([], ended), facts([], ended)]
-  const news = describeVainStarts({ definition, failed, nowMs: 10_000 })
+  const news = describeFailingStarts({ definition, failed, nowMs: 10_000 })
   t.match(news.text, /^The command exited with code 1 because a port was in use/)
   t.equal(news.output, 'EADDRINUSE')
   t.equal(news.untilMs, 340_000, 'five minutes and the grace period')
-  t.equal(describeVainStarts({ definition, failed, nowMs: 340_000 }).text, null)
-  t.equal(describeVainStarts({ definition, failed: failed.slice(1), nowMs: 10_000 }).text, null, 'one may be chance')
+  t.equal(describeFailingStarts({ definition, failed, nowMs: 340_000 }).text, null)
+  t.equal(describeFailingStarts({ definition, failed: failed.slice(1), nowMs: 10_000 }).text, null, 'one may be chance')
 })
 
 t.test('D16 how an instance that served has failed is known for five minutes', async t => {
@@ -67,5 +67,5 @@ for (const [outstanding, healthy, minInstances, most] of [
   [9_999, 500, 1, 500],
 ] as const)
   t.test(`L6 ${outstanding} requests, ${healthy} healthy, at least ${minInstances}: at most ${most}`, async t => {
-    t.equal(limitVainStarts({ ...SPEC, minInstances }, { healthy, outstanding }).maxInstances, most)
+    t.equal(limitFailingStarts({ ...SPEC, minInstances }, { healthy, outstanding }).maxInstances, most)
   })

@@ -9,25 +9,25 @@ const PRIVILEGED_PORTS_END = 1_024
  *
  * @throws WaiterError WTR_LISTEN_FAILED
  */
-export async function listenOrExplain<T>(attempt: () => Promise<T>, bind: Bind, mend = '--port P'): Promise<T> {
+export async function listenOrExplain<T>(attempt: () => Promise<T>, bind: Bind, option = '--port P'): Promise<T> {
   try {
     return await attempt()
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : undefined
-    throw new WaiterError(explain(bind, String(code ?? 'unknown error'), mend), {
+    throw new WaiterError(explain(bind, String(code ?? 'unknown error'), option), {
       code: 'WTR_LISTEN_FAILED',
       cause: error,
     })
   }
 }
 
-function explain({ host, port }: Bind, code: string, mend: string): string {
+function explain({ host, port }: Bind, code: string, option: string): string {
   if (code === 'EADDRINUSE')
-    return `port ${port} on ${host} is in use: stop what uses it, or choose another with ${mend} (0: any free one)`
+    return `port ${port} on ${host} is in use: stop what uses it, or choose another with ${option} (0: any free one)`
   if (code === 'ENOTSUP') return 'this system cannot share a port between processes: start with --workers 1'
   if (code === 'EACCES' && port < PRIVILEGED_PORTS_END)
     return (
-      `only root may listen on port ${port}: choose another with ${mend}, or let this user do it ` +
+      `only root may listen on port ${port}: choose another with ${option}, or let this user do it ` +
       '(systemd: AmbientCapabilities=CAP_NET_BIND_SERVICE)'
     )
   return `cannot listen on ${host}:${port} (${code}): check host and port in the configuration`
@@ -39,7 +39,7 @@ function explain({ host, port }: Bind, code: string, mend: string): string {
  *
  * @throws WaiterError WTR_LISTEN_FAILED
  */
-export async function requireFreePort(bind: Bind, mend?: string): Promise<void> {
+export async function requireFreePort(bind: Bind, option?: string): Promise<void> {
   if (bind.port === 0) return
   await listenOrExplain(
     async () => {
@@ -51,6 +51,6 @@ export async function requireFreePort(bind: Bind, mend?: string): Promise<void> 
       await new Promise<void>(closed => server.close(() => closed()))
     },
     bind,
-    mend,
+    option,
   )
 }

@@ -47,7 +47,7 @@ class World {
     if (prng.below(3) === 0) this.said = this.said.filter(() => prng.below(2) === 0)
     for (let count = prng.below(4); count > 0; count--)
       this.said.push({
-        ...{ instanceId: `i${prng.below(INSTANCES)}`, accuser: `n${prng.below(4)}`, heardAtMs: this.nowMs },
+        ...{ instanceId: `i${prng.below(INSTANCES)}`, accuser: `n${prng.below(4)}`, receivedAtMs: this.nowMs },
         untilMs: this.nowMs + prng.below(2 * DEFAULT_EJECTION.maxMs),
       })
     this.machine.advise(this.said, this.nowMs)
@@ -58,8 +58,8 @@ class World {
     const standing = this.said.filter(
       accusation =>
         accusation.instanceId === instanceId &&
-        accusation.heardAtMs > (this.acquittedAtMs.get(instanceId) ?? 0) &&
-        Math.min(accusation.untilMs, accusation.heardAtMs + DEFAULT_EJECTION.maxMs) > this.nowMs,
+        accusation.receivedAtMs > (this.acquittedAtMs.get(instanceId) ?? 0) &&
+        Math.min(accusation.untilMs, accusation.receivedAtMs + DEFAULT_EJECTION.maxMs) > this.nowMs,
     )
     return new Set(standing.map(({ accuser }) => accuser)).size
   }

@@ -44,8 +44,8 @@ class Router {
   }
 }
 
-const says = (accuser: string, instanceId: string, untilMs = 20_000, heardAtMs = 1000): Accusation => {
-  return { accuser, instanceId, untilMs, heardAtMs }
+const says = (accuser: string, instanceId: string, untilMs = 20_000, receivedAtMs = 1000): Accusation => {
+  return { accuser, instanceId, untilMs, receivedAtMs }
 }
 
 t.test('V1 one that another router leaves alone is the last choice, and takes no capacity away', async t => {

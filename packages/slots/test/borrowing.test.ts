@@ -274,7 +274,7 @@ t.test('P7 a slot is for whoever is next when it arrives; for nobody, it goes ba
   t.equal(other.lender.machine.slotsInUse, 1)
   other.borrower.tell(other.lender)
   t.equal(other.lender.machine.slotsInUse, 0)
-  t.equal(other.borrower.borrower.borrowedInVain, 1)
+  t.equal(other.borrower.borrower.borrowedUnused, 1)
 })
 
 t.test('P8 after a break, what runs stays counted at both, and nothing new begins on it', async t => {

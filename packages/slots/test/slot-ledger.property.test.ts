@@ -135,7 +135,7 @@ class Cluster {
       this.sent++
       this.routers.get(assignment.routerId)!.inbox.push(assignment)
     }
-    for (const id of this.ledger.takeLeft()) {
+    for (const id of this.ledger.takeUnsubscribed()) {
       this.left++
       const router = this.routers.get(id)!
       if (router.shares.size > 0) throw new Error(`${id} has left, and has slots`)

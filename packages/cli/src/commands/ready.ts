@@ -39,10 +39,10 @@ async function waitForExpected(context: CommandContext, token: string, options: 
     const wrong = expected.filter(([key, value]) => textOf(description, key) !== value)
     if (wrong.length === 0) return
     if (performance.now() + POLL_MS >= deadlineMs) {
-      const told = wrong.map(
+      const shown = wrong.map(
         ([key, value]) => `${key} is ${JSON.stringify(textOf(description, key))}, not ${JSON.stringify(value)}`,
       )
-      throw cliError('notDone', `the service of ${token} is not what is expected: ${told.join('; ')}`)
+      throw cliError('notDone', `the service of ${token} is not what is expected: ${shown.join('; ')}`)
     }
     await wait(POLL_MS)
   }

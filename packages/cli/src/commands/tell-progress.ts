@@ -10,14 +10,14 @@ const LOOK_EVERY_MS = 1_000
  * aborts. A Waiter that knows nothing, or does not say it, leaves this silent.
  */
 export async function tellProgress(io: Pick<Io, 'err'>, found: Destination, signal: AbortSignal): Promise<void> {
-  let told = ''
+  let shown = ''
   for (;;) {
     await wait(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined)
     const service = signal.aborted ? undefined : await readService(found).catch(() => undefined)
     if (signal.aborted) return
     const known = describe(service ?? {})
-    if (known !== '' && known !== told) io.err(known)
-    told = known
+    if (known !== '' && known !== shown) io.err(known)
+    shown = known
   }
 }
 

@@ -95,9 +95,12 @@ function chooseDead(conf: ConfState, wanted: readonly WantedMember[], status: Gr
   const candidates = toCandidates(conf, wanted, status).filter(({ id }) => !dead.has(id))
   const chosen = chooseVoters(candidates)
   const isReady = (id: NodeId): boolean => candidates.some(one => one.id === id && one.rank !== 'other')
-  const isHeard = (id: NodeId): boolean => id === leader || progress.some(row => row.id === id && row.isRecentlyActive)
+  const isReachable = (id: NodeId): boolean =>
+    id === leader || progress.some(row => row.id === id && row.isRecentlyActive)
   const isSafe =
-    chosen.length >= conf.voters.length && chosen.every(isReady) && chosen.filter(isHeard).length * 2 > chosen.length
+    chosen.length >= conf.voters.length &&
+    chosen.every(isReady) &&
+    chosen.filter(isReachable).length * 2 > chosen.length
   return isSafe ? dead : new Set(learners)
 }
 

@@ -25,7 +25,7 @@ export interface AnnouncerOptions {
  */
 export class Announcer {
   readonly #options: AnnouncerOptions
-  readonly #told = new Set<string>()
+  readonly #notified = new Set<string>()
   readonly #busy = new Set<number>()
   readonly #timer: NodeJS.Timeout
   readonly #unsubscribe: () => void
@@ -37,7 +37,7 @@ export class Announcer {
     const stopListening = options.member.onMembersChange(() => this.#round())
     const stopFollowing = options.member.store.node.subscribe(event => {
       if (event.kind !== 'leaderChanged') return
-      this.#told.clear()
+      this.#notified.clear()
       this.#round()
     })
     this.#unsubscribe = () => {
@@ -55,36 +55,36 @@ export class Announcer {
 
   #round(): void {
     const { member, self } = this.#options
-    const isHeard = hearsItsLeader(member)
+    const hasLeader = hasLeaderContact(member)
     for (const peer of member.book.all) {
       if (peer.id === self.id || peer.grpc === '' || this.#busy.has(peer.id)) continue
-      if (isHeard && this.#told.has(nameOf(peer))) continue
+      if (hasLeader && this.#notified.has(nameOf(peer))) continue
       this.#busy.add(peer.id)
-      void this.#tell(peer).finally(() => this.#busy.delete(peer.id))
+      void this.#announce(peer).finally(() => this.#busy.delete(peer.id))
     }
   }
 
-  async #tell(peer: MemberAddress): Promise<void> {
+  async #announce(peer: MemberAddress): Promise<void> {
     const { calls, caller, group, self, log } = this.#options
     try {
-      this.#hear(await calls.announce(peer.grpc, { caller, group, self }))
-      this.#told.add(nameOf(peer))
+      this.#onResponse(await calls.announce(peer.grpc, { caller, group, self }))
+      this.#notified.add(nameOf(peer))
     } catch (error) {
       log.debug({ err: error, peer: peer.nodeId }, 'a member could not be told where this one is')
     }
   }
 
-  #hear({ members, isRemoved }: AnnounceResponse): void {
+  #onResponse({ members, isRemoved }: AnnounceResponse): void {
     if (this.#isEnded) return
     if (isRemoved) {
       this.stop()
       this.#options.onRemoved()
-    } else this.#options.member.hear(members)
+    } else this.#options.member.learn(members)
   }
 }
 
 /** Whom the group has let go it stops talking to; who has learnt so much of it that it is none of them never asks for votes. */
-function hearsItsLeader({ store: { node } }: RaftMember): boolean {
+function hasLeaderContact({ store: { node } }: RaftMember): boolean {
   const { voters, votersOutgoing, learners } = node.conf
   const isIn = [...voters, ...votersOutgoing, ...learners].includes(node.id)
   return isIn && node.leader !== NONE && node.status().electionElapsed < SILENCE_TICKS_MAX

@@ -80,7 +80,7 @@ export class RaftMember implements MemberNode {
   readonly #listeners = new Set<() => void>()
   readonly #memberListeners = new Set<() => void>()
   /** Where the transport was told that the others are. */
-  readonly #transportTold = new Map<NodeId, string>()
+  readonly #transportPeers = new Map<NodeId, string>()
   /** Where all members are, and what the store says of them. */
   readonly book: AddressBook
   readonly records: MemberRecords
@@ -105,7 +105,7 @@ export class RaftMember implements MemberNode {
     this.#following = this.records.run()
     this.address = formatAddress(options.bind.advertise, parts.transport.port)
     this.store.node.subscribe(event => {
-      if (event.kind === 'leaderChanged') this.#tell()
+      if (event.kind === 'leaderChanged') this.#notifyLeaderListeners()
     })
   }
 
@@ -136,15 +136,15 @@ export class RaftMember implements MemberNode {
 
   /** Tells where members are: those of this host, this one included, and what is known of others. */
   setPeers(members: readonly MemberAddress[]): void {
-    this.hear(members)
+    this.learn(members)
     if (this.#isIntroduced) return
     this.#isIntroduced = true
     this.#hastenFirstElection()
   }
 
   /** Somebody tells where members are. */
-  hear(members: readonly MemberAddress[]): void {
-    if (this.book.hear(members)) this.#onBook()
+  learn(members: readonly MemberAddress[]): void {
+    if (this.book.learn(members)) this.#onBook()
   }
 
   /** Calls the listener when members come, go or are elsewhere. @returns what ends that */
@@ -190,7 +190,7 @@ export class RaftMember implements MemberNode {
 
   async members(): Promise<Omit<MembersView, 'hosts' | 'routers'>> {
     const { node } = this.store
-    const heard = await this.whoIsHeard()
+    const reachable = await this.findReachable()
     const nowMs = performance.now()
     const { hardState, progress, applied } = node.status()
     const { term, leaderId } = this.leaderNews()
@@ -206,9 +206,9 @@ export class RaftMember implements MemberNode {
         role: voters.includes(id) ? 'voter' : votersOutgoing.includes(id) ? 'leaving' : 'learner',
         leads: id === node.leader,
         matchIndex: known?.match ?? 0,
-        active: known !== undefined && heard.has(id),
+        active: known !== undefined && reachable.has(id),
         release: id === node.id ? this.release : (this.releases.get(id) ?? this.records.get(id)?.record.release ?? ''),
-        silentMs: known === undefined || heard.has(id) ? 0 : Math.round(this.silence.ofMember(id, nowMs)),
+        silentMs: known === undefined || reachable.has(id) ? 0 : Math.round(this.silence.ofMember(id, nowMs)),
         isLeaving: this.records.get(id)?.record.state === 'leaving',
       }
     })
@@ -217,16 +217,16 @@ export class RaftMember implements MemberNode {
   }
 
   /** Whom this leader hears, itself included. After each election time-out it begins anew: one look is not enough. */
-  async whoIsHeard(): Promise<ReadonlySet<NodeId>> {
+  async findReachable(): Promise<ReadonlySet<NodeId>> {
     const { node } = this.store
-    const heard = new Set<NodeId>([node.id])
+    const reachable = new Set<NodeId>([node.id])
     for (let look = 0; look < LISTEN_LOOKS; look++) {
       const { progress } = node.status()
-      for (const { id, isRecentlyActive } of progress) if (isRecentlyActive) heard.add(id)
-      if (progress.every(({ id }) => heard.has(id))) break
+      for (const { id, isRecentlyActive } of progress) if (isRecentlyActive) reachable.add(id)
+      if (progress.every(({ id }) => reachable.has(id))) break
       await delay(TICK_MS)
     }
-    return heard
+    return reachable
   }
 
   async transferLeader(nodeId: string): Promise<void> {
@@ -292,20 +292,20 @@ export class RaftMember implements MemberNode {
 
   #onBook(): void {
     for (const { id, raft } of this.book.all) {
-      if (id === this.#options.raft.id || raft === '' || this.#transportTold.get(id) === raft) continue
-      this.#transportTold.set(id, raft)
-      this.#tellTransport(id, raft)
+      if (id === this.#options.raft.id || raft === '' || this.#transportPeers.get(id) === raft) continue
+      this.#transportPeers.set(id, raft)
+      this.#setTransportPeer(id, raft)
     }
     for (const listener of [...this.#memberListeners]) listener()
-    this.#tell()
+    this.#notifyLeaderListeners()
   }
 
-  #tellTransport(id: NodeId, raft: string): void {
+  #setTransportPeer(id: NodeId, raft: string): void {
     const address = parseAddress(raft)
     if (address !== undefined) this.#transport.setPeer(id, address)
   }
 
-  #tell(): void {
+  #notifyLeaderListeners(): void {
     for (const listener of [...this.#listeners]) listener()
   }
 

@@ -71,7 +71,7 @@ export class AddressFile {
   merge(members: readonly MemberAddress[]): void {
     const book = new AddressBook()
     book.setRecorded(this.#members)
-    book.hear(members)
+    book.learn(members)
     this.#set(book.all, this.#version)
   }
 

@@ -110,7 +110,7 @@ function throwIfFinal(seed: string, error: unknown): void {
 }
 
 /** What gRPC says of a seed that is none, and what that means. Each once, of whatever seeds. */
-const REASONS: readonly (readonly [pattern: RegExp, reason: string, mend: string])[] = [
+const REASONS: readonly (readonly [pattern: RegExp, reason: string, advice: string])[] = [
   [
     /ECONNREFUSED/,
     'nothing listens there',
@@ -135,22 +135,22 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: string, mend: string
 ]
 
 /** gRPC says what the system said; a node says more. */
-function reasonOf(error: unknown): { readonly reason: string; readonly mend?: string } {
+function reasonOf(error: unknown): { readonly reason: string; readonly advice?: string } {
   if (!(error instanceof WaiterError)) return { reason: String(error) }
   const details = (error.cause as { details?: unknown } | undefined)?.details
   if (error.code !== 'WTR_CONTROL_UNREACHABLE' || typeof details !== 'string')
     return { reason: `${error.code}: ${error.message}` }
-  for (const [pattern, reason, mend] of REASONS) if (pattern.test(details)) return { reason, mend }
-  return { reason: details, mend: 'are address and port right, and do both have the same node-tls?' }
+  for (const [pattern, reason, advice] of REASONS) if (pattern.test(details)) return { reason, advice }
+  return { reason: details, advice: 'are address and port right, and do both have the same node-tls?' }
 }
 
 /** @param failures of the last round, one for each seed */
 export function unreachable(failures: readonly { readonly seed: string; readonly error: unknown }[]): WaiterError {
   const reasons = failures.map(({ seed, error }) => ({ seed, ...reasonOf(error) }))
-  const mends = new Set(reasons.flatMap(({ mend }) => (mend === undefined ? [] : [mend])))
+  const hints = new Set(reasons.flatMap(({ advice }) => (advice === undefined ? [] : [advice])))
   const list = reasons.map(({ seed, reason }) => `${seed}: ${reason}`).join('; ')
   return new WaiterError(
-    `no control node takes this host in: ${list}.${[...mends].map(mend => ` ${mend[0]?.toUpperCase()}${mend.slice(1)}${/[?]$/.test(mend) ? '' : '.'}`).join('')}` +
+    `no control node takes this host in: ${list}.${[...hints].map(advice => ` ${advice[0]?.toUpperCase()}${advice.slice(1)}${/[?]$/.test(advice) ? '' : '.'}`).join('')}` +
       ' Most control nodes must run.',
     { code: 'WTR_SEED_UNREACHABLE' },
   )

@@ -178,7 +178,7 @@ export class RouterAgent implements LeaderLink {
   }
 
   /** Another router has ended, for certain. Without a leader it is not told: the next one finds out, a little later. */
-  tellEnded(routerId: RouterId): void {
+  reportEnded(routerId: RouterId): void {
     this.#send({ $case: 'ended', value: { routerId } })
   }
 

@@ -225,7 +225,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     for await (const { news } of stream as AsyncIterable<WatchHostResponse>) {
       watchdog.refresh()
       if (news?.$case === 'capacity') this.#capacity = news.value
-      if (news?.$case === 'signOfLife') this.#hearDrains(news.value.drains)
+      if (news?.$case === 'signOfLife') this.#setDraining(news.value.drains)
       if (news?.$case === 'eventPiece') pieces.push(news.value.json)
       const isWhole = news?.$case === 'eventJson' || (news?.$case === 'eventPiece' && !news.value.moreFollows)
       if (!isWhole) continue
@@ -253,7 +253,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     }
   }
 
-  #hearDrains(drains: boolean): void {
+  #setDraining(drains: boolean): void {
     if (drains === this.#drains) return
     this.#drains = drains
     this.#options.onDrains?.()

@@ -14,13 +14,13 @@ import type {
 } from '../agent/leader-link.ts'
 import type { RouterState } from '../generated/waiter/v1/cluster.ts'
 import { notLeader } from '../rpc/call-unary.ts'
-import { FollowerDesk } from '../routers/follower-desk.ts'
-import { InstanceDesk } from '../scheduler/instance-desk.ts'
+import { Subscriptions } from '../routers/subscriptions.ts'
+import { InstanceCommands } from '../scheduler/instance-commands.ts'
 import { applyExternalMetrics } from '../services/external-metrics.ts'
 import type { InstanceWatcher } from '../state/instance-watchers.ts'
 import type { LeaderOptions } from '../state/leader-options.ts'
 import { LeaderState } from '../state/leader-state.ts'
-import { RouterDesk } from '../routers/router-desk.ts'
+import { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
 import type { RouterIntroduction } from '../routers/router-registry.ts'
 import type { RouterSession, SessionStream } from '../state/router-session.ts'
@@ -42,10 +42,10 @@ const DELETE_DRAIN_MS = 5_000
 export class Leader {
   readonly #state: LeaderState
   readonly #questions: RouterQuestions
-  readonly #followers: FollowerDesk
-  readonly #routers: RouterDesk
+  readonly #subscriptions: Subscriptions
+  readonly #routers: RouterLifecycle
   readonly #lifecycle: ServiceLifecycle
-  readonly #instances: InstanceDesk
+  readonly #instances: InstanceCommands
   readonly #feed: SchedulerFeed
   readonly #stopped = new AbortController()
   /** Resolves with `stop`. */
@@ -57,10 +57,10 @@ export class Leader {
     const state = new LeaderState(options, (service, nowMs) => this.#lifecycle.review(service, nowMs))
     this.#state = state
     this.#questions = new RouterQuestions(options.clock)
-    this.#followers = new FollowerDesk(state)
-    this.#routers = new RouterDesk(state, this.#followers, this.#questions)
-    this.#lifecycle = new ServiceLifecycle(state, this.#followers, this.#routers)
-    this.#instances = new InstanceDesk(state)
+    this.#subscriptions = new Subscriptions(state)
+    this.#routers = new RouterLifecycle(state, this.#subscriptions, this.#questions)
+    this.#lifecycle = new ServiceLifecycle(state, this.#subscriptions, this.#routers)
+    this.#instances = new InstanceCommands(state)
     this.#feed = new SchedulerFeed(state, this.#lifecycle)
     this.listed = this.#lifecycle.listed
   }
@@ -107,7 +107,7 @@ export class Leader {
     for (const row of rows) {
       const service = this.#state.services.get(row.serviceId)
       if (service === undefined) continue
-      this.#followers.follow(service, session.routerId)
+      this.#subscriptions.follow(service, session.routerId)
       const { failingRevision } = service.loads
       const before = service.loads.of(session.routerId)
       service.traffic.absorb(before, row, nowMs)
@@ -134,7 +134,7 @@ export class Leader {
         if (service.ledger.ack(session.routerId, version, inUse)) this.#state.touch(service)
       } else if (inUse.size > 0 || service.ledger.has(session.routerId)) {
         // What it borrowed of a router that is not there any more. It must not be overlooked when that one is buried.
-        this.#followers.follow(service, session.routerId)
+        this.#subscriptions.follow(service, session.routerId)
         service.ledger.noteUse(session.routerId, inUse)
         this.#state.touch(service)
       }
@@ -160,7 +160,7 @@ export class Leader {
   follow(session: RouterSession, serviceIds: readonly ServiceId[]): void {
     for (const serviceId of serviceIds) {
       const service = this.#state.services.get(serviceId)
-      if (service !== undefined) this.#followers.followIfAttached(service, session)
+      if (service !== undefined) this.#subscriptions.followIfAttached(service, session)
       session.markDirty(serviceId)
     }
   }

@@ -59,7 +59,7 @@ export class SchedulerFeed {
       service.setRequested(state)
       service.listInstances(state.instances, clock)
       for (const instance of state.instances) this.#lifecycle.observe(service, instance)
-      service.forgetVainRemovals()
+      service.dropObsoleteRemovals()
       this.#lifecycle.reviewer.begin(service)
       this.#state.touch(service)
     }

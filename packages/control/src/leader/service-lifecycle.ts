@@ -10,22 +10,22 @@ import type { ExpectedRouters } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
 import type { ReferenceRow, SourceToken, SuccessionRequest } from '../agent/leader-link.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
-import type { FollowerDesk } from '../routers/follower-desk.ts'
+import type { Subscriptions } from '../routers/subscriptions.ts'
 import { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
-import type { RouterDesk } from '../routers/router-desk.ts'
+import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import type { RouterSession } from '../state/router-session.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
-import { VersionDesk } from '../versions/version-desk.ts'
+import { ServiceVersions } from '../versions/service-versions.ts'
 
 /** Adds services to the leader's state, keeps their definitions up to date, has them reviewed, and removes them. */
 export class ServiceLifecycle implements ServiceCommands {
   readonly reviewer: ServiceReviewer
   readonly #state: LeaderState
-  readonly #followers: FollowerDesk
-  readonly #routers: RouterDesk
+  readonly #subscriptions: Subscriptions
+  readonly #routers: RouterLifecycle
   readonly #overrides: StoreMirror<OverridesRecord>
-  readonly #versions: VersionDesk
+  readonly #versions: ServiceVersions
   readonly #busy: BusyInstances
   /** Needs that came before the scheduler's first listing. */
   readonly #early: {
@@ -36,9 +36,9 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #firstListing = Promise.withResolvers<void>()
   #isListed = false
 
-  constructor(state: LeaderState, followers: FollowerDesk, routers: RouterDesk) {
+  constructor(state: LeaderState, subscriptions: Subscriptions, routers: RouterLifecycle) {
     this.#state = state
-    this.#followers = followers
+    this.#subscriptions = subscriptions
     this.#routers = routers
     this.#overrides = new StoreMirror({
       store: state.options.store,
@@ -47,8 +47,8 @@ export class ServiceLifecycle implements ServiceCommands {
       onChange: serviceId => this.redefine(serviceId),
       log: state.log,
     })
-    this.#versions = new VersionDesk(state, this)
-    this.reviewer = new ServiceReviewer(state, this, followers, this.#versions.successions)
+    this.#versions = new ServiceVersions(state, this)
+    this.reviewer = new ServiceReviewer(state, this, subscriptions, this.#versions.successions)
     this.#busy = new BusyInstances(state.scheduler)
   }
 
@@ -80,14 +80,14 @@ export class ServiceLifecycle implements ServiceCommands {
     }
     const known = this.#state.services.get(definition.id)
     const service = known ?? this.#adopt(definition, { sourceTokens })
-    this.#followers.followIfAttached(service, session)
+    this.#subscriptions.followIfAttached(service, session)
     if (known === undefined) this.reviewer.create(service)
     else if (!service.revokeDeletion()) service.isWantedAgain = true
     this.#versions.addReference(service, sourceTokens, known === undefined)
     this.#state.touch(service)
   }
 
-  /** A newer version of a token is to take over from an older one (`SuccessionKeeper`). */
+  /** A newer version of a token is to take over from an older one (`SuccessionController`). */
   succeed(request: SuccessionRequest, session?: RouterSession): void {
     const predecessor = this.#state.services.get(request.predecessorId)
     if (!this.#isListed || predecessor === undefined) {
@@ -96,8 +96,8 @@ export class ServiceLifecycle implements ServiceCommands {
     }
     const known = this.#state.services.get(request.definition.id)
     const successor = known ?? this.#adopt(request.definition, { sourceTokens: request.sourceTokens })
-    this.#followers.followIfAttached(successor, session)
-    this.#followers.followIfAttached(predecessor, session)
+    this.#subscriptions.followIfAttached(successor, session)
+    this.#subscriptions.followIfAttached(predecessor, session)
     const wanted = this.#versions.want(request, successor, predecessor)
     if (known === undefined) this.reviewer.create(successor, wanted)
     else if (!successor.revokeDeletion()) successor.isWantedAgain = true
@@ -140,7 +140,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state.services.set(service.id, service)
     if (sourceTokens !== undefined) service.references.add(sourceTokens)
     if (this.#overrides.isSynced) this.redefine(service.id)
-    this.#followers.admit(service)
+    this.#subscriptions.admit(service)
     return service
   }
 
@@ -159,8 +159,8 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Routers that are missing may use it from before. */
   adoptRunning(definition: ServiceDefinition): ManagedService {
-    for (const routerId of this.#routers.lostIds) this.#followers.expect(routerId)
-    return this.#adopt(definition, { expected: this.#followers.expected })
+    for (const routerId of this.#routers.lostIds) this.#subscriptions.expect(routerId)
+    return this.#adopt(definition, { expected: this.#subscriptions.expected })
   }
 
   /** Sends the current definition to the scheduler. */
@@ -176,7 +176,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state.watchers.mark(service.id)
     this.#state.reviews.forget(service)
     this.#busy.forget(service.id)
-    for (const routerId of service.followers.ids()) this.#state.sessions.get(routerId)?.forget(service.id)
+    for (const routerId of service.subscribers.ids()) this.#state.sessions.get(routerId)?.forget(service.id)
     service.resolveGone()
     this.#versions.forget(service)
     if (service.isWantedAgain) this.#revive(service)
@@ -187,7 +187,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#versions.needAgain(former)
     const service = this.#state.services.get(former.id)
     if (service === undefined) return
-    for (const routerId of former.followers.ids()) this.#followers.follow(service, routerId)
+    for (const routerId of former.subscribers.ids()) this.#subscriptions.follow(service, routerId)
     for (const [routerId, row] of former.loads.entries()) {
       service.loads.set(routerId, { ...row, instances: [] }, this.#state.clock)
       service.ledger.setDemand(routerId, row.outstanding)

@@ -5,17 +5,17 @@ import {
   decideBroken,
   decideIdle,
   LINGERING_REQUEST_MS,
-  limitVainStarts,
+  limitFailingStarts,
   type ScaleAction,
   type ScaleSpec,
   scaleSpecOf,
 } from '@waiter/scaling'
-import type { FollowerDesk } from '../routers/follower-desk.ts'
-import { isEnded } from '../services/followed-instance.ts'
+import type { Subscriptions } from '../routers/subscriptions.ts'
+import { isEnded } from '../services/tracked-instance.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
-import type { SuccessionKeeper } from '../versions/succession-keeper.ts'
+import type { SuccessionController } from '../versions/succession-controller.ts'
 
 const MS_PER_SECOND = 1_000
 /** A target that moves slower than this, in instances per second, has arrived. Per second: decisions may be 0.1 s apart. */
@@ -41,13 +41,18 @@ const GOODBYE_MS = 3_000
 export class ServiceReviewer {
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
-  readonly #followers: FollowerDesk
-  readonly #successions: SuccessionKeeper
+  readonly #subscriptions: Subscriptions
+  readonly #successions: SuccessionController
 
-  constructor(state: LeaderState, commands: ServiceCommands, followers: FollowerDesk, successions: SuccessionKeeper) {
+  constructor(
+    state: LeaderState,
+    commands: ServiceCommands,
+    subscriptions: Subscriptions,
+    successions: SuccessionController,
+  ) {
     this.#state = state
     this.#commands = commands
-    this.#followers = followers
+    this.#subscriptions = subscriptions
     this.#successions = successions
   }
 
@@ -119,7 +124,7 @@ export class ServiceReviewer {
       this.#state.publish(service)
       this.#logFailure(service)
     }
-    const nextFollowerMs = Math.min(service.nextTellMs, this.#followers.review(service, nowMs))
+    const nextSubscriberMs = Math.min(service.nextPublishMs, this.#subscriptions.review(service, nowMs))
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
     if (service.deletion === undefined) {
       const nextCreateMs = this.#createAgain(service, nowMs)
@@ -132,7 +137,7 @@ export class ServiceReviewer {
         sessions.size > 1 && service.loads.waiting > 0 ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
       const nextDrainMs = nextDrainOf(service, nowMs)
       return Math.min(
-        nextFollowerMs,
+        nextSubscriberMs,
         nextCreateMs,
         nextDecisionMs,
         nextGarbageMs,
@@ -443,7 +448,7 @@ function scaleSpecFor(service: ManagedService, floor: number, nowMs: number): Sc
   const described = scaleSpecOf(service.definition.effective, { isStale })
   if (isStale && service.isWithdrawn) return { ...described, minInstances: 1, maxInstances: 1 }
   const figures = { healthy: service.healthyCount, outstanding: service.usage().outstanding }
-  const spec = service.startsInVain ? limitVainStarts(described, figures) : described
+  const spec = service.hasFailingStarts ? limitFailingStarts(described, figures) : described
   const held = nowMs < service.hold.untilMs ? service.hold.size : 0
   // A host that stops waits for all of it: nothing is replaced by and by.
   const rate = service.isAnyEvacuating ? { expiredInstanceRestartRate: 1 } : {}

@@ -25,7 +25,7 @@ const RETRY_MS_MAX = 1_000
 const IDLE_CHECK_MS = 300_000
 
 /** Routers that are remembered as given up. */
-const GIVEN_UP_MAX = 1_000
+const DEAD_MAX = 1_000
 
 export interface SlotExchangeOptions {
   readonly routerId: RouterId
@@ -55,7 +55,7 @@ export interface PeerChange {
 export interface ExchangeCounts {
   readonly lent: number
   readonly borrowed: number
-  readonly borrowedInVain: number
+  readonly borrowedUnused: number
   readonly served: number
   readonly lentNow: readonly BorrowedUse[]
   readonly borrowedNow: readonly BorrowedUse[]
@@ -74,7 +74,7 @@ export class SlotExchange {
   readonly #borrower: SlotBorrower
   readonly #addresses: Map<RouterId, string> = new Map()
   /** The leader gave them up: nothing is lent to them until it says that they are back. Whether the log has told so. */
-  readonly #givenUp: Map<RouterId, boolean> = new Map()
+  readonly #dead: Map<RouterId, boolean> = new Map()
   readonly #lines: Map<RouterId, LenderLine> = new Map()
   readonly #borrowers: Map<RouterId, BorrowCall> = new Map()
   readonly #grants: Map<RouterId, SlotGrant[]> = new Map()
@@ -139,23 +139,23 @@ export class SlotExchange {
   applyPeers({ isFull, peers, dead, awaited }: PeerChange): void {
     if (isFull) this.#addresses.clear()
     if (isFull && awaited !== undefined)
-      this.#buryAllBut(new Set([...awaited, ...peers.map(({ routerId }) => routerId)]))
+      this.#declareOthersDead(new Set([...awaited, ...peers.map(({ routerId }) => routerId)]))
     for (const { routerId, address } of peers) {
       this.#addresses.set(routerId, address)
-      const isBack = this.#givenUp.delete(routerId)
+      const isBack = this.#dead.delete(routerId)
       // It may count as ours what we gave up with it, or what was lost on its way: it has to hear what we hold.
       if ((isBack || this.#retries.has(routerId)) && !this.#lines.has(routerId)) this.#open(routerId)
       this.#borrower.retry(routerId)
     }
-    for (const routerId of dead) this.#bury(routerId)
+    for (const routerId of dead) this.#declareDead(routerId)
   }
 
   counts(): ExchangeCounts {
-    const { borrowed, borrowedInVain, served } = this.#borrower
+    const { borrowed, borrowedUnused, served } = this.#borrower
     return {
       lent: this.#lender.lent,
       borrowed,
-      borrowedInVain,
+      borrowedUnused,
       served,
       lentNow: this.#lender.uses(),
       borrowedNow: this.#borrower.uses(),
@@ -286,8 +286,8 @@ export class SlotExchange {
       log.error({ err: error, borrowerId }, 'a message of a router could not be read; closing its stream')
       return
     }
-    if (this.#givenUp.get(borrowerId) === true) return
-    this.#givenUp.set(borrowerId, true)
+    if (this.#dead.get(borrowerId) === true) return
+    this.#dead.set(borrowerId, true)
     log.warn(
       { borrowerId },
       'a router that the leader gave up wants slots; it gets none until the leader lists it again',
@@ -298,7 +298,7 @@ export class SlotExchange {
     if (lenderId !== this.#options.routerId)
       throw new WaiterError(`router ${borrowerId} looks for ${lenderId} here`, { code: 'WTR_OTHER_ROUTER' })
     // It may live; but when it ends, nobody would tell us that it uses nothing any more.
-    if (this.#givenUp.has(borrowerId))
+    if (this.#dead.has(borrowerId))
       throw new WaiterError(`router ${borrowerId} was given up by the leader`, { code: 'WTR_ROUTER_GIVEN_UP' })
     const former = this.#borrowers.get(borrowerId)
     this.#borrowers.set(borrowerId, call)
@@ -318,14 +318,14 @@ export class SlotExchange {
   }
 
   /** Who was given up while this router was away is not told of again: it is missing. */
-  #buryAllBut(living: ReadonlySet<RouterId>): void {
+  #declareOthersDead(living: ReadonlySet<RouterId>): void {
     const known = [...this.relatedRouterIds, ...this.#lines.keys(), ...this.#borrowers.keys(), ...this.#retries.keys()]
-    for (const routerId of new Set(known)) if (!living.has(routerId)) this.#bury(routerId)
+    for (const routerId of new Set(known)) if (!living.has(routerId)) this.#declareDead(routerId)
   }
 
-  #bury(routerId: RouterId): void {
-    this.#givenUp.set(routerId, false)
-    if (this.#givenUp.size > GIVEN_UP_MAX) this.#givenUp.delete(this.#givenUp.keys().next().value ?? '')
+  #declareDead(routerId: RouterId): void {
+    this.#dead.set(routerId, false)
+    if (this.#dead.size > DEAD_MAX) this.#dead.delete(this.#dead.keys().next().value ?? '')
     this.#addresses.delete(routerId)
     this.#retries.get(routerId)?.cancel?.()
     this.#retries.delete(routerId)

@@ -5,7 +5,7 @@ import { isSameSeat, type Seat } from './router-registry.ts'
 /** Of a router that we know from others only. */
 const NO_SEAT: Seat = { nodeId: '', worker: 0 }
 /** A router that others hear counts as alive for at most so many times `deadAfterMs`. */
-const HEARD_FACTOR_MAX = 6
+const REACHABLE_FACTOR_MAX = 6
 /** A second opinion that takes longer comes too late. */
 export const OPINION_MS_MAX = 1_000
 
@@ -16,7 +16,7 @@ export interface LostRoutersOptions {
    * Whether other routers hear one that we do not: a second opinion, asked for before a router that was attached here is
    * given up. It may put that off, never hasten it.
    */
-  readonly isHeard?: (routerId: RouterId) => Promise<boolean>
+  readonly isReachable?: (routerId: RouterId) => Promise<boolean>
   readonly onDead: (routerId: RouterId) => void
 }
 
@@ -47,7 +47,7 @@ export class LostRouters {
   add(routerId: RouterId, seat: Seat = NO_SEAT, wasAttached = false): void {
     const lost: Lost = { seat, wasAttached, cancel: () => undefined }
     this.#lost.set(routerId, lost)
-    this.#watch(routerId, lost, HEARD_FACTOR_MAX)
+    this.#watch(routerId, lost, REACHABLE_FACTOR_MAX)
   }
 
   /** It is back, or its end is certain. */
@@ -68,15 +68,15 @@ export class LostRouters {
 
   /** Gives it up after `deadAfterMs`, unless others have said shortly before that they hear it: then again. */
   #watch(routerId: RouterId, lost: Lost, roundsLeft: number): void {
-    const { clock, deadAfterMs, isHeard, onDead } = this.#options
-    if (isHeard === undefined || !lost.wasAttached || roundsLeft === 1) {
+    const { clock, deadAfterMs, isReachable, onDead } = this.#options
+    if (isReachable === undefined || !lost.wasAttached || roundsLeft === 1) {
       lost.cancel = clock.schedule(deadAfterMs, () => onDead(routerId))
       return
     }
     const answerMs = Math.min(OPINION_MS_MAX, deadAfterMs)
     let isAlive = false
     lost.cancel = clock.schedule(deadAfterMs - answerMs, () => {
-      void isHeard(routerId).then(answer => {
+      void isReachable(routerId).then(answer => {
         isAlive = answer
       })
       lost.cancel = clock.schedule(answerMs, () => {

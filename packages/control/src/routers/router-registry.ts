@@ -129,7 +129,7 @@ export class RouterRegistry {
   }
 
   /** @param onMarked called when the store says that this leader gives the router up, and so that it does lead */
-  giveUp(routerId: RouterId, onMarked: () => void): void {
+  markDead(routerId: RouterId, onMarked: () => void): void {
     const { key, record } = this.#find(routerId)
     if (record === undefined) onMarked()
     else this.#want(key, { ...record, term: this.#options.term, 'given-up': true }, onMarked)

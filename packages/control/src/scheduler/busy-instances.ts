@@ -8,13 +8,13 @@ const NEWS_MS = 1_000
 /** and after so long in any case: what it was told may have been lost. */
 const AGAIN_MS = 5_000
 
-interface Told {
+interface Sent {
   /** Until when it takes the instance for busy. */
   readonly untilMs: Millis
   readonly atMs: Millis
 }
 
-const NOTHING: Told = { untilMs: 0, atMs: 0 }
+const NOTHING: Sent = { untilMs: 0, atMs: 0 }
 
 /**
  * Tells the scheduler which instances leave health checks unanswered because requests run there. Schedulers do the checks,
@@ -23,7 +23,7 @@ const NOTHING: Told = { untilMs: 0, atMs: 0 }
 export class BusyInstances {
   readonly #scheduler: Scheduler
   /** Instances whose latest health check was not answered in time, and what the scheduler was told of each. */
-  readonly #silent = new Map<ServiceId, Map<InstanceId, Told>>()
+  readonly #silent = new Map<ServiceId, Map<InstanceId, Sent>>()
 
   constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler
@@ -47,9 +47,9 @@ export class BusyInstances {
     const silent = this.#silent.get(serviceId)
     if (silent === undefined) return
     const { slowestSuccessMs } = loads
-    for (const [instanceId, told] of silent) {
+    for (const [instanceId, sent] of silent) {
       const busyMs = decideBusy({ unansweredMs: loads.unansweredMs(instanceId, nowMs), slowestSuccessMs })
-      const isKnown = nowMs + busyMs < told.untilMs + NEWS_MS && nowMs < told.atMs + AGAIN_MS
+      const isKnown = nowMs + busyMs < sent.untilMs + NEWS_MS && nowMs < sent.atMs + AGAIN_MS
       if (busyMs === 0 || isKnown) continue
       silent.set(instanceId, { untilMs: nowMs + busyMs, atMs: nowMs })
       this.#scheduler.noteBusy?.({ serviceId, instanceId }, busyMs)

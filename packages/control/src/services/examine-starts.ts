@@ -4,7 +4,7 @@ import {
   decideDeploymentError,
   describeProgress,
   describeRecentFailure,
-  describeVainStarts,
+  describeFailingStarts,
   type StartNews,
 } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
@@ -33,7 +33,7 @@ export interface StartReview {
   /** Nothing has come up yet: what is known meanwhile. */
   readonly progress: string | null
   /** Some instances run, and all further ones fail to start: why. */
-  readonly vain: string | null
+  readonly failing: string | null
   /** What a failed instance wrote about it. */
   readonly output: string | null
   /** An instance that served has failed lately: how. */
@@ -45,7 +45,7 @@ export interface StartReview {
 export const NOTHING_KNOWN: StartReview = {
   problem: null,
   progress: null,
-  vain: null,
+  failing: null,
   output: null,
   recentFailure: null,
   nextMs: Number.POSITIVE_INFINITY,
@@ -63,8 +63,8 @@ export function examineStarts(input: ExamineStartsInput): StartReview {
 type StartsReview = Partial<StartReview> & Pick<StartReview, 'nextMs'>
 
 function examineFurtherStarts(input: ExamineStartsInput): StartsReview {
-  const { text, output, untilMs } = lookForVainStarts(input)
-  return { problem: describeProblem(undefined, input.refusal), vain: text, output, nextMs: untilMs }
+  const { text, output, untilMs } = lookForFailingStarts(input)
+  return { problem: describeProblem(undefined, input.refusal), failing: text, output, nextMs: untilMs }
 }
 
 function examineFirstStarts(input: ExamineStartsInput): StartsReview {
@@ -85,9 +85,9 @@ function isSettling({ healthCheckStatus: status }: InstanceRecord, definition: S
   return status !== null && judgeHealthStatus(status, definition) !== 'failed'
 }
 
-function lookForVainStarts(input: ExamineStartsInput): StartNews {
+function lookForFailingStarts(input: ExamineStartsInput): StartNews {
   const { definition, nowMs } = input
-  return describeVainStarts({ definition, failed: failedStartsSince(input, lastSuccessOf(input)), nowMs })
+  return describeFailingStarts({ definition, failed: failedStartsSince(input, lastSuccessOf(input)), nowMs })
 }
 
 function failedStartsSince({ instances }: ExamineStartsInput, sinceMs: Millis): readonly InstanceRecord[] {

@@ -1,6 +1,6 @@
 import type { Clocks } from '@waiter/base'
 import type { ExternalMetricsRow } from '../agent/leader-link.ts'
-import { isEnded } from './followed-instance.ts'
+import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
 /** Takes what an instance says of its load itself. @returns false when that is no news of an instance that runs */

@@ -1,10 +1,10 @@
 import type { LedgerInstance } from '@waiter/slots'
-import type { FollowedInstance } from './followed-instance.ts'
+import type { TrackedInstance } from './tracked-instance.ts'
 
 /** An instance as its slots are shared out; what the ledger knows already is given again, so that there is one of it. */
 export function ledgerInstanceOf(
   // Routers hear the same start from every leader.
-  { instanceId, host, port, told: { startedAtMs } }: FollowedInstance,
+  { instanceId, host, port, reported: { startedAtMs } }: TrackedInstance,
   facts: {
     readonly slots: number
     readonly expired: boolean

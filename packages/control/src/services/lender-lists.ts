@@ -1,6 +1,6 @@
 import type { Millis, RouterId } from '@waiter/base'
 import { chooseLenders, LENDERS_MAX, type SlotLedger } from '@waiter/slots'
-import type { Followers } from './followers.ts'
+import type { Subscribers } from './subscribers.ts'
 
 /** Among very many routers, who has slots is looked at once in so long, to say whom to ask for some. */
 const HOLDERS_FLOOR_MS = 1_000
@@ -9,16 +9,16 @@ const NOBODY: readonly RouterId[] = []
 /** Whom each router that follows a service was told to ask for slots (rules L10, P12). */
 export class LenderLists {
   readonly #ledger: SlotLedger
-  readonly #followers: Followers
+  readonly #subscribers: Subscribers
   readonly #lists = new Map<RouterId, readonly RouterId[]>()
   /** Routers that have slots, or are about to; as of when. */
   #holders: readonly RouterId[] = []
   #holdersRevision = -1
   #holdersAtMs: Millis = 0
 
-  constructor(ledger: SlotLedger, followers: Followers) {
+  constructor(ledger: SlotLedger, subscribers: Subscribers) {
     this.#ledger = ledger
-    this.#followers = followers
+    this.#subscribers = subscribers
   }
 
   of(routerId: RouterId): readonly RouterId[] {
@@ -44,7 +44,7 @@ export class LenderLists {
    */
   observe(nowMs: Millis): readonly RouterId[] {
     const isDue = nowMs >= this.dueMs
-    if (!isDue && this.#lists.size === this.#followers.size) return NOBODY
+    if (!isDue && this.#lists.size === this.#subscribers.size) return NOBODY
     const holders = isDue ? this.#ledger.holderIds : this.#holders
     const isSame = isSameList(holders, this.#holders)
     if (isDue) {
@@ -54,7 +54,7 @@ export class LenderLists {
     }
     const changed: RouterId[] = []
     const known = new Set(holders)
-    for (const routerId of this.#followers.ids()) {
+    for (const routerId of this.#subscribers.ids()) {
       const before = this.#lists.get(routerId)
       if (isSame && before !== undefined) continue
       const lenders = chooseLenders(holders, routerId, before, known)

@@ -16,8 +16,8 @@ import {
 } from '@waiter/services'
 import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import type { ExternalMetricsRow, ServiceProblem, ServiceSummary } from '../agent/leader-link.ts'
-import { type FollowedInstance, followInstance, isEnded } from './followed-instance.ts'
-import { Followers } from './followers.ts'
+import { type TrackedInstance, trackInstance, isEnded } from './tracked-instance.ts'
+import { Subscribers } from './subscribers.ts'
 import { LenderLists } from './lender-lists.ts'
 import { ServiceReferences } from './service-references.ts'
 import type { Succession } from './succession.ts'
@@ -58,11 +58,11 @@ export class ManagedService {
   /** `hashText` of the id. */
   readonly hash: number
   readonly ledger: SlotLedger
-  readonly followers: Followers = new Followers()
+  readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
   /** Whom each router was told to ask for slots. */
   readonly lenders: LenderLists
-  #instances = new Map<InstanceId, FollowedInstance>()
+  #instances = new Map<InstanceId, TrackedInstance>()
   readonly #removals = new Map<InstanceId, Removal>()
   /** Started under this leader, and unknown to all before. */
   readonly #fresh: Set<InstanceId> = new Set()
@@ -113,8 +113,8 @@ export class ManagedService {
   #instancesRevision = 0
   #revision = 0
   #reviewedRevision = -1
-  #nextTellMs: Millis = Number.POSITIVE_INFINITY
-  #stayingNow: readonly FollowedInstance[] | undefined
+  #nextPublishMs: Millis = Number.POSITIVE_INFINITY
+  #stayingNow: readonly TrackedInstance[] | undefined
   #healthyNow = 0
   /** The host of some instance does not answer. */
   #isAnyAway = false
@@ -129,7 +129,7 @@ export class ManagedService {
     this.id = definition.id
     this.hash = hashText(definition.id)
     this.ledger = new SlotLedger(expected)
-    this.lenders = new LenderLists(this.ledger, this.followers)
+    this.lenders = new LenderLists(this.ledger, this.subscribers)
     this.#definition = definition
     this.lastModifiedMs = nowMs
   }
@@ -148,7 +148,7 @@ export class ManagedService {
     return true
   }
 
-  get instances(): ReadonlyMap<InstanceId, FollowedInstance> {
+  get instances(): ReadonlyMap<InstanceId, TrackedInstance> {
     return this.#instances
   }
 
@@ -252,16 +252,16 @@ export class ManagedService {
     const before = this.#instances
     this.#instances = new Map()
     this.#change()
-    for (const record of records) this.#follow(followInstance(record, clocks, before.get(record.instanceId)), clocks)
+    for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
   }
 
   /** Takes one instance's news; `isFresh`: it was started under this leader, and nobody has heard of it from another. */
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh.add(record.instanceId)
-    this.#follow(followInstance(record, clocks, this.#instances.get(record.instanceId)), clocks)
+    this.#follow(trackInstance(record, clocks, this.#instances.get(record.instanceId)), clocks)
   }
 
-  #follow(record: FollowedInstance, clocks: Clocks): void {
+  #follow(record: TrackedInstance, clocks: Clocks): void {
     this.#change()
     this.#instances.set(record.instanceId, record)
     if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
@@ -276,9 +276,9 @@ export class ManagedService {
   }
 
   /** Running instances that are not on their way out. */
-  staying(): readonly FollowedInstance[] {
+  staying(): readonly TrackedInstance[] {
     if (this.#stayingNow === undefined) {
-      const isStaying = (it: FollowedInstance): boolean => !isEnded(it) && !this.#removals.has(it.instanceId)
+      const isStaying = (it: TrackedInstance): boolean => !isEnded(it) && !this.#removals.has(it.instanceId)
       this.#stayingNow = [...this.#instances.values()].filter(isStaying)
       this.#healthyNow = this.#stayingNow.filter(record => record.state === 'healthy').length
       this.#isAnyAway = this.#stayingNow.some(record => record.hostContact !== undefined)
@@ -287,7 +287,7 @@ export class ManagedService {
   }
 
   /** Those whose host answers: only they can be stopped. */
-  reachable(): readonly FollowedInstance[] {
+  reachable(): readonly TrackedInstance[] {
     const staying = this.staying()
     return this.#isAnyAway ? staying.filter(record => record.hostContact === undefined) : staying
   }
@@ -311,7 +311,7 @@ export class ManagedService {
   }
 
   /** A removal leads nowhere when its instance is gone: nothing of it is left to stop. */
-  forgetVainRemovals(): void {
+  dropObsoleteRemovals(): void {
     for (const instanceId of this.#removals.keys()) if (!this.#instances.has(instanceId)) this.endRemoval(instanceId)
   }
 
@@ -405,11 +405,11 @@ export class ManagedService {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
     if (this.#ledgerKey === key) return
     this.#ledgerKey = key
-    const isShared = (record: FollowedInstance): boolean =>
+    const isShared = (record: TrackedInstance): boolean =>
       record.state === 'healthy' && !this.#unanswering.has(record, this.loads.rows())
     const shared = this.deletion === undefined ? this.staying().filter(isShared) : []
     const slots = this.definition.effective['concurrency-level']
-    const rowOf = (record: FollowedInstance): LedgerInstance =>
+    const rowOf = (record: TrackedInstance): LedgerInstance =>
       ledgerInstanceOf(record, {
         slots,
         expired: expired.has(record.instanceId),
@@ -421,7 +421,7 @@ export class ManagedService {
 
   /** Looks for a reason why nothing comes up. @returns true when routers have something new to hear of the service */
   reviewProblem(config: DeploymentErrorConfig, nowMs: Millis): boolean {
-    if (this.#reviewedRevision === this.#revision && nowMs < this.#nextTellMs) return false
+    if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return false
     this.#reviewedRevision = this.#revision
     this.#starts = examineStarts({
       definition: this.definition,
@@ -434,8 +434,8 @@ export class ManagedService {
       nowMs,
     })
     const { nextMs, ...known } = this.#starts
-    const { isDue, postponedUntilMs } = this.#throttle.offer(this.summary(), known, this.followers.size, nowMs)
-    this.#nextTellMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
+    const { isDue, postponedUntilMs } = this.#throttle.offer(this.summary(), known, this.subscribers.size, nowMs)
+    this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
     return isDue
   }
 
@@ -446,18 +446,18 @@ export class ManagedService {
 
   /** Why nothing of it starts, or nothing further; null: nothing of that. */
   get startFailure(): string | null {
-    const { problem, vain } = this.#starts
-    return problem === null ? vain : [problem.message, problem.details.cause].filter(Boolean).join(': ')
+    const { problem, failing } = this.#starts
+    return problem === null ? failing : [problem.message, problem.details.cause].filter(Boolean).join(': ')
   }
 
   /** Some of its instances run, and all further ones fail to start. */
-  get startsInVain(): boolean {
-    return this.#starts.vain !== null
+  get hasFailingStarts(): boolean {
+    return this.#starts.failing !== null
   }
 
   /** When figures that have not been told yet may be, or time alone says something new. */
-  get nextTellMs(): Millis {
-    return this.#nextTellMs
+  get nextPublishMs(): Millis {
+    return this.#nextPublishMs
   }
 
   summary(): ServiceSummary {
@@ -475,7 +475,7 @@ export class ManagedService {
       requested: this.requested,
       scalingState: this.lastDecision?.label ?? 'stable',
       problem: this.problem,
-      startTrouble: (staying.length < this.requested ? this.#startTrouble : null) ?? this.#starts.vain,
+      startTrouble: (staying.length < this.requested ? this.#startTrouble : null) ?? this.#starts.failing,
       startProgress: this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,

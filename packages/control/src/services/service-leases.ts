@@ -1,6 +1,6 @@
 import type { InstanceId, RouterId } from '@waiter/base'
 import type { InstanceLease, ServiceLeases } from '../agent/leader-link.ts'
-import { isEnded } from './followed-instance.ts'
+import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
 const NO_INSTANCES: readonly InstanceId[] = []

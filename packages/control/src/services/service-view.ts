@@ -1,6 +1,6 @@
 import { type Clocks, wallTimeOf } from '@waiter/base'
 import type { ServiceView } from '../agent/leader-link.ts'
-import { recordOf } from './followed-instance.ts'
+import { recordOf } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
 /** A service in full, with times by the wall clock. */

@@ -36,7 +36,7 @@ export class InstanceWatchers {
   readonly #services: ReadonlyMap<ServiceId, ManagedService>
   readonly #soon: (task: () => void) => void
   readonly #watching = new Set<Watching>()
-  readonly #told = new Map<ServiceId, string>()
+  readonly #sent = new Map<ServiceId, string>()
   readonly #marked = new Set<ServiceId>()
   #isFlushDue = false
 
@@ -54,7 +54,7 @@ export class InstanceWatchers {
     this.#sendDirty(watching)
     return () => {
       this.#watching.delete(watching)
-      if (this.#watching.size === 0) this.#told.clear()
+      if (this.#watching.size === 0) this.#sent.clear()
     }
   }
 
@@ -77,9 +77,9 @@ export class InstanceWatchers {
     this.#isFlushDue = false
     for (const serviceId of this.#marked) {
       const state = JSON.stringify(this.#stateOf(serviceId))
-      if (this.#told.get(serviceId) === state) continue
-      if (this.#services.has(serviceId)) this.#told.set(serviceId, state)
-      else this.#told.delete(serviceId)
+      if (this.#sent.get(serviceId) === state) continue
+      if (this.#services.has(serviceId)) this.#sent.set(serviceId, state)
+      else this.#sent.delete(serviceId)
       for (const watching of this.#watching) watching.dirty.add(serviceId)
     }
     this.#marked.clear()

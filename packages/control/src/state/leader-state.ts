@@ -31,7 +31,7 @@ export class LeaderState {
   readonly startedAtMs: Millis
   /** Only `ServiceLifecycle` adds and removes services. */
   readonly services: Map<ServiceId, ManagedService> = new Map()
-  /** The attached routers. Only `RouterDesk` adds and removes them. */
+  /** The attached routers. Only `RouterLifecycle` adds and removes them. */
   readonly sessions: Map<RouterId, RouterSession> = new Map()
   readonly reviews: ReviewQueue<ManagedService>
   readonly watchers: InstanceWatchers
@@ -64,7 +64,7 @@ export class LeaderState {
 
   /** Sends the service's state to the routers that follow it. */
   publish(service: ManagedService, except?: RouterSession): void {
-    for (const routerId of service.followers.ids()) {
+    for (const routerId of service.subscribers.ids()) {
       const session = this.sessions.get(routerId)
       if (session !== except) session?.markDirty(service.id)
     }

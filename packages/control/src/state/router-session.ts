@@ -54,8 +54,8 @@ const REST_SIZE = 1_024
 function sizeOf(service: ServiceAssignment | undefined): number {
   if (service === undefined) return 0
   const { definitionJson, instances, summary } = service
-  const told = definitionJson.length + (summary?.sourceTokensJson.length ?? 0)
-  return REST_SIZE + told + instances.length * INSTANCE_SIZE
+  const jsonSize = definitionJson.length + (summary?.sourceTokensJson.length ?? 0)
+  return REST_SIZE + jsonSize + instances.length * INSTANCE_SIZE
 }
 
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
@@ -106,7 +106,7 @@ export class RouterSession {
     readonly source: SessionSource
     readonly term: Term
     /** It may have been given up before, and work from what others have by now. */
-    readonly isStranger?: boolean
+    readonly isUnregistered?: boolean
     /** Runs a task at the end of the turn. */
     readonly soon: (task: () => void) => void
   }) {
@@ -119,7 +119,7 @@ export class RouterSession {
     this.#stream = options.stream
     this.#source = options.source
     this.#term = options.term
-    this.#isIntroduced = options.isStranger !== true
+    this.#isIntroduced = options.isUnregistered !== true
     this.#joinsPieces = options.joinsPieces ?? false
     this.#soon = options.soon
   }
@@ -149,7 +149,7 @@ export class RouterSession {
     for (const { routerId } of this.#source.peersOf(this.routerId)) this.markPeer(routerId)
   }
 
-  /** Another router is dead; `heardDeaths` says when this one knows. */
+  /** Another router is dead; `acknowledgedDeaths` says when this one knows. */
   markDead(routerId: RouterId): void {
     this.#freshPeers.delete(routerId)
     this.#deadPeers.add(routerId)
@@ -157,11 +157,11 @@ export class RouterSession {
   }
 
   /** Dead routers that this one knows of, given the stream version that it acknowledged; each is listed once. */
-  heardDeaths(streamVersion: number): readonly RouterId[] {
+  acknowledgedDeaths(streamVersion: number): readonly RouterId[] {
     if (this.#deathsSent.length === 0) return []
-    const heard = this.#deathsSent.filter(sent => sent.streamVersion <= streamVersion)
+    const acknowledged = this.#deathsSent.filter(sent => sent.streamVersion <= streamVersion)
     this.#deathsSent = this.#deathsSent.filter(sent => sent.streamVersion > streamVersion)
-    return heard.map(({ routerId }) => routerId)
+    return acknowledged.map(({ routerId }) => routerId)
   }
 
   /** The service is gone: a new one of the same id counts its assignment versions anew. */

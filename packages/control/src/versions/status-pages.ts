@@ -12,7 +12,7 @@ import { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { changeRecord } from './change-record.ts'
-import type { TokenFollowers } from './token-followers.ts'
+import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
 /** Nobody waits for what is learnt, so that writing it must not delay the first request. */
@@ -32,7 +32,7 @@ export class StatusPages {
   /** Services whose instances have passed health checks under this leader: with 2xx? */
   readonly #shown = new Map<ServiceId, boolean>()
 
-  constructor(state: LeaderState, commands: ServiceCommands, knowledge: TokenKnowledge, tracker: TokenFollowers) {
+  constructor(state: LeaderState, commands: ServiceCommands, knowledge: TokenKnowledge, tracker: StalenessTracker) {
     this.#state = state
     this.#commands = commands
     this.#knowledge = knowledge

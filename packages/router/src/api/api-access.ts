@@ -56,8 +56,8 @@ export async function enterApi(pipeline: Pipeline, exchange: Exchange, headers: 
     const discovery = await pipeline.discoverAfresh(exchange, headers)
     const early = discovery && pipeline.refuseEarly(exchange, discovery)
     // A ping tells of maintenance in its own words.
-    const isTold = early !== undefined && early.status >= 400 && head.path === '/waiter-ping'
-    if (early !== undefined && !isTold) return { isRefused: true, error: early, answerHeaders: cors }
+    const isReportedByPing = early !== undefined && early.status >= 400 && head.path === '/waiter-ping'
+    if (early !== undefined && !isReportedByPing) return { isRefused: true, error: early, answerHeaders: cors }
     if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: cors }
   }
   const authentication = await pipeline.authentication.authenticate(exchange, headers, undefined)

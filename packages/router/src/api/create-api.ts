@@ -54,9 +54,9 @@ export function createApi(parts: ApiParts): Api {
   const answerError = (exchange: Exchange, context: RequestContext, error: RequestError): void => {
     const { head } = exchange
     const methods = endpoints.methodsOf(head.path).join(', ') || ALL_METHODS
-    const told: RequestError =
+    const shown: RequestError =
       error.status === 405 ? { ...error, headers: [...(error.headers ?? []), ['allow', methods]] } : error
-    parts.pipeline().answerError(exchange, context, told, namedToken(head))
+    parts.pipeline().answerError(exchange, context, shown, namedToken(head))
   }
 
   /** Undefined: it has been answered already, or goes on by itself. */

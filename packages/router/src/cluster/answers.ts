@@ -20,7 +20,7 @@ export interface QuestionParts {
   readonly asyncRequests: Pick<AsyncRequests, 'isHeld' | 'complete'>
   readonly findDescription: (serviceId: string) => ServiceDescription | undefined
   /** Undefined: this router does not gossip. */
-  readonly gossip?: Pick<RouterGossip, 'hears'> | undefined
+  readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
 }
 
 type Answers = {
@@ -61,7 +61,7 @@ export function createAnswers({
     usage: async () => usageOf(table),
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),
-    'hears-router': async ({ routerId }) => gossip?.hears(routerId) ?? false,
+    'hears-router': async ({ routerId }) => gossip?.reaches(routerId) ?? false,
     drain: async argument => {
       if (argument.nodeId !== nodeId) return false
       drain.begin(argument)

@@ -51,10 +51,10 @@ export class OwnAnswers {
     }
     const own = this.headersOf(context)
     const known = this.#errorContext(exchange, context, about)
-    const told = withMessages(known.principal === null ? withoutOwner(error) : error, this.#options.messages)
+    const shown = withMessages(known.principal === null ? withoutOwner(error) : error, this.#options.messages)
     // A redirect says everything in its head.
     if (error.status < 400) exchange.respond({ status: error.status, headers: [...own, ...(error.headers ?? [])] })
-    else exchange.respond(renderError(exchange, told, { ...known, own }))
+    else exchange.respond(renderError(exchange, shown, { ...known, own }))
   }
 
   /** The page for bytes that the engine refuses by itself. */

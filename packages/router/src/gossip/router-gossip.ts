@@ -105,7 +105,7 @@ export class RouterGossip {
     const ids = this.#member?.members().map(({ id }) => id) ?? []
     this.#member = undefined
     clearInterval(this.#timer)
-    for (const id of ids) this.#hear(id)
+    for (const id of ids) this.#receive(id)
   }
 
   /** What it is, known once it listens. */
@@ -126,15 +126,15 @@ export class RouterGossip {
   onMember(change: MemberChange): void {
     this.#memberLog.tell(change)
     // A suspect's row holds until it is dead.
-    if (change.state !== 'suspect') this.#hear(change.id)
+    if (change.state !== 'suspect') this.#receive(change.id)
   }
 
   onRow(id: MemberId): void {
-    this.#hear(id)
+    this.#receive(id)
   }
 
   /** Whether this very router process is there, as far as gossip knows: one that is only doubted counts. */
-  hears(routerId: RouterId): boolean {
+  reaches(routerId: RouterId): boolean {
     const member = this.#member
     if (member === undefined) return false
     return member
@@ -185,12 +185,12 @@ export class RouterGossip {
     this.#member = undefined
   }
 
-  #hear(from: MemberId): void {
+  #receive(from: MemberId): void {
     const { settings, nowMs, table } = this.#options
     if (!settings.sharesEjections) return
     const entries = this.#member?.entries(from, EJECTED_PREFIX) ?? []
     const accuser = entries.length === 0 ? from : (aboutOf(this.#member, from)?.nodeId ?? from)
-    const changed = this.advice.hear(from, accuser, { entries, nowMs: nowMs() })
+    const changed = this.advice.receive(from, accuser, { entries, nowMs: nowMs() })
     for (const serviceId of changed) table.get(serviceId)?.advise(this.advice.against(serviceId))
   }
 

@@ -447,8 +447,8 @@ export class Pipeline {
   #answerProxied(request: ProxiedRequest, error: RequestError): void {
     const { exchange, runtime, descriptor, identity } = request.parts
     const isInsider = this.#mayLookInside(identity, runtime.definition.effective)
-    const told = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
-    this.answerError(exchange, request.parts, told, {
+    const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
+    this.answerError(exchange, request.parts, shown, {
       serviceId: runtime.id,
       instanceId: request.instanceId,
       token: descriptor.tokens[0]?.token,

@@ -94,10 +94,10 @@ function addRouterFigures(
 
 function addExchangeFigures(page: Page, counts: ReturnType<MetricsSources['table']['exchangeCounts']>): void {
   if (counts === undefined) return
-  const { lent, borrowed, borrowedInVain, served, lentNow, borrowedNow } = counts
+  const { lent, borrowed, borrowedUnused, served, lentNow, borrowedNow } = counts
   page.add('waiter_slots_lent_total', lent)
   page.add('waiter_slots_borrowed_total', borrowed)
-  page.add('waiter_slots_borrowed_in_vain_total', borrowedInVain)
+  page.add('waiter_slots_borrowed_in_vain_total', borrowedUnused)
   page.add('waiter_borrowed_requests_total', served)
   page.add('waiter_slots_lent', lentNow.length)
   page.add('waiter_slots_borrowed', borrowedNow.length)

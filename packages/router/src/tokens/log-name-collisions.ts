@@ -3,17 +3,17 @@ import { hostKey } from '@waiter/services'
 import type { TokenReplica } from './token-replica.ts'
 
 /** Hosts that are told of; whoever has more reads `/state/host-names`. */
-const TOLD_MAX = 100
+const LOGGED_MAX = 100
 
 /** Tells operators, once for each host, that it may mean tokens of several owners. Call it when all tokens are known. */
 export function logNameCollisions(tokens: TokenReplica, log: Logger): void {
-  const told = new Set<string>()
+  const logged = new Set<string>()
   const tell = (host: string): void => {
-    const collision = told.size < TOLD_MAX && !told.has(host) ? tokens.findNameCollision(host) : undefined
+    const collision = logged.size < LOGGED_MAX && !logged.has(host) ? tokens.findNameCollision(host) : undefined
     if (collision === undefined) return
-    told.add(host)
+    logged.add(host)
     log.warn(
-      { host, tokens: collision.slice(0, TOLD_MAX) },
+      { host, tokens: collision.slice(0, LOGGED_MAX) },
       'this host name may mean tokens of several owners, depending on how it is written: keep one of them, delete the others',
     )
   }

@@ -170,13 +170,13 @@ t.test('who is dead, and everybody once this router is out of the group, advises
 
 t.test('a router is heard under its own id only, also while it is doubted', async t => {
   const world = new World(t)
-  t.notOk(world.gossip.hears('x'), 'without gossip nobody is')
+  t.notOk(world.gossip.reaches('x'), 'without gossip nobody is')
   world.gossip.join(world.member)
   world.accuse('x', 'x')
   for (const state of ['alive', 'suspect', 'dead', 'left'] as const) {
     world.member.others = [{ id: 'x', address: 'x:1', incarnation: 1, state, sinceMs: 0 }]
-    t.equal(world.gossip.hears('x'), state === 'alive' || state === 'suspect', state)
-    t.notOk(world.gossip.hears('an earlier one at that seat'))
+    t.equal(world.gossip.reaches('x'), state === 'alive' || state === 'suspect', state)
+    t.notOk(world.gossip.reaches('an earlier one at that seat'))
   }
 })
 

@@ -1,5 +1,5 @@
 import type { Logger } from '@waiter/base'
-import { Admission, Announcer, type RaftMember } from '@waiter/cluster'
+import { MembershipRequests, Announcer, type RaftMember } from '@waiter/cluster'
 import type { ClusterCalls, ClusterNode, MemberAddress, MembersView } from '@waiter/control'
 import { callerOf } from '../cluster-access.ts'
 import type { ControlStart } from '../process/messages.ts'
@@ -26,16 +26,16 @@ export function asClusterNode(
   },
 ): ClusterNode {
   const { calls, view, log } = parts
-  const admission = new Admission({ member, group: message.raft.group, self: callerOf(message), calls, log })
+  const requests = new MembershipRequests({ member, group: message.raft.group, self: callerOf(message), calls, log })
   return {
     propose: (command, timeoutMs) => member.propose(command, timeoutMs),
     leaderNews: () => member.leaderNews(),
     onLeaderNews: listener => member.onLeaderNews(listener),
     members: async () => ({ ...(await member.members()), ...view() }),
     transferLeader: nodeId => member.transferLeader(nodeId),
-    join: request => admission.join(request),
-    announce: request => admission.announce(request),
-    leave: request => admission.leave(request),
+    join: request => requests.join(request),
+    announce: request => requests.announce(request),
+    leave: request => requests.leave(request),
   }
 }
 
@@ -50,11 +50,11 @@ export function followMembers(parts: {
 }): Announcer {
   const { message, member, self, calls, parent, log } = parts
   const { raft, known } = message
-  let toldVersion = 0
+  let sentVersion = 0
   const tellParent = (): void => {
     const { version } = member.records
-    if (version <= toldVersion) return
-    toldVersion = version
+    if (version <= sentVersion) return
+    sentVersion = version
     parent.tell({ kind: 'controls', members: member.book.all, version })
   }
   member.onMembersChange(tellParent)
@@ -63,8 +63,8 @@ export function followMembers(parts: {
     if (leader !== undefined && leader.hostId !== self.hostId) parent.tell({ kind: 'led-elsewhere' })
   }
   member.onLeaderNews(tellLeader)
-  member.hear(known)
-  member.hear([self])
+  member.learn(known)
+  member.learn([self])
   tellParent()
   tellLeader()
   return new Announcer({

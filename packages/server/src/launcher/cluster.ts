@@ -216,7 +216,7 @@ function createRouters(
       }
     },
     onNews: news => {
-      if (news.kind === 'controls') controls().hear(news.members, news.version)
+      if (news.kind === 'controls') controls().learn(news.members, news.version)
     },
     onDrain,
     onEnd,

@@ -183,7 +183,7 @@ export class ControlGroup {
   }
 
   /** A child of this host says where all control nodes are. */
-  hear(members: readonly MemberAddress[], version: number): void {
+  learn(members: readonly MemberAddress[], version: number): void {
     if (this.#options.known.take(members, version)) this.#announce()
   }
 
@@ -255,7 +255,7 @@ export class ControlGroup {
         this.#led.resolve()
         return
       case 'controls':
-        this.hear(news.members, news.version)
+        this.learn(news.members, news.version)
         return
       case 'departed':
         this.#departed.resolve(news.why)

@@ -13,7 +13,7 @@ import { SupervisedChild } from '../process/supervised-child.ts'
 
 const TICKET_SECRET_BYTES = 32
 /** How to choose another port for HTTPS. */
-export const SECURE_PORT_MEND = 'server-options.ssl-port'
+export const SECURE_PORT_OPTION = 'server-options.ssl-port'
 
 /** Where the routers of a node serve. */
 export interface RouterAddresses {
@@ -79,7 +79,7 @@ export class RouterWorkers {
     const { count, bind, securePort } = this.#options
     if (!isPortShared(count)) return
     await requireFreePort(bind)
-    if (securePort !== undefined) await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_MEND)
+    if (securePort !== undefined) await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_OPTION)
   }
 
   /**

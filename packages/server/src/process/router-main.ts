@@ -24,7 +24,7 @@ import { toAuthentication, toCors, toServicesConfig } from '../config/services-c
 import { isLoopback } from '../host.ts'
 import { listenOrExplain } from '../listening.ts'
 import { openNodeAuth } from '../node-security.ts'
-import { SECURE_PORT_MEND } from '../launcher/router-workers.ts'
+import { SECURE_PORT_OPTION } from '../launcher/router-workers.ts'
 import { createPasswordFor } from '../service-password.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
@@ -97,7 +97,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     ...{ host: router.table, answer: router.answer, log },
   })
   router.connect(agent)
-  parent.onRouterEnded(routerId => agent.tellEnded(routerId))
+  parent.onRouterEnded(routerId => agent.reportEnded(routerId))
   parent.onDrain(isDraining => router.setDraining(isDraining))
   const end = (graceMs: number): Promise<unknown> => Promise.all([gossip?.stop(), router.stop(graceMs)])
   log.info({ httpUrl, httpsUrl, routerId }, 'the router serves')
@@ -221,7 +221,7 @@ async function listenSecurely(router: Router, bind: RouterStart['bind'], tls: Op
   return await listenOrExplain(
     () => router.listen({ ...where, reusePort: bind.isShared, tls: terms }),
     where,
-    SECURE_PORT_MEND,
+    SECURE_PORT_OPTION,
   )
 }
 

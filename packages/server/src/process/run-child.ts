@@ -63,13 +63,13 @@ export function runChild<Start extends StartMessage>(
   const members = new Latest<MembersMessage['members']>()
   const siblings = new Latest<SiblingsMessage['addresses']>()
   const draining = new Latest<boolean>()
-  let hearEnded: (routerId: string) => void = () => undefined
+  let onEnded: (routerId: string) => void = () => undefined
   const parent: ParentLink = {
     onMembers: listener => members.listen(listener),
     onSiblings: listener => siblings.listen(listener),
     onDrain: listener => draining.listen(listener),
     onRouterEnded: listener => {
-      hearEnded = listener
+      onEnded = listener
     },
     tell: send,
   }
@@ -87,7 +87,7 @@ export function runChild<Start extends StartMessage>(
       return
     }
     if (message.kind === 'router-ended') {
-      hearEnded(message.routerId)
+      onEnded(message.routerId)
       return
     }
     if (message.kind === 'drain') {

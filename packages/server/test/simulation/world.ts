@@ -93,7 +93,7 @@ export class World {
     const others = this.livingRouters()
     const witness = others[this.random.below(2 * others.length)]
     if (witness === undefined) return
-    this.time.after(1 + this.random.below(10), () => witness.process.run(() => witness.agent.tellEnded(router.id)))
+    this.time.after(1 + this.random.below(10), () => witness.process.run(() => witness.agent.reportEnded(router.id)))
   }
 
   pause(process: SimProcess, ms: number): void {

@@ -36,7 +36,7 @@ interface Lender {
   lastGrantId: number
   readonly held: Map<number, BorrowedSlot>
   /** By service: tickets of the requests that it knows of. */
-  readonly told: Map<ServiceId, number[]>
+  readonly sent: Map<ServiceId, number[]>
   returns: SlotReturn[]
 }
 
@@ -58,7 +58,7 @@ export class SlotBorrower {
   #hasNews = false
   /** Slots that others lent to us, those of them that came in vain, and requests that they served. */
   borrowed = 0
-  borrowedInVain = 0
+  borrowedUnused = 0
   served = 0
 
   constructor(options: SlotBorrowerOptions) {
@@ -103,7 +103,7 @@ export class SlotBorrower {
     lender.isConnected = true
     lender.isDead = false
     lender.lastGrantId = 0
-    lender.told.clear()
+    lender.sent.clear()
     lender.returns = []
     return [...lender.held.keys()]
   }
@@ -121,12 +121,12 @@ export class SlotBorrower {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined || !lender.isConnected) return
     lender.lastGrantId = grant.grantId
-    lender.told.get(grant.serviceId)?.shift()
+    lender.sent.get(grant.serviceId)?.shift()
     const slot = new BorrowedSlot(lenderId, grant, this.#options.nowMs())
     lender.held.set(grant.grantId, slot)
     this.borrowed += 1
     if (this.#bind(slot)) return
-    this.borrowedInVain += 1
+    this.borrowedUnused += 1
     this.#giveBack(slot, 'unused')
   }
 
@@ -145,7 +145,7 @@ export class SlotBorrower {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined) return
     lender.isConnected = false
-    lender.told.clear()
+    lender.sent.clear()
     lender.returns = []
     for (const slot of lender.held.values()) this.#adopt(slot)
   }
@@ -169,7 +169,7 @@ export class SlotBorrower {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined) return true
     if (lender.held.size > 0 || lender.returns.length > 0) return false
-    for (const tickets of lender.told.values()) if (tickets.length > 0) return false
+    for (const tickets of lender.sent.values()) if (tickets.length > 0) return false
     return true
   }
 
@@ -204,7 +204,7 @@ export class SlotBorrower {
       isDead: false,
       lastGrantId: 0,
       held: new Map(),
-      told: new Map(),
+      sent: new Map(),
       returns: [],
     }
     this.#lenders.set(id, lender)
@@ -237,11 +237,11 @@ export class SlotBorrower {
     nowMs: number,
     news: Map<RouterId, BorrowerNews>,
   ): void {
-    const told = lender.told.get(serviceId)
-    if (knowsEnough(told ?? NOTHING, requests) || !lender.isConnected) return
-    if (requests.length === 0) lender.told.delete(serviceId)
+    const sent = lender.sent.get(serviceId)
+    if (knowsEnough(sent ?? NOTHING, requests) || !lender.isConnected) return
+    if (requests.length === 0) lender.sent.delete(serviceId)
     else
-      lender.told.set(
+      lender.sent.set(
         serviceId,
         requests.map(({ link }) => link.ticket),
       )
@@ -299,9 +299,9 @@ export class SlotBorrower {
 }
 
 /** True when a lender that was told these tickets has nothing to learn that matters before one of them is served. */
-function knowsEnough(told: readonly number[], requests: readonly QueuedRequest[]): boolean {
-  if (told.length > requests.length || (told.length < requests.length && told.length < KNOWN_ENOUGH)) return false
-  return told.every((ticket, index) => requests[index]!.link.ticket === ticket)
+function knowsEnough(sent: readonly number[], requests: readonly QueuedRequest[]): boolean {
+  if (sent.length > requests.length || (sent.length < requests.length && sent.length < KNOWN_ENOUGH)) return false
+  return sent.every((ticket, index) => requests[index]!.link.ticket === ticket)
 }
 
 function newsFor(news: Map<RouterId, BorrowerNews>, lenderId: RouterId): BorrowerNews {

@@ -31,7 +31,7 @@ interface Borrower {
   readonly id: RouterId
   isConnected: boolean
   readonly grants: Map<number, LentSlot>
-  readonly needs: Map<ServiceId, { readonly need: SlotNeed; readonly heardAtMs: number }>
+  readonly needs: Map<ServiceId, { readonly need: SlotNeed; readonly receivedAtMs: number }>
   readonly requests: Map<ServiceId, RemoteRequest[]>
 }
 
@@ -69,7 +69,7 @@ export class SlotLender {
     const { serviceId } = need
     if (need.waiting.length === 0) borrower.needs.delete(serviceId)
     else if (borrower.needs.size >= NEEDS_MAX && !borrower.needs.has(serviceId)) return
-    else borrower.needs.set(serviceId, { need, heardAtMs: this.#options.nowMs() })
+    else borrower.needs.set(serviceId, { need, receivedAtMs: this.#options.nowMs() })
     this.#register(borrower, serviceId)
   }
 
@@ -132,15 +132,15 @@ export class SlotLender {
     const service = this.#options.find(serviceId)
     for (const request of borrower.requests.get(serviceId) ?? []) service?.machine.cancelForeign(request)
     borrower.requests.delete(serviceId)
-    const heard = borrower.needs.get(serviceId)
-    if (heard === undefined || service === undefined) return
-    const { need, heardAtMs } = heard
+    const received = borrower.needs.get(serviceId)
+    if (received === undefined || service === undefined) return
+    const { need, receivedAtMs } = received
     let unseen = 0
     for (const [grantId, lent] of borrower.grants)
       if (grantId > need.lastGrantId && lent.serviceId === serviceId) unseen += 1
     const requests = need.waiting.slice(unseen, NEED_REQUESTS_MAX).map(({ ageMs, leftMs, priority, flow }) => ({
       request: new RemoteRequest(this, borrower, serviceId, service, flow),
-      place: { priority, flow, sinceMs: heardAtMs - ageMs, deadlineMs: heardAtMs + leftMs },
+      place: { priority, flow, sinceMs: receivedAtMs - ageMs, deadlineMs: receivedAtMs + leftMs },
     }))
     borrower.requests.set(
       serviceId,

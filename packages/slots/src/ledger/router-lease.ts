@@ -97,7 +97,7 @@ export class RouterLease {
   }
 
   /** @param isTrusted nobody else can have got what it believes to have; else only what it was given is its own */
-  hear(belief: RouterBelief | undefined, isTrusted: boolean): void {
+  applyBelief(belief: RouterBelief | undefined, isTrusted: boolean): void {
     this.isLeaving = false
     const believed = positive(belief?.slotsByInstance ?? NOTHING)
     const given = isTrusted ? believed : most([this.#acked, ...this.#unacked.map(sent => sent.shares)])

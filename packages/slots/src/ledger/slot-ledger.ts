@@ -111,7 +111,7 @@ export class SlotLedger {
     const lease = known ?? new RouterLease(routerId)
     const isTrusted = this.#expected.has(routerId)
     this.#leases.set(routerId, lease)
-    this.#settle(lease, () => lease.hear(belief, isTrusted))
+    this.#settle(lease, () => lease.applyBelief(belief, isTrusted))
     this.#want(lease)
     this.#sorted = undefined
     this.#holdersRevision += 1
@@ -126,7 +126,7 @@ export class SlotLedger {
   }
 
   /**
-   * A router is to take part no more (rule L12): it is assigned nothing, and `takeLeft` names it once it has acknowledged
+   * A router is to take part no more (rule L12): it is assigned nothing, and `takeUnsubscribed` names it once it has acknowledged
    * that and uses nothing.
    */
   routerLeaving(routerId: RouterId): void {
@@ -147,7 +147,7 @@ export class SlotLedger {
   }
 
   /** Forgets routers that were to leave and have let go. @returns them */
-  takeLeft(): readonly RouterId[] {
+  takeUnsubscribed(): readonly RouterId[] {
     if (!this.#isAnybodyLeaving) return NOBODY
     this.#isAnybodyLeaving = false
     const left: RouterId[] = []
@@ -188,7 +188,7 @@ export class SlotLedger {
    * while it uses more than its share.
    *
    * @param inUseByInstance its requests in flight, counted when or after it took the version on
-   * @returns false when nothing follows from it for anybody now: `rebalance`, `takeLeft` and `isReleased` answer as before
+   * @returns false when nothing follows from it for anybody now: `rebalance`, `takeUnsubscribed` and `isReleased` answer as before
    */
   ack(routerId: RouterId, version: number, inUseByInstance: Shares): boolean {
     const lease = this.#leases.get(routerId)

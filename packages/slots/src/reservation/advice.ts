@@ -7,7 +7,7 @@ export interface Accusation {
   /** Who says it. Routers that see the network from the same place are one accuser. */
   readonly accuser: string
   /** When this router heard of it. A later ejection by the same accuser is another accusation. */
-  readonly heardAtMs: Millis
+  readonly receivedAtMs: Millis
   readonly untilMs: Millis
 }
 
@@ -44,9 +44,9 @@ export class Advice {
   /** Works out anew what stands against an instance. */
   weigh(entry: InstanceEntry, nowMs: number): void {
     const endByAccuser = new Map<string, number>()
-    for (const { accuser, heardAtMs, untilMs } of this.#accusations.get(entry.instanceId) ?? []) {
-      if (heardAtMs <= entry.acquittedAtMs) continue
-      const endMs = Math.min(untilMs, heardAtMs + this.#maxMs)
+    for (const { accuser, receivedAtMs, untilMs } of this.#accusations.get(entry.instanceId) ?? []) {
+      if (receivedAtMs <= entry.acquittedAtMs) continue
+      const endMs = Math.min(untilMs, receivedAtMs + this.#maxMs)
       if (endMs > nowMs && endMs > (endByAccuser.get(accuser) ?? 0)) endByAccuser.set(accuser, endMs)
     }
     const ends = [...endByAccuser.values()].sort((a, b) => b - a)

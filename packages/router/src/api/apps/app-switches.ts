@@ -153,8 +153,8 @@ const SERVICE_ID_CHARS_MAX = 256
 /** @returns whether every router has said that it knows */
 async function tellRouters(parts: ApiParts, serviceId: string): Promise<boolean> {
   try {
-    const told = await askRouters(leaderOf(parts), 'refresh', { serviceId }, REFRESH_TIMEOUT_MS)
-    return told.silentRouterIds.length === 0
+    const replies = await askRouters(leaderOf(parts), 'refresh', { serviceId }, REFRESH_TIMEOUT_MS)
+    return replies.silentRouterIds.length === 0
   } catch (error) {
     // It is written: routers learn of it by their watch.
     parts.options.log.warn({ err: error, serviceId }, 'could not tell the routers of a switch')

@@ -69,10 +69,10 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       drain.begin(wanted)
       const link = parts.leader()
       // Other workers of this node share its port. Without a leader they are not reached: say so by their absence.
-      const told = await (link === undefined
+      const replies = await (link === undefined
         ? undefined
         : askRouters(link, 'drain', { nodeId: options.nodeId, ...wanted }, TELL_TIMEOUT_MS).catch(() => undefined))
-      const count = told === undefined ? 1 : countOf(told)
+      const count = replies === undefined ? 1 : countOf(replies)
       return call.json(state(`Draining: ${count} router process(es) of this node.`))
     },
   )
@@ -91,8 +91,9 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const nodeId = query.node ?? options.nodeId
       const link = nodeId === options.nodeId ? parts.leader() : leaderOf(parts)
       if (nodeId === options.nodeId) drain.end()
-      const told = link && askRouters(link, 'undrain', { nodeId }, TELL_TIMEOUT_MS)
-      const count = nodeId === options.nodeId ? countOf(await told?.catch(() => undefined), 1) : countOf(await told)
+      const replies = link && askRouters(link, 'undrain', { nodeId }, TELL_TIMEOUT_MS)
+      const count =
+        nodeId === options.nodeId ? countOf(await replies?.catch(() => undefined), 1) : countOf(await replies)
       if (count === 0) throw noRouterOf(nodeId)
       return call.json({ 'drain-mode?': false, result: `Serving again: ${count} router process(es) of ${nodeId}.` })
     },
@@ -100,8 +101,8 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
 }
 
 /** Routers that said that they are meant. */
-function countOf(told: { readonly answers: ReadonlyMap<string, boolean> } | undefined, atLeast = 0): number {
-  return Math.max(atLeast, [...(told?.answers.values() ?? [])].filter(isTheirs => isTheirs).length)
+function countOf(replies: { readonly answers: ReadonlyMap<string, boolean> } | undefined, atLeast = 0): number {
+  return Math.max(atLeast, [...(replies?.answers.values() ?? [])].filter(isTheirs => isTheirs).length)
 }
 
 function noRouterOf(nodeId: string): WaiterError {

@@ -223,7 +223,7 @@ function readBorrowing({ table, options }: ApiParts): Json {
     totals: {
       lent: counts?.lent ?? 0,
       borrowed: counts?.borrowed ?? 0,
-      'borrowed-in-vain': counts?.borrowedInVain ?? 0,
+      'borrowed-in-vain': counts?.borrowedUnused ?? 0,
       'requests-served': counts?.served ?? 0,
     },
   }

@@ -1,11 +1,11 @@
 import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
 import type { LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
 import type { InstanceSignal } from '../agent/leader-link.ts'
-import { isEnded } from '../services/followed-instance.ts'
+import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** What people want of single instances: that they go, and what they have written. */
-export class InstanceDesk {
+export class InstanceCommands {
   readonly #state: LeaderState
 
   constructor(state: LeaderState) {

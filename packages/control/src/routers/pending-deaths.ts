@@ -5,7 +5,7 @@ import type { RouterId } from '@waiter/base'
  * using them when it dies: they are free only when each surviving router has heard of the death, and with that has told
  * what it still runs on them.
  */
-export class RouterBurials {
+export class PendingDeaths {
   /** By dead router: who has not acknowledged yet. */
   readonly #waitingFor = new Map<RouterId, Set<RouterId>>()
 
@@ -28,7 +28,7 @@ export class RouterBurials {
   }
 
   /** @returns true when that was the last one to hear of it */
-  heard(deadId: RouterId, survivorId: RouterId): boolean {
+  acknowledge(deadId: RouterId, survivorId: RouterId): boolean {
     const waitingFor = this.#waitingFor.get(deadId)
     if (!waitingFor?.delete(survivorId) || waitingFor.size > 0) return false
     this.#waitingFor.delete(deadId)
@@ -41,7 +41,7 @@ export class RouterBurials {
   }
 
   /** Deaths that a router has not heard of: it must be told again when it comes back. */
-  unheardBy(survivorId: RouterId): readonly RouterId[] {
+  unacknowledgedBy(survivorId: RouterId): readonly RouterId[] {
     return [...this.#waitingFor].filter(([, waitingFor]) => waitingFor.has(survivorId)).map(([deadId]) => deadId)
   }
 }

@@ -1,6 +1,6 @@
 import type { InstanceRecord } from '@waiter/schedulers'
 import t from 'tap'
-import { followInstance, recordOf } from '../src/services/followed-instance.ts'
+import { trackInstance, recordOf } from '../src/services/tracked-instance.ts'
 import { FakeClock } from './support/fake-clock.ts'
 import { createInstanceRecord } from '@waiter/schedulers/memory'
 
@@ -10,10 +10,10 @@ t.test('an instance has its times by the clock of who follows it, and tells peop
   const clock = new FakeClock()
   const beganMs = clock.nowMs()
   const told = createInstanceRecord('s.1', 's', 'starting', clock.wallMs() - 500)
-  let instance = followInstance(told, clock)
+  let instance = trackInstance(told, clock)
   t.equal(instance.startedAtMs, beganMs - 500)
   const hear = (changes: Partial<InstanceRecord>): void => {
-    instance = followInstance({ ...recordOf(instance), ...changes }, clock, instance)
+    instance = trackInstance({ ...recordOf(instance), ...changes }, clock, instance)
   }
   await clock.advance(1_000)
   clock.setWallClock(-HOUR)

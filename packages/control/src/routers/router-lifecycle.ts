@@ -2,28 +2,28 @@ import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
 import { notLeader } from '../rpc/call-unary.ts'
 import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import type { FollowerDesk } from './follower-desk.ts'
-import { isHeardByOthers } from './hears-router.ts'
+import type { Subscriptions } from './subscriptions.ts'
+import { isReachableByOthers } from './reachability.ts'
 import { LostRouters } from './lost-routers.ts'
-import { RouterBurials } from './router-burials.ts'
+import { PendingDeaths } from './pending-deaths.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import { isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
 import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
 
 /** Which routers there are: they attach, drain, get lost, come back, and are given up. */
-export class RouterDesk implements SessionSource {
+export class RouterLifecycle implements SessionSource {
   readonly #state: LeaderState
-  readonly #followers: FollowerDesk
+  readonly #subscriptions: Subscriptions
   readonly #questions: RouterQuestions
   readonly #lost: LostRouters
-  readonly #burials = new RouterBurials()
+  readonly #deaths = new PendingDeaths()
   readonly #registry: RouterRegistry
   /** Lost ones that had drained: nobody need worry. */
   readonly #departed = new Set<RouterId>()
 
-  constructor(state: LeaderState, followers: FollowerDesk, questions: RouterQuestions) {
+  constructor(state: LeaderState, subscriptions: Subscriptions, questions: RouterQuestions) {
     this.#state = state
-    this.#followers = followers
+    this.#subscriptions = subscriptions
     this.#questions = questions
     const { clock, settings, sessions, log, options } = state
     const { host, term } = options
@@ -31,9 +31,9 @@ export class RouterDesk implements SessionSource {
     this.#lost = new LostRouters({
       clock,
       deadAfterMs: settings.routerDeadAfterMs,
-      isHeard: routerId => isHeardByOthers(routerId, questions, sessions.values()),
+      isReachable: routerId => isReachableByOthers(routerId, questions, sessions.values()),
       // Only who leads may say that somebody is dead: the store tells. Until then, the router can come back.
-      onDead: routerId => this.#registry.giveUp(routerId, () => this.#bury(routerId)),
+      onDead: routerId => this.#registry.markDead(routerId, () => this.#declareDead(routerId)),
     })
     this.#registry = new RouterRegistry({ store, own: host ?? { hostId: '', startId: '' }, term, clock, log })
   }
@@ -45,9 +45,9 @@ export class RouterDesk implements SessionSource {
 
   /** Routers that may have slots, and are not to be asked for any: lost ones, and those that are not introduced yet. */
   get awaitedRouterIds(): readonly RouterId[] {
-    const strangers = [...this.#state.sessions.values()].filter(({ isIntroduced }) => !isIntroduced)
+    const newcomers = [...this.#state.sessions.values()].filter(({ isIntroduced }) => !isIntroduced)
     const lostIds = [...this.#lost.ids].filter(routerId => this.#registry.has(routerId))
-    return [...lostIds, ...strangers.map(({ routerId }) => routerId)]
+    return [...lostIds, ...newcomers.map(({ routerId }) => routerId)]
   }
 
   peersOf(routerId: RouterId): ReturnType<SessionSource['peersOf']> {
@@ -63,7 +63,7 @@ export class RouterDesk implements SessionSource {
 
   leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
     const service = this.#state.services.get(serviceId)
-    if (!service?.followers.has(routerId)) return undefined
+    if (!service?.subscribers.has(routerId)) return undefined
     return { leases: leasesOf(service, routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
   }
 
@@ -104,23 +104,23 @@ export class RouterDesk implements SessionSource {
     const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
     // What others have lent it counts as free for those who have heard of its death, and not for the others: as long as they
     // differ, nothing that it hears here could be right for both. It goes on with what it has, and comes again.
-    if (this.#burials.isPending(routerId)) throw beingGivenUp(routerId)
+    if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
     const former = this.#state.sessions.get(routerId)
     if (former !== undefined) this.#close(former)
     this.#lost.remove(routerId)
     this.#departed.delete(routerId)
-    this.#buryPredecessors(router)
+    this.#endPredecessors(router)
     const { term, leaderId, clock } = this.#state.options
-    const isStranger = !this.#registry.has(routerId)
+    const isUnregistered = !this.#registry.has(routerId)
     const session = new RouterSession({
       ...{ ...router, peerAddress, gossipAddress },
-      ...{ stream, source: this, term, isStranger, soon: task => clock.soon(task) },
+      ...{ stream, source: this, term, isUnregistered, soon: task => clock.soon(task) },
     })
-    if (!isStranger) this.#introduceToOthers(session)
+    if (!isUnregistered) this.#introduceToOthers(session)
     this.#state.sessions.set(routerId, session)
-    for (const deadId of this.#burials.unheardBy(routerId)) session.markDead(deadId)
+    for (const deadId of this.#deaths.unacknowledgedBy(routerId)) session.markDead(deadId)
     for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
-    this.#followers.attached(session, beliefs)
+    this.#subscriptions.attached(session, beliefs)
     session.begin(leaderId)
     // It may hold slots only when a later leader would know that.
     this.#registry.register(router, () => session.allow())
@@ -159,8 +159,8 @@ export class RouterDesk implements SessionSource {
       session.introduce()
       this.#introduceToOthers(session)
     }
-    for (const deadId of session.heardDeaths(streamVersion))
-      if (this.#burials.heard(deadId, session.routerId)) this.#freeSlots(deadId)
+    for (const deadId of session.acknowledgedDeaths(streamVersion))
+      if (this.#deaths.acknowledge(deadId, session.routerId)) this.#freeSlots(deadId)
   }
 
   stop(): void {
@@ -181,11 +181,11 @@ export class RouterDesk implements SessionSource {
 
   /** It is here, or waited for, or given up already. */
   #isKnown(routerId: RouterId): boolean {
-    return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#burials.isPending(routerId)
+    return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#deaths.isPending(routerId)
   }
 
   /** The seat's new router is the proof that its former one has ended: no need to wait for that one's slots. */
-  #buryPredecessors(router: RouterIntroduction): void {
+  #endPredecessors(router: RouterIntroduction): void {
     for (const session of [...this.#state.sessions.values()]) {
       if (!isSameSeat(session, router) || session.routerId === router.routerId) continue
       this.#end(session.routerId, session)
@@ -200,17 +200,17 @@ export class RouterDesk implements SessionSource {
       this.#state.sessions.delete(routerId)
       this.#close(session)
     }
-    this.#bury(routerId)
+    this.#declareDead(routerId)
   }
 
-  #bury(routerId: RouterId): void {
+  #declareDead(routerId: RouterId): void {
     this.#lost.remove(routerId)
     const isExpected = this.#departed.delete(routerId)
     this.#state.log[isExpected ? 'info' : 'warn']({ routerId }, 'gave a lost router up; its slots go to others')
     for (const session of this.#state.sessions.values()) session.markDead(routerId)
-    this.#followers.died(routerId)
+    this.#subscriptions.died(routerId)
     for (const service of this.#state.services.values()) {
-      if (!service.followers.has(routerId)) continue
+      if (!service.subscribers.has(routerId)) continue
       // Its clients come again through another router: the time without requests begins now, not with the last one.
       if ((service.loads.of(routerId)?.outstanding ?? 0) > 0) service.lastModifiedMs = this.#state.clock.nowMs()
       service.loads.drop(routerId)
@@ -218,16 +218,16 @@ export class RouterDesk implements SessionSource {
       this.#state.touch(service)
     }
     const survivors = [...this.#state.sessions.keys(), ...this.#lost.ids].filter(id => id !== routerId)
-    for (const deadId of this.#burials.begin(routerId, survivors)) this.#freeSlots(deadId)
+    for (const deadId of this.#deaths.begin(routerId, survivors)) this.#freeSlots(deadId)
   }
 
   /** Everybody knows that it is dead. Should it live, no later leader must believe what it says that it has. */
   #freeSlots(deadId: RouterId): void {
-    this.#registry.remove(deadId, () => this.#followers.slotsFree(deadId))
+    this.#registry.remove(deadId, () => this.#subscriptions.slotsFree(deadId))
   }
 }
 
-function beingGivenUp(routerId: RouterId): WaiterError {
-  const message = `router ${routerId} was given up, and not all routers have heard of it: it may attach when they have`
+function deathIsPending(routerId: RouterId): WaiterError {
+  const message = `router ${routerId} was given up, and not all routers have acknowledge of it: it may attach when they have`
   return new WaiterError(message, { code: 'WTR_ROUTER_GIVEN_UP', status: 503, retryable: true })
 }

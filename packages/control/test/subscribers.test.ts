@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { INTEREST_MS } from '../src/services/followers.ts'
+import { INTEREST_MS } from '../src/services/subscribers.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 import type { ModelRouter } from './support/model-router.ts'
 

@@ -1,34 +1,34 @@
 import { storeUnavailable } from '@waiter/store'
 import t, { type Test } from 'tap'
 import type { AttachResponse } from '../src/generated/waiter/v1/coordinator.ts'
-import { RouterBurials } from '../src/routers/router-burials.ts'
+import { PendingDeaths } from '../src/routers/pending-deaths.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 import type { ModelRouter } from './support/model-router.ts'
 
 t.test('a dead router is buried when every survivor has heard of it', async t => {
-  const burials = new RouterBurials()
+  const burials = new PendingDeaths()
   t.same(burials.begin('d', ['a', 'b']), [])
-  t.same(burials.unheardBy('a'), ['d'])
-  t.equal(burials.heard('d', 'a'), false)
-  t.same(burials.unheardBy('a'), [])
-  t.equal(burials.heard('d', 'b'), true)
-  t.equal(burials.heard('d', 'b'), false, 'once')
+  t.same(burials.unacknowledgedBy('a'), ['d'])
+  t.equal(burials.acknowledge('d', 'a'), false)
+  t.same(burials.unacknowledgedBy('a'), [])
+  t.equal(burials.acknowledge('d', 'b'), true)
+  t.equal(burials.acknowledge('d', 'b'), false, 'once')
   t.same(burials.begin('e', []), ['e'], 'nobody is left to hear of it')
 })
 
 t.test('a survivor that dies itself need not hear of it', async t => {
-  const burials = new RouterBurials()
+  const burials = new PendingDeaths()
   burials.begin('d', ['a'])
   t.same(burials.begin('a', []), ['d', 'a'])
 })
 
 t.test('a burial is pending until it is over', async t => {
-  const burials = new RouterBurials()
+  const burials = new PendingDeaths()
   burials.begin('d', ['a', 'b'])
   t.equal(burials.isPending('d'), true)
-  burials.heard('d', 'a')
+  burials.acknowledge('d', 'a')
   t.equal(burials.isPending('d'), true)
-  burials.heard('d', 'b')
+  burials.acknowledge('d', 'b')
   t.equal(burials.isPending('d'), false)
   burials.begin('e', ['f'])
   burials.begin('f', [])

@@ -9,7 +9,7 @@ import type { RouterSession } from '../state/router-session.ts'
  * Knows which routers follow which services: are told of them and have a share of their slots (rules H1 and H2, L10 to
  * L12). With a few routers, all follow everything; with many, what a service costs must not grow with their number.
  */
-export class FollowerDesk {
+export class Subscriptions {
   /** Routers that an earlier leader had, and that have not been heard. */
   readonly expected: ExpectedRouters = new ExpectedRouters()
   readonly #state: LeaderState
@@ -42,9 +42,9 @@ export class FollowerDesk {
     this.#join(routerId)
     for (const service of services.values()) {
       const belief = beliefByService.get(service.id)
-      const { followers } = service
-      if (belief === undefined && !followers.has(routerId) && !followers.homes.includes(routerId)) continue
-      followers.note(routerId, this.#state.clock.nowMs())
+      const { subscribers } = service
+      if (belief === undefined && !subscribers.has(routerId) && !subscribers.homes.includes(routerId)) continue
+      subscribers.note(routerId, this.#state.clock.nowMs())
       service.ledger.routerJoined(routerId, {
         slotsByInstance: new Map(belief?.map(row => [row.instanceId, row.slots])),
         inUseByInstance: new Map(belief?.map(row => [row.instanceId, row.inUse])),
@@ -54,7 +54,7 @@ export class FollowerDesk {
       this.#state.touch(service)
       session.markDirty(service.id)
     }
-    this.#heard(routerId)
+    this.#stopExpecting(routerId)
   }
 
   /** A router is dead: nobody's home is there any more. Its slots stay taken until `slotsFree`. */
@@ -64,24 +64,24 @@ export class FollowerDesk {
     this.#routers.splice(at, 1)
     const isFew = this.#routers.length <= EVERYBODY_MAX
     for (const service of this.#state.services.values())
-      if (isFew || service.followers.homes.includes(routerId)) this.#settle(service)
+      if (isFew || service.subscribers.homes.includes(routerId)) this.#settle(service)
   }
 
   /** Everybody knows that the router is dead. */
   slotsFree(routerId: RouterId): void {
     for (const service of this.#state.services.values()) {
-      if (!service.ledger.has(routerId) && !service.followers.has(routerId)) continue
+      if (!service.ledger.has(routerId) && !service.subscribers.has(routerId)) continue
       service.ledger.routerDead(routerId)
-      service.followers.remove(routerId)
+      service.subscribers.remove(routerId)
       service.lenders.drop(routerId)
       this.#state.touch(service)
     }
-    this.#heard(routerId)
+    this.#stopExpecting(routerId)
   }
 
   /** A router is asked for a service, or wants to know of it. */
   follow(service: ManagedService, routerId: RouterId): void {
-    if (!service.followers.note(routerId, this.#state.clock.nowMs())) {
+    if (!service.subscribers.note(routerId, this.#state.clock.nowMs())) {
       service.ledger.routerStays(routerId)
       return
     }
@@ -96,22 +96,22 @@ export class FollowerDesk {
 
   /** Lets those go that have lost interest. @returns when to look again */
   review(service: ManagedService, nowMs: Millis): Millis {
-    const { followers, ledger, loads } = service
+    const { subscribers, ledger, loads } = service
     const { sessions } = this.#state
     // One that is lost for the moment can acknowledge nothing; it is let go when it is back, or dead.
-    for (const routerId of followers.lapsed(nowMs, id => (loads.of(id)?.outstanding ?? 0) > 0))
+    for (const routerId of subscribers.lapsed(nowMs, id => (loads.of(id)?.outstanding ?? 0) > 0))
       if (sessions.has(routerId)) ledger.routerLeaving(routerId)
-      else followers.note(routerId, nowMs)
-    for (const routerId of ledger.takeLeft()) {
-      followers.remove(routerId)
+      else subscribers.note(routerId, nowMs)
+    for (const routerId of ledger.takeUnsubscribed()) {
+      subscribers.remove(routerId)
       loads.drop(routerId)
       service.lenders.drop(routerId)
       sessions.get(routerId)?.forget(service.id)
     }
-    return followers.dueAtMs
+    return subscribers.dueAtMs
   }
 
-  #heard(routerId: RouterId): void {
+  #stopExpecting(routerId: RouterId): void {
     if (!this.expected.settle(routerId)) return
     for (const service of this.#state.services.values()) this.#state.touch(service)
   }
@@ -128,14 +128,14 @@ export class FollowerDesk {
   /** Might this router be a home of the service? */
   #isPreferred(service: ManagedService, routerHash: number): boolean {
     const preference = preferenceOf(service.hash, routerHash)
-    return service.followers.homes.some(home => preference >= preferenceOf(service.hash, hashText(home)))
+    return service.subscribers.homes.some(home => preference >= preferenceOf(service.hash, hashText(home)))
   }
 
   #settle(service: ManagedService): void {
     const { sessions, clock } = this.#state
     const homes = chooseHomes(service.hash, this.#routers)
     const isHere = (routerId: RouterId): boolean => sessions.has(routerId)
-    for (const routerId of service.followers.setHomes(homes, isHere, clock.nowMs())) this.#welcome(service, routerId)
+    for (const routerId of service.subscribers.setHomes(homes, isHere, clock.nowMs())) this.#welcome(service, routerId)
   }
 
   #leaveOutIfDraining({ ledger }: ManagedService, routerId: RouterId): void {

@@ -8,9 +8,9 @@ const INTEREST_STEP_MS = 1_000
 
 /**
  * Routers that are told of one service and take part in the distribution of its slots: its homes (`chooseHomes`), and
- * those at which it was asked for of late. Holds state; who acts on it is `FollowerDesk`.
+ * those at which it was asked for of late. Holds state; who acts on it is `Subscriptions`.
  */
-export class Followers {
+export class Subscribers {
   #homes: readonly RouterId[] = []
   readonly #interestedAtMs = new Map<RouterId, Millis>()
   #dueAtMs: Millis = Number.POSITIVE_INFINITY

@@ -9,12 +9,12 @@ const NEWS_DELAY_MS = 2_000
 const SUCCESSOR_EVERY_MS = 5_000
 
 /** Knows which services each token led to, and judges anew whether they are stale when that may have changed. */
-export class TokenFollowers {
+export class StalenessTracker {
   readonly #servicesByToken = new Map<string, Set<ManagedService>>()
   /** By service: when it is to be judged anew. */
   readonly #dueAt = new Map<ManagedService, Millis>()
   /** When a service was superseded, as its token says it, and by the leader's clock. */
-  readonly #supersededAt = new Map<ManagedService, { readonly toldMs: Millis; readonly momentMs: Millis }>()
+  readonly #supersededAt = new Map<ManagedService, { readonly wallMs: Millis; readonly momentMs: Millis }>()
 
   add(service: ManagedService, nowMs: Millis): void {
     for (const { token } of service.references.sourceTokens.flat()) {
@@ -65,11 +65,11 @@ export class TokenFollowers {
 
   /** Tokens tell times by the wall clock. What one says is looked at once: the clock may be set later. */
   #onOwnClock(service: ManagedService, staleness: Staleness | undefined, clocks: Clocks): Staleness | undefined {
-    const toldMs = staleness?.sinceMs
-    if (staleness === undefined || toldMs === undefined) return staleness
+    const wallMs = staleness?.sinceMs
+    if (staleness === undefined || wallMs === undefined) return staleness
     const known = this.#supersededAt.get(service)
-    const momentMs = known?.toldMs === toldMs ? known.momentMs : momentOf(toldMs, clocks)
-    this.#supersededAt.set(service, { toldMs, momentMs })
+    const momentMs = known?.wallMs === wallMs ? known.momentMs : momentOf(wallMs, clocks)
+    this.#supersededAt.set(service, { wallMs, momentMs })
     return { ...staleness, sinceMs: momentMs }
   }
 }

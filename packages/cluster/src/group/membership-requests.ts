@@ -22,7 +22,7 @@ const JOINING_MAX = 16
 /** Somebody else writes the same record at the same time; that often in a row is a bug. */
 const ATTEMPTS_MAX = 20
 
-export interface AdmissionOptions {
+export interface MembershipRequestsOptions {
   readonly member: RaftMember
   readonly group: string
   /** What this node says of itself; only who agrees is taken in. */
@@ -32,10 +32,10 @@ export interface AdmissionOptions {
 }
 
 /** Takes control nodes in and lets them go, by what it writes into the store; the leader does the rest. */
-export class Admission {
-  readonly #options: AdmissionOptions
+export class MembershipRequests {
+  readonly #options: MembershipRequestsOptions
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: MembershipRequestsOptions) {
     this.#options = options
   }
 
@@ -58,7 +58,7 @@ export class Admission {
     const { node } = member.store
     const isRemoved = node.role === 'leader' && (await this.#isRemoved(self.id))
     const isMember = member.records.get(self.id) !== undefined || isIn(node.conf, self.id)
-    if (!isRemoved && (isMember || !member.records.isSynced)) member.hear([self])
+    if (!isRemoved && (isMember || !member.records.isSynced)) member.learn([self])
     if (isMember && caller !== undefined) member.releases.set(self.id, caller.release)
     return { members: [...member.book.all], isRemoved }
   }
@@ -88,8 +88,8 @@ export class Admission {
   async #checkLeaving(leaving: readonly StoredRecord[], force: boolean): Promise<void> {
     const { member } = this.#options
     const { node } = member.store
-    const heard = await member.whoIsHeard()
-    const isActive = (id: number): boolean => heard.has(id)
+    const reachable = await member.findReachable()
+    const isActive = (id: number): boolean => reachable.has(id)
     const { hardState, progress } = node.status()
     const silent = leaving.filter(({ id, record }) => !isActive(id) && record.state === 'member')
     if (silent.length > 0 && !force)

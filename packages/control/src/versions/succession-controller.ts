@@ -12,7 +12,7 @@ const SUCCESSIONS_MAX = 16
 const RECORD_RETRY_MS = 1_000
 
 /** Brings new versions up to size, lets them take over, watches them, and takes bad ones back. */
-export class SuccessionKeeper {
+export class SuccessionController {
   readonly #state: LeaderState
   readonly #knowledge: TokenKnowledge
 

@@ -6,22 +6,22 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { ServiceArchive } from './service-archive.ts'
 import { StatusPages } from './status-pages.ts'
-import { SuccessionKeeper } from './succession-keeper.ts'
-import { TokenFollowers, wantsSuccessor } from './token-followers.ts'
+import { SuccessionController } from './succession-controller.ts'
+import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
 
 /**
  * Everything about services as versions of tokens: which tokens led to them, whether any still does, and which version
  * takes over from which.
  */
-export class VersionDesk {
-  readonly successions: SuccessionKeeper
+export class ServiceVersions {
+  readonly successions: SuccessionController
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #archive: ServiceArchive
   readonly #knowledge: TokenKnowledge
   readonly #statusPages: StatusPages
-  readonly #tracker = new TokenFollowers()
+  readonly #tracker = new StalenessTracker()
 
   constructor(state: LeaderState, commands: ServiceCommands) {
     this.#state = state
@@ -38,7 +38,7 @@ export class VersionDesk {
       },
     })
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
-    this.successions = new SuccessionKeeper(state, this.#knowledge)
+    this.successions = new SuccessionController(state, this.#knowledge)
   }
 
   /** Follows tokens and withdrawals until `stop`. */

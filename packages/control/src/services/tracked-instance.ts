@@ -8,30 +8,30 @@ type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
  * An instance as the leader follows it. Its times are by the leader's own clock: they can be compared with each other and with the
  * present, whatever becomes of wall clocks here and on other hosts.
  */
-export interface FollowedInstance extends InstanceRecord {
+export interface TrackedInstance extends InstanceRecord {
   /** The times as its host told them, for people. */
-  readonly told: Times
+  readonly reported: Times
 }
 
 /** @param known the instance as it was followed before: what its record says now and did not say then has happened now */
-export function followInstance(record: InstanceRecord, clocks: Clocks, known?: FollowedInstance): FollowedInstance {
+export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: TrackedInstance): TrackedInstance {
   const { startedAtMs, healthyAtMs, endedAtMs } = record
-  const moment = (toldMs: Millis, key: keyof Times): Millis => {
-    if (known === undefined) return momentOf(toldMs, clocks)
-    return known.told[key] === toldMs ? (known[key] ?? clocks.nowMs()) : clocks.nowMs()
+  const moment = (reportedMs: Millis, key: keyof Times): Millis => {
+    if (known === undefined) return momentOf(reportedMs, clocks)
+    return known.reported[key] === reportedMs ? (known[key] ?? clocks.nowMs()) : clocks.nowMs()
   }
   return {
     ...record,
     startedAtMs: moment(startedAtMs, 'startedAtMs'),
     healthyAtMs: healthyAtMs === null ? null : moment(healthyAtMs, 'healthyAtMs'),
     endedAtMs: endedAtMs === null ? null : moment(endedAtMs, 'endedAtMs'),
-    told: { startedAtMs, healthyAtMs, endedAtMs },
+    reported: { startedAtMs, healthyAtMs, endedAtMs },
   }
 }
 
 /** The instance for people. */
-export function recordOf({ told, ...instance }: FollowedInstance): InstanceRecord {
-  return { ...instance, ...told }
+export function recordOf({ reported, ...instance }: TrackedInstance): InstanceRecord {
+  return { ...instance, ...reported }
 }
 
 export function isEnded(record: InstanceRecord): boolean {

@@ -10,7 +10,7 @@ export interface LeaderQuestions {
 }
 
 /** Whether any attached router hears another one by gossip. Never rejects: without an answer, nobody does. */
-export async function isHeardByOthers(
+export async function isReachableByOthers(
   routerId: RouterId,
   questions: RouterQuestions,
   sessions: Iterable<RouterSession>,
