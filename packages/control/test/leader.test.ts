@@ -25,7 +25,7 @@ t.test('many needs start a service once, with min-instances', async t => {
   await w.quiesce()
   t.equal(w.scheduler.count('create'), 1)
   t.match(w.scheduler.calls[0], { name: 'create', serviceId: threeAtLeast.id, count: 3 })
-  t.equal(a.waiting + b.waiting + a.inUse(threeAtLeast.id, `${threeAtLeast.id}.1`) > 0, true)
+  t.ok(a.waiting + b.waiting + a.inUse(threeAtLeast.id, `${threeAtLeast.id}.1`) > 0, 'a request waits or runs')
   t.match(w.view(threeAtLeast.id)?.summary.sourceTokens, [[{ token: 'a-token', version: TOKEN_VERSION }]])
   t.match(await w.store.get(`services/${threeAtLeast.id}`), { value: /source-tokens/ }, 'the definition is archived')
 })
@@ -140,7 +140,7 @@ t.test('an instance that is about to go is taken back when load returns', async 
   await w.pass(1_000)
   t.equal(w.scheduler.count('kill'), 0)
   t.ok((w.scheduler.calls.filter(call => call.name === 'scale')[scales]?.count ?? 3) > 2, 'it is not started twice')
-  t.equal(w.routers.reduce((sum, router) => sum + router.waiting, 0) < 4, true)
+  t.ok(w.routers.reduce((sum, router) => sum + router.waiting, 0) < 4, 'fewer than four requests wait')
 })
 
 t.test('a service without requests is collected at the exact time', async t => {
@@ -759,5 +759,5 @@ t.test('a router that leaves after a drain is no reason for a warning; one that 
   }
   t.same(levelsOf('leaving'), ['info'])
   t.same(levelsOf('crashing'), ['info', 'warn'])
-  t.match(log.records.items.map(({ message }) => message).join(), /gave a lost router up.*gave a lost router up/)
+  t.equal(log.records.items.filter(({ fields }) => fields['event'] === 'router-dead').length, 2)
 })

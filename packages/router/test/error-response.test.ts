@@ -113,7 +113,7 @@ t.test('HTML: hostile values stay text', async t => {
   t.notMatch(html, /<script/i)
   t.notMatch(html, /href="javascript/i)
   t.notMatch(html, /href="[^"]*"(?!>)/, 'no value leaves its attribute')
-  t.equal(html.split('&lt;script&gt;').length - 1 >= 14, true, 'every value is there, escaped')
+  t.ok(html.split('&lt;script&gt;').length - 1 >= 14, 'every value is there, escaped')
   t.match(html, '<a href="https://e.com/">https://e.com/</a>&quot;onmouseover=1')
   t.equal(headerOf(response, 'content-type'), 'text/html;charset=utf-8')
 })

@@ -132,7 +132,7 @@ t.test('W2 cutting a second into pieces gives the same target', async t => {
 
 t.test('W1 a load that fits exactly is not rounded up by arithmetic noise', async t => {
   const spec = { ...SPEC, scaleFactor: 1.1, scaleUpFactor: 0.999 }
-  t.equal(100 * 1.1 > 110, true, 'this is the noise')
+  t.ok(100 * 1.1 > 110, 'this is the noise')
   t.match(decideScale(spec, snapshotOf({ outstanding: 100 }), 1, 100).target, 110)
 })
 

@@ -206,7 +206,10 @@ export class RouterLifecycle implements SessionSource {
   #declareDead(routerId: RouterId): void {
     this.#lost.remove(routerId)
     const isExpected = this.#departed.delete(routerId)
-    this.#state.log[isExpected ? 'info' : 'warn']({ routerId }, 'gave a lost router up; its slots go to others')
+    this.#state.log[isExpected ? 'info' : 'warn'](
+      { routerId, event: 'router-dead' },
+      'declared a router dead; its slots go to others',
+    )
     for (const session of this.#state.sessions.values()) session.markDead(routerId)
     this.#subscriptions.died(routerId)
     for (const service of this.#state.services.values()) {

@@ -1,6 +1,5 @@
 import type { LeaderSettings } from '@waiter/control'
-import type { AttachRequest, AttachResponse } from '../../../control/src/generated/waiter/v1/coordinator.ts'
-import type { BorrowRequest, BorrowResponse } from '../../../control/src/generated/waiter/v1/router.ts'
+import type { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse } from '@waiter/control/messages'
 
 /**
  * A bug planted on purpose, to prove that the checks see. Production code has no switches for that: each is planted

@@ -1,13 +1,15 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
 import { ControlDirectory, RouterAgent, type RpcClients, SlotExchange } from '@waiter/control'
+import {
+  AttachRequest,
+  AttachResponse,
+  BorrowRequest,
+  BorrowResponse,
+  type WatchLeaderResponse,
+} from '@waiter/control/messages'
+import { ReferenceRecorder, type ServiceRuntime, ServiceTable } from '@waiter/router/services'
 import type { ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION, QueuedRequest, type QueueFailure, type Slot } from '@waiter/slots'
-import type { WatchLeaderResponse } from '../../../control/src/generated/waiter/v1/cluster.ts'
-import { AttachRequest, AttachResponse } from '../../../control/src/generated/waiter/v1/coordinator.ts'
-import { BorrowRequest, BorrowResponse } from '../../../control/src/generated/waiter/v1/router.ts'
-import type { ServiceRuntime } from '../../../router/src/services/service-runtime.ts'
-import { ServiceTable } from '../../../router/src/services/service-table.ts'
-import { ReferenceRecorder } from '../../../router/src/services/reference-recorder.ts'
 import type { Codec, SimStream } from './sim-network.ts'
 import type { RunningRequest, SimInstance } from './sim-scheduler.ts'
 import { SimProcess } from './sim-time.ts'

@@ -1,8 +1,8 @@
 import { createPrng, type Logger, type Prng, type RouterId, silentLogger } from '@waiter/base'
+import type { AttachRequest, AttachResponse } from '@waiter/control/messages'
 import { createExampleDefinition } from '@waiter/schedulers/contract'
 import type { ServiceDefinition } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
-import type { AttachRequest, AttachResponse } from '../../../control/src/generated/waiter/v1/coordinator.ts'
 import { Checks } from './checks.ts'
 import type { Mutant } from './mutants.ts'
 import { SimControl } from './sim-control.ts'
@@ -12,9 +12,6 @@ import { SimRaft } from './sim-raft.ts'
 import { SimRouter } from './sim-router.ts'
 import { SimScheduler } from './sim-scheduler.ts'
 import { type SimProcess, SimTime } from './sim-time.ts'
-
-/** What the leader says when it gives a router up; its only sign to the outside. */
-const GIVEN_UP = 'gave a lost router up; its slots go to others'
 
 export interface WorldOptions {
   readonly seed: number
@@ -107,13 +104,14 @@ export class World {
     this.pause(process, ms)
   }
 
-  /** The leader's log tells whom it gives up. */
+  /** The leader's log shows which routers it declares dead. */
   leaderLog(control: SimControl): Logger {
     const { process } = control
     const listenAt = (level: 'info' | 'warn'): Logger['info'] => {
       return (fields, message) => {
         this.log[level](fields, message)
-        if (message === GIVEN_UP && process.isAlive) this.checks.givenUp(fields['routerId'] as RouterId, control)
+        if (fields['event'] === 'router-dead' && process.isAlive)
+          this.checks.givenUp(fields['routerId'] as RouterId, control)
       }
     }
     return { ...this.log, info: listenAt('info'), warn: listenAt('warn') }
