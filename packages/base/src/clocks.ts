@@ -12,8 +12,8 @@ export interface Clocks {
 }
 
 /**
- * When the wall clock showed `wallMs`, by the clock that nobody sets. Asked for as soon as the time is heard, the answer holds whatever
- * the wall clock does afterwards. What lies in the future was written before the clock was set back: it counts as now.
+ * Converts a wall-clock time to the monotonic clock. Call it as soon as the time arrives: the result then survives
+ * later changes of the wall clock. A time in the future was written before the clock was set back, and counts as now.
  */
 export function momentOf(wallMs: Millis, clocks: Clocks): Millis {
   return clocks.nowMs() - Math.max(0, clocks.wallMs() - wallMs)
@@ -27,7 +27,7 @@ export function wallTimeOf(momentMs: Millis, clocks: Clocks): Millis {
 /** Smaller differences come from steering the wall clock, not from setting it. */
 const SET_MS_MIN = 1_000
 
-/** Notices when somebody sets the wall clock, for who remembers times that it showed. */
+/** Detects when the wall clock is set, for code that keeps wall-clock times. */
 export class SetClock {
   readonly #clocks: Clocks
   /** How far the wall clock is ahead of the other one. */

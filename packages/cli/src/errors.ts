@@ -15,7 +15,7 @@ export const ERRORS = {
   notDone: 'WTR_CLI_NOT_DONE',
 } as const
 
-/** An error whose message says what, where and how to mend it. */
+/** An error whose message says what, where and how to fix it. */
 export function cliError(kind: keyof typeof ERRORS, message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code: ERRORS[kind], ...(cause === undefined ? {} : { cause }) })
 }

@@ -5,7 +5,7 @@ import { printable } from './output/printable.ts'
 
 /** What a command may use of the world around it. */
 export interface Io {
-  /** Lines for whoever or whatever called. */
+  /** Output for the calling user or program. */
   out(text: string): void
   /** Bytes as they are; resolves when more may come. */
   outBytes(bytes: Uint8Array): Promise<void>
@@ -29,7 +29,7 @@ export type Style = 'bold' | 'green' | 'red' | 'yellow' | 'dim'
 
 /** The streams of this process. */
 export function createProcessIo(homeDirectory: string): Io {
-  // `waiter logs x | head`: whoever reads has seen enough.
+  // `waiter logs x | head`: the reader has seen enough.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
   return {
     out: text => void process.stdout.write(`${text}\n`),

@@ -1,11 +1,11 @@
 /**
  * The control plane: the leader, the router's line to it, and the calls between nodes.
  *
- * - `leader/`: hears routers and the scheduler, decides, assigns. One per cluster.
+ * - `leader/`: takes the reports of routers and scheduler, and decides. Start with `leader.ts`.
  * - `routers/`: which routers there are, and which services each of them follows.
  * - `versions/`: which version of a token serves.
- * - `scheduler/`: what the leader hears from the scheduler and tells it.
- * - `state/`: what these parts share: services, attached routers, and what is to be reviewed.
+ * - `scheduler/`: calls to the scheduler about single instances.
+ * - `state/`: `LeaderState`, which these parts share: services, attached routers, and what is to be reviewed.
  * - `services/`: what is known of one service: its instances, load and problems.
  * - `agent/`: a router's side: reports load, applies assignments, acknowledges.
  * - `hosts/`: the scheduler of a host, offered to the leader and driven by it.

@@ -26,7 +26,7 @@ export class BroadcastQueue {
     this.#queued.delete(id)
   }
 
-  /** B4: there is nobody to tell. Whoever comes later is told by a full exchange. */
+  /** B4: there are no peers. A later one gets the state by a full exchange. */
   clear(): void {
     this.#queued.clear()
   }

@@ -14,7 +14,7 @@ import type { RowEntry } from './rows/row-types.ts'
 import { RULES, type Rules } from './rules.ts'
 import { DEFAULT_SETTINGS, type GossipSettings, pushPullInterval, retransmitLimit } from './settings.ts'
 
-/** Who this process is, and where it starts. */
+/** The identity and the initial state of this process. */
 export interface GossipOptions {
   readonly id: MemberId
   /** Where the others reach it. */
@@ -50,12 +50,12 @@ const JOIN_RETRY_MS = 1_000
 const MISMATCH_SYNC_GAP_MS = 2_000
 /** S3: a lost member that speaks again is asked once more after so long, when its side has refuted its death. */
 const HEAL_FOLLOW_UP_MS = 1_000
-/** S2: about so many members of the group try somebody in every period. */
+/** S2: about so many members of the group try to reconnect in every period. */
 const HEALERS_WANTED = 3
 /** Many may be dead for good; those who are not must be found among them. */
 const HEAL_TARGETS = 3
 const REAP_CHECK_MS = 5_000
-/** M8: rounds of gossip before a leaver may go, at most; in a small group everybody is told in fewer. */
+/** M8: the most rounds of gossip before a member may leave. A small group needs fewer. */
 const LEAVE_ROUNDS_MAX = 5
 
 /**
@@ -225,7 +225,7 @@ export class Gossip {
     if (this.#rows.delete(key, nowMs)) this.#spreader.isDirty = true
   }
 
-  /** M8: says goodbye; `hasLeft` follows when the others had the chance to hear it. */
+  /** M8: says goodbye; `hasLeft` follows when the others had the chance to receive it. */
   leave(nowMs: number): void {
     this.#noticeTime(nowMs)
     const others = this.#membership.presentCount - 1
@@ -346,7 +346,7 @@ export class Gossip {
     if (peer !== undefined && !this.#membership.hasLeft) this.#sync(peer.address)
   }
 
-  /** S1, S2: alone it looks for a seed; in a group somebody looks for those who are missing. */
+  /** S1, S2: a lone member looks for a seed. In a group, some members look for the missing ones. */
   #heal(nowMs: number): void {
     const { healIntervalMs } = this.settings
     const present = this.#membership.presentCount
@@ -394,7 +394,7 @@ export class Gossip {
     for (const effect of effects) this.#emit(effect)
   }
 
-  /** D1: a newcomer is told our row. D8: its own may have come before it did. */
+  /** D1: a newcomer is sent our row. D8: its own may have come before it did. */
   #greet(id: MemberId): void {
     this.#spreader.isDirty = true
     const message = this.#spreader.wantRefused(id)

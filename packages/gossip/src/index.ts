@@ -1,7 +1,7 @@
 /**
- * Gossip: who is there (SWIM with Lifeguard), and what each sees right now (one row per member, written by its owner
- * alone). It never decides anything: a wrong or slow view makes routing less even, never unsafe.
- * Pure: time, chance, packets and streams are the caller's. `@waiter/gossip/node` is a caller with UDP and TLS.
+ * Gossip: membership (SWIM with Lifeguard), and what each member sees right now (one row per member, written by its
+ * owner alone). It never decides anything: a wrong or slow view makes routing less even, never unsafe. Pure: time,
+ * chance, packets and streams are the caller's. `@waiter/gossip/node` is a caller with UDP and TLS.
  */
 export { Gossip, type GossipOptions, type GossipStatus } from './gossip.ts'
 export type { Address, Claim, Member, MemberId, MemberState } from './member.ts'

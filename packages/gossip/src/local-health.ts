@@ -1,6 +1,6 @@
 /**
- * H1: how well this process itself is doing, 0 (well) to `max − 1`. Whoever misses answers, or had to refute its own
- * death, doubts itself before it doubts others: all its time-outs are multiplied by score + 1.
+ * H1: how well this process itself is doing, 0 (well) to `max − 1`. A member that misses answers, or had to refute its
+ * own death, doubts itself before it doubts others: all its time-outs are multiplied by score + 1.
  */
 export class LocalHealth {
   readonly #max: number

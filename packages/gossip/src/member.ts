@@ -1,4 +1,4 @@
-/** Who a member is: a printable name of at most 128 characters, unique in its cluster. */
+/** A member's id: a printable name of at most 128 characters, unique in its cluster. */
 export type MemberId = string
 
 /** Where a member's packets and streams go: `host:port`, IPv6 hosts in brackets. */
@@ -13,7 +13,7 @@ export interface Claim {
   readonly address: Address
   readonly incarnation: number
   readonly state: MemberState
-  /** Who found out. Suspicions of different accusers confirm each other (F2). */
+  /** The accuser. Suspicions of different accusers confirm each other (F2). */
   readonly from: MemberId
 }
 

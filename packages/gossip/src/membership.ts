@@ -17,7 +17,7 @@ export interface MembershipContext {
   readonly emit: (effect: Effect) => void
 }
 
-/** M1–M8, F1–F4: who is a member, and what is believed of each. */
+/** M1–M8, F1–F4: the members and their states. */
 export class Membership {
   readonly table: MemberTable = new MemberTable()
   readonly #context: MembershipContext
@@ -73,7 +73,7 @@ export class Membership {
 
   #hearOfOther(claim: Claim, nowMs: number): void {
     const known = this.table.get(claim.id)
-    // M6: the death of somebody unknown is no news; it would bring back who was reaped.
+    // M6: the death of an unknown member is ignored. Otherwise a reaped member would return.
     if (known === undefined && !isPresent(claim.state)) return
     if (known === undefined && this.table.size >= this.#context.settings.membersMax) return
     if (known !== undefined && !this.#context.rules.isNews(claim, known)) {
@@ -87,7 +87,7 @@ export class Membership {
     if (known?.state !== member.state) this.#tell(member, known)
   }
 
-  /** M5: takes over what somebody knows of everybody. */
+  /** M5: merges a peer's list of members. */
   applyAll(claims: readonly Claim[], from: MemberId, nowMs: number): void {
     for (const claim of claims) {
       // M6: not even as a suspicion.

@@ -40,16 +40,16 @@ export type StreamMessage =
 export type Effect =
   | { readonly kind: 'packet'; readonly to: Address; readonly packet: Packet }
   | { readonly kind: 'stream'; readonly to: Address; readonly message: StreamMessage }
-  /** Somebody appeared, changed its state, or was forgotten (`reaped`). */
+  /** A member appeared, changed its state, or was forgotten (`reaped`). */
   | {
       readonly kind: 'member'
       readonly id: MemberId
       readonly state: Claim['state'] | 'reaped'
       readonly previous: Claim['state'] | undefined
     }
-  /** Somebody else's row says something new. */
+  /** Another member's row has changed. */
   | { readonly kind: 'row'; readonly id: MemberId }
-  /** Somebody else speaks in this member's name, or an earlier life of it is still remembered. */
+  /** Another process uses this member's name, or an earlier process with this name is still remembered. */
   | { readonly kind: 'nameTaken'; readonly address: Address }
-  /** The others have been told; the process may end. */
+  /** The others have been notified; the process may end. */
   | { readonly kind: 'hasLeft' }

@@ -24,7 +24,7 @@ interface Relay {
 
 /** Probes made for others at a time; more are not answered, and the asker asks two others as well. */
 const RELAYS_MAX = 64
-/** A relay says that it heard nothing after this share of the time-out, so that the word arrives in time. */
+/** A relay reports a missing answer after this share of the time-out, so that the report arrives in time. */
 const NACK_SHARE = 0.8
 
 /** Sends a packet with claims in the room that is left; `first` in any case (the buddy rule). */
@@ -101,12 +101,12 @@ export class Prober {
     this.#send(relay.requester, { kind: 'ack', sequence: relay.sequence, view: this.#membership.viewHash() })
   }
 
-  /** P4: a relay that works but hears nothing either: this process's own network is in order. */
+  /** P4: a relay that works but gets no answer either: this process's own network is in order. */
   onNack(sequence: number): void {
     if (this.#probe?.sequence === sequence) this.#probe.nacksWanted = Math.max(0, this.#probe.nacksWanted - 1)
   }
 
-  /** P2: probes for somebody else. */
+  /** P2: probes for another member. */
   onRequest(request: Extract<Packet, { kind: 'pingReq' }>, requester: Address, nowMs: number): void {
     if (this.#relays.size >= RELAYS_MAX) return
     const sequence = this.#nextSequence()
@@ -138,7 +138,7 @@ export class Prober {
       relays: 0,
       nacksWanted: 0,
     }
-    // P6, the buddy rule: a suspect hears first that it is one.
+    // P6, the buddy rule: a suspect learns first that it is one.
     const first = target.state === 'suspect' ? this.#membership.claimOf(target) : undefined
     this.#send(target.address, { kind: 'ping', sequence, to: target.id, view: this.#membership.viewHash() }, first)
   }
@@ -177,7 +177,7 @@ export class Prober {
   #fail(probe: Probe, nowMs: number): void {
     this.#probe = undefined
     this.failures++
-    // H1: relays that did not even say that they heard nothing point at this process.
+    // H1: if relays do not answer at all, the fault is probably with this process.
     this.#context.health.worsen(probe.relays === 0 ? 1 : probe.nacksWanted)
     const member = this.#membership.table.get(probe.target.id)
     if (member?.incarnation !== probe.target.incarnation) return

@@ -13,7 +13,7 @@ export interface Rules {
   refutes(): boolean
   /** M5: a death learned by full exchange is only a suspicion. */
   stateBySync(claim: Claim): Claim['state']
-  /** P2: whether others are asked before somebody is suspected. */
+  /** P2: whether others are asked before a member is suspected. */
   asksOthers(): boolean
   /** H3: time in which this process was away is not held against others. */
   forgivesOwnAbsence(): boolean

@@ -13,11 +13,11 @@ export interface GossipSettings {
   readonly suspicionMaxFactor: number
   readonly gossipIntervalMs: number
   readonly gossipFanOut: number
-  /** The dead are told of their death for so long, so that they can refute it. */
+  /** Dead members are notified of their death for this long, so that they can refute it. */
   readonly gossipToDeadMs: number
   /** Full exchange with a random member; longer above 32 members. */
   readonly pushPullIntervalMs: number
-  /** A seed or a lost member is tried so often by somebody (about thrice in the group). */
+  /** In each such interval, about three members of the group try a seed or a lost member. */
   readonly healIntervalMs: number
   /** The dead are remembered for so long, then reaped. */
   readonly reapAfterMs: number

@@ -34,13 +34,13 @@ export function onAppend(machine: Machine, message: MsgApp): void {
   })
 }
 
-/** A follower hears its leader. */
+/** A follower handles a message of its leader. */
 export function onHeartbeat(machine: Machine, message: MsgHeartbeat): void {
   machine.log.commitTo(message.commit)
   machine.send({ type: 'MsgHeartbeatResp', to: message.from, readRound: message.readRound })
 }
 
-/** A leader hears how far a member is (rules P2, P3, M1). */
+/** A leader learns how far a member is (rules P2, P3, M1). */
 export function onAppendResponse(machine: Machine, message: MsgAppResp, progress: Progress): void {
   progress.isRecentlyActive = true
   if (message.reject) {
@@ -70,7 +70,7 @@ export function onAppendResponse(machine: Machine, message: MsgAppResp, progress
   }
 }
 
-/** A leader hears that a member is alive. */
+/** A leader learns that a member is alive. */
 export function onHeartbeatResponse(machine: Machine, message: MsgHeartbeatResp, progress: Progress): void {
   progress.isRecentlyActive = true
   progress.resumeFlow()

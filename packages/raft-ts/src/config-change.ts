@@ -85,7 +85,7 @@ export function isMember({ voters, votersOutgoing, learners }: ConfState, id: No
   return voters.includes(id) || votersOutgoing.includes(id) || learners.includes(id)
 }
 
-/** Says what is wrong with a configuration, whoever made it; undefined when it is sound (rule C6). */
+/** Says what is wrong with a configuration; undefined when it is sound (rule C6). */
 export function confStateFault(conf: ConfState): string | undefined {
   const voters = new Set([...conf.voters, ...conf.votersOutgoing])
   for (const id of conf.learners) if (voters.has(id)) return `${id} is both learner and voter`

@@ -5,7 +5,7 @@ import { type VoteResult, voterIds } from './quorum.ts'
 import { broadcastAppend } from './replication.ts'
 import { type ConfChange, type EntryId, type LogIndex, NONE } from './types.ts'
 
-/** What an election asks: whether it could be won, to be elected, or to be elected although a leader is heard. */
+/** What an election asks: whether it could be won, to be elected, or to be elected although there is a leader. */
 export type CampaignKind = 'preElection' | 'election' | 'transfer'
 
 /** Starts an election if this node may lead (rules E1–E3). */
@@ -22,7 +22,7 @@ export function startElection(machine: Machine, kind: CampaignKind): void {
   campaign(machine, kind)
 }
 
-/** Somebody asks for a vote or pre-vote in this term or (pre-vote) a later one (rules V1–V4). */
+/** A candidate asks for a vote or pre-vote in this term or (pre-vote) a later one (rules V1–V4). */
 export function onVoteRequest(machine: Machine, message: MsgVote): void {
   const isPreVote = message.type === 'MsgPreVote'
   const type = isPreVote ? 'MsgPreVoteResp' : 'MsgVoteResp'
@@ -77,7 +77,7 @@ export function learnCommit(machine: Machine, { knownCommit }: MsgVoteResp): voi
   if (role !== 'follower') machine.becomeFollower(machine.term, NONE)
 }
 
-/** A leader asks itself whether it still hears a quorum; if not, it steps down (rule E5). */
+/** A leader checks whether it still reaches a quorum; if not, it steps down (rule E5). */
 export function onCheckQuorum(machine: Machine): void {
   const { tracker } = machine
   if (machine.rules.voteResult(tracker.conf, tracker.activeVoters()) !== 'won') {
@@ -88,19 +88,20 @@ export function onCheckQuorum(machine: Machine): void {
 }
 
 /**
- * A follower is told that a member is gone for certain. If it was the leader, nobody need wait for it: the first of the other
- * voters asks at once whether it would be elected, the others in turn, unless somebody leads by then (rule E10).
+ * A follower learns that a member is gone for certain. If it was the leader, no time-out is needed: the first of the
+ * other voters asks at once whether it would be elected, the others in turn, unless there is a leader by then (rule
+ * E10).
  */
 export function onGone(machine: Machine, { from }: MsgGone): void {
   const { settings, tracker, term, id, rules, unansweredPreVote: asked } = machine
-  // Where nobody asks first, or nobody who hears the leader refuses, a rumour could unseat it; who answers reads by a lease must
-  // not be replaced before it has run out.
+  // Without pre-vote or check-quorum, a false report could depose the leader. A leader that answers reads by a lease
+  // must not be replaced before the lease ends.
   const isSafe = settings.preVote && settings.checkQuorum && settings.readOnly === 'safe'
   if (from !== machine.leader || !isSafe) return
   machine.trace({ kind: 'leaderGone', leader: from, term })
   machine.leader = NONE
   machine.unansweredPreVote = undefined
-  // Who heard of it a moment sooner has asked already.
+  // A node that learned of it sooner has already asked.
   if (asked !== undefined && asked.term > term) onVoteRequest(machine, asked)
   const turn = voterIds(tracker.conf)
     .filter(voter => voter !== from)

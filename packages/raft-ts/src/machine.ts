@@ -34,9 +34,13 @@ export class Machine {
   electionElapsed = 0
   heartbeatElapsed = 0
   randomizedElectionTicks = 0
-  /** The leader is gone for certain: a campaign begins after so many ticks, unless somebody leads by then; 0: none. */
+  /**
+   * The leader is gone for certain: a campaign begins after so many ticks, unless there is a leader by then; 0: none.
+   */
   hastenedTicks = 0
-  /** Asked for while the leader was heard, and not answered: is answered when the leader turns out to be gone (rule E10). */
+  /**
+   * A request that came while the leader seemed alive. It is answered if the leader turns out to be gone (rule E10).
+   */
   unansweredPreVote: MsgVote | undefined
 
   /**
@@ -90,7 +94,7 @@ export class Machine {
     return progress !== undefined && !progress.isLearner && this.log.unstable.snapshot === undefined
   }
 
-  /** True when the present leader has been heard within the shortest election time-out (rule E6). */
+  /** True when the present leader has sent a message within the shortest election time-out (rule E6). */
   get isInLease(): boolean {
     return this.settings.checkQuorum && this.leader !== NONE && this.electionElapsed < this.settings.electionTicks
   }

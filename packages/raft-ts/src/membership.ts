@@ -12,7 +12,7 @@ export function switchToConf(machine: Machine, conf: ConfState): void {
   machine.trace({ kind: 'confChanged', conf })
   const own = tracker.progressById.get(machine.id)
   if ((own === undefined || own.isLearner) && machine.role === 'leader') {
-    // Its removal is committed, without counting itself. With etcd's behaviour it leads on until somebody else does.
+    // Its removal is committed, without counting itself. With etcd's behaviour it leads on until another node does.
     if (machine.settings.stepDownOnRemoval) machine.becomeFollower(machine.term, NONE)
     return
   }

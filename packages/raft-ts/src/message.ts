@@ -16,11 +16,11 @@ export interface MsgHup extends Envelope {
 export interface MsgBeat extends Envelope {
   readonly type: 'MsgBeat'
 }
-/** Local: a leader asks itself whether it still hears a quorum. */
+/** Local: a leader checks whether it still reaches a quorum. */
 export interface MsgCheckQuorum extends Envelope {
   readonly type: 'MsgCheckQuorum'
 }
-/** Entries somebody wants in the log. Travels only when proposals are forwarded. */
+/** Proposed entries. Travels only when proposals are forwarded. */
 export interface MsgProp extends Envelope {
   readonly type: 'MsgProp'
   readonly entries: readonly ProposedEntry[]
@@ -44,7 +44,10 @@ export interface MsgAppResp extends Envelope {
   readonly rejectHint: LogIndex
   readonly logTerm: Term
 }
-/** Candidate to voters: my log ends at `(index, logTerm)`. `isTransfer` overrides the refusal of those who hear a leader. */
+/**
+ * Candidate to voters: my log ends at `(index, logTerm)`. `isTransfer` overrides the refusal of voters that have a
+ * leader.
+ */
 export interface MsgVote extends Envelope {
   readonly type: 'MsgVote' | 'MsgPreVote'
   readonly index: LogIndex
@@ -69,7 +72,7 @@ export interface MsgHeartbeat extends Envelope {
   readonly commit: LogIndex
   readonly readRound: number
 }
-/** Follower to leader: heard you, in this round. */
+/** Follower to leader: acknowledges the heartbeat of this round. */
 export interface MsgHeartbeatResp extends Envelope {
   readonly type: 'MsgHeartbeatResp'
   readonly readRound: number

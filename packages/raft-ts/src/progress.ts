@@ -30,11 +30,11 @@ export class Progress {
   next: LogIndex
   state: ProgressState = 'probe'
   pendingSnapshot: LogIndex = 0
-  /** Heard from since the last quorum check. */
+  /** It has sent a message since the last quorum check. */
   isRecentlyActive: boolean
   isLearner: boolean
   readonly inflights: Inflights
-  /** The highest commit index this follower has been told, to avoid telling it twice. */
+  /** The highest commit index sent to this follower, to avoid sending it twice. */
   #sentCommit: LogIndex = 0
   #isFlowPaused = false
 
@@ -46,7 +46,7 @@ export class Progress {
     this.inflights = new Inflights(options.maxInflightMessages, options.maxInflightBytes)
   }
 
-  /** True when no further entries may be sent until something is heard. */
+  /** True when no further entries may be sent until the follower responds. */
   get isPaused(): boolean {
     return this.state === 'snapshot' || this.#isFlowPaused
   }
@@ -85,7 +85,7 @@ export class Progress {
     this.#sentCommit = index
   }
 
-  /** True when telling the follower `index` lets it commit more than it was told before. */
+  /** True if sending `index` lets the follower commit more than before. */
   canBumpCommit(index: LogIndex): boolean {
     return index > this.#sentCommit && this.#sentCommit < this.next - 1
   }

@@ -121,9 +121,9 @@ export class RawNode {
   }
 
   /**
-   * The process of a member is gone for certain, as a host knows that refuses connections to it. If it was the leader, the
-   * next one is elected at once (rule E10). Told wrongly it costs an election at worst, and none while most voters hear it. Says
-   * nothing without `preVote` or `checkQuorum`.
+   * The process of a member is gone for certain, as a host knows that refuses connections to it. If it was the leader,
+   * the next one is elected at once (rule E10). A false report costs an election at worst, and none while most voters
+   * reach the leader. It has no effect without `preVote` or `checkQuorum`.
    */
   reportGone(peer: NodeId): void {
     step(this.#machine, { type: 'MsgGone', from: peer, to: this.#machine.id, term: 0 })

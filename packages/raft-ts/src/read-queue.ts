@@ -4,7 +4,7 @@ import type { ConfState, LogIndex, NodeId } from './types.ts'
 /** A read that waits for the leadership to be confirmed. */
 export interface PendingRead {
   readonly readId: string
-  /** Who asked: this node, or a follower that gets the answer. */
+  /** The origin: this node, or a follower that gets the answer. */
   readonly from: NodeId
 }
 

@@ -169,7 +169,7 @@ function appendResponses(machine: Machine, written: Written): Message[] {
 interface Written {
   readonly snapshot: Snapshot | undefined
   readonly term?: number
-  /** Told where a membership change waits for it. */
+  /** Reported where a membership change waits for it. */
   readonly commit?: LogIndex | undefined
 }
 

@@ -26,9 +26,9 @@ export interface Rules {
   nextReadRound(previous: number): number
   /** E4: a pre-vote is a question; its term is not adopted. */
   adoptsPreVoteTerm(type: 'MsgPreVote' | 'MsgPreVoteResp'): boolean
-  /** E6: who heard a leader within the election time-out refuses to vote. */
+  /** E6: a node that had contact with a leader within the election time-out refuses to vote. */
   refusesVotesInLease(): boolean
-  /** E10: who is told that the leader is gone asks first whether it would be elected. */
+  /** E10: a node that learns that the leader is gone asks first whether it would be elected. */
   asksBeforeHastenedElection(): boolean
   /** L3: where the log first differs from what the leader sent; 0: nowhere. */
   firstConflict(log: RaftLog, entries: readonly Entry[]): LogIndex

@@ -14,7 +14,7 @@ export interface RaftOptions {
   readonly heartbeatTicks?: number
   /** Ask before an election whether it could be won: a node that comes back does not disturb (rule E4). */
   readonly preVote?: boolean
-  /** A leader that does not hear a quorum steps down; those who hear a leader refuse votes (rules E5, E6). */
+  /** A leader that does not reach a quorum steps down; nodes that have a leader refuse votes (rules E5, E6). */
   readonly checkQuorum?: boolean
   /** Bytes of entries in one append message. */
   readonly maxMessageBytes?: number
@@ -54,7 +54,7 @@ export interface RaftOptions {
   readonly syncsMembershipCommits?: boolean
   /** What the state machine holds already; from its own durable storage. */
   readonly applied?: LogIndex
-  /** Told what happens inside; for logs, metrics and invariant checkers. Must not throw and must not call the node. */
+  /** Gets internal events, for logs, metrics and invariant checkers. Must not throw and must not call the node. */
   readonly trace?: (event: TraceEvent) => void
   /** The protocol's decisions, replaceable one by one to prove that tests notice. Never set this outside of tests. */
   readonly rules?: Rules

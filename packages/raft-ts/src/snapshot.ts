@@ -14,7 +14,9 @@ export function onSnapshot(machine: Machine, message: MsgSnap): void {
   machine.send({ type: 'MsgAppResp', to: message.from, index, reject: false, rejectHint: 0, logTerm: 0 })
 }
 
-/** A leader hears what became of a snapshot it sent. Either way the follower is probed, after its next sign of life. */
+/**
+ * A leader learns what became of a snapshot it sent. Either way the follower is probed, after its next sign of life.
+ */
 export function onSnapshotStatus(_machine: Machine, message: MsgSnapStatus, progress: Progress): void {
   if (progress.state !== 'snapshot') return
   if (message.reject) progress.pendingSnapshot = 0

@@ -108,8 +108,8 @@ function isNewerTermSettled(machine: Machine, message: Message): boolean {
 function onOlderTerm(machine: Machine, message: Message): void {
   const { checkQuorum, preVote } = machine.settings
   if ((checkQuorum || preVote) && (message.type === 'MsgHeartbeat' || message.type === 'MsgApp')) {
-    // A leader that cannot be unseated by our votes (it is heard by others) must learn of the higher term from us,
-    // or this node could neither follow it nor be followed (rule E7).
+    // A leader that cannot be unseated by our votes (others still follow it) must learn of the higher term from us, or
+    // this node could neither follow it nor be followed (rule E7).
     machine.send({ type: 'MsgAppResp', to: message.from, index: 0, reject: false, rejectHint: 0, logTerm: 0 })
   } else if (message.type === 'MsgPreVote') {
     machine.send({ type: 'MsgPreVoteResp', to: message.from, reject: true, ...tellCommit(machine) })
@@ -188,7 +188,7 @@ function stepFollower(machine: Machine, message: Message): StepAnswer {
       followerOnTransfer(machine, message)
       return undefined
     case 'MsgForgetLeader':
-      // Who might answer reads by a lease must not be helped to another leader before it has run out.
+      // A leader that may answer reads by a lease must not be replaced before the lease ends.
       if (machine.settings.readOnly === 'safe') machine.leader = NONE
       return undefined
     case 'MsgGone':

@@ -53,7 +53,7 @@ export class Tracker {
     if (!this.votes.has(id)) this.votes.set(id, isGranted)
   }
 
-  /** Whom the leader has heard since the last check; learners do not count. */
+  /** The members that were active since the last check; learners do not count. */
   activeVoters(): ReadonlyMap<NodeId, boolean> {
     const active = new Map<NodeId, boolean>()
     for (const [id, progress] of this.progressById) {

@@ -23,7 +23,7 @@ export function followerOnTransfer(machine: Machine, message: MsgTransferLeader)
   machine.send({ ...message, to: machine.leader, term: machine.term })
 }
 
-/** The successor has everything: it may campaign at once, and those who hear a leader vote nevertheless (rule T2). */
+/** The successor has everything: it may campaign at once, and nodes that have a leader vote nevertheless (rule T2). */
 export function sendTimeoutNow(machine: Machine, to: NodeId): void {
   machine.send({ type: 'MsgTimeoutNow', to })
 }

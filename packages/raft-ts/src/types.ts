@@ -5,9 +5,9 @@ export type NodeId = Brand<number, 'NodeId'>
 /** Position in the log, from 1. A safe integer; 0 stands before the first entry. */
 export type LogIndex = Brand<number, 'LogIndex'>
 
-/** Who carries out `MsgStorageAppend` when storage is asynchronous. No member has this id. */
+/** The target of `MsgStorageAppend` when storage is asynchronous. No member has this id. */
 export const APPEND_THREAD: NodeId = Number.MAX_SAFE_INTEGER
-/** Who carries out `MsgStorageApply`. */
+/** The target of `MsgStorageApply`. */
 export const APPLY_THREAD: NodeId = Number.MAX_SAFE_INTEGER - 1
 
 /** Nobody: no leader known, no vote given. */
@@ -42,7 +42,7 @@ export type ProposedEntry =
 /** What must be durable before any promise made under it leaves the node. */
 export interface HardState {
   readonly term: Term
-  /** Whom this node voted for in `term`; 0: nobody. */
+  /** The candidate that this node voted for in `term`. 0 if none. */
   readonly vote: NodeId
   /**
    * Durable before a membership change that it covers is applied. Otherwise it may be persisted lazily: it saves replay
@@ -61,7 +61,7 @@ export interface SoftState {
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 
 /**
- * Who belongs to the group. With `votersOutgoing` not empty the configuration is *joint*: every decision needs a
+ * The members of the group. With `votersOutgoing` not empty the configuration is *joint*: every decision needs a
  * majority of both halves. All arrays are sorted and free of duplicates.
  */
 export interface ConfState {
@@ -92,11 +92,13 @@ export interface ConfChange {
   /** Opaque to Raft: an address book entry, for example. */
   readonly context: Uint8Array
   /**
-   * Who the members were, as the leader that took the change knows: a newcomer that is fed from the first entry on learns it
-   * only here. Not on the wire: a group of `RaftNode`s begins with a snapshot, which says it.
+   * The members before the change, as the leader that took the change knows: a newcomer that is fed from the first
+   * entry on learns it only here. Not on the wire: a group of `RaftNode`s begins with a snapshot, which says it.
    */
   readonly before?: ConfState
-  /** Told by descriptions only: it was asked for in etcd's older form, which knows a single change without joint phase. */
+  /**
+   * Only used in descriptions: it was asked for in etcd's older form, which knows a single change without joint phase.
+   */
   readonly isV1?: boolean
 }
 

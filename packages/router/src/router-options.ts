@@ -58,7 +58,7 @@ export interface RouterOptions {
   readonly supportInfo: readonly SupportInfo[]
   /** State of the certificates for `/state/tls`; absent without TLS. */
   readonly tlsState?: (() => unknown) | undefined
-  /** What somebody should see to, in sentences, for `/status`. */
+  /** Warnings for the operator, shown by `/status`. */
   readonly warnings: () => readonly string[]
   /** Effective configuration for `/settings`, secrets already hidden. */
   readonly settings: Readonly<Record<string, unknown>>

@@ -30,7 +30,7 @@ import { systemClocks } from './util/system-clocks.ts'
 /** A router: takes clients' requests and serves them, with or without a leader. */
 export interface Router {
   readonly table: ServiceTable
-  /** What it tells other routers and hears from them without the leader; undefined: nothing. */
+  /** Its gossip with other routers. Undefined if gossip is off. */
   readonly gossip: RouterGossip | undefined
   /** Answers what other routers ask of this one. */
   readonly answer: AnswerQuestion
@@ -50,12 +50,12 @@ export interface Router {
   stop(graceMs: number): Promise<void>
 }
 
-/** Whom a page may call is Waiter's to say: browsers refuse an answer that says it twice. */
+/** Waiter sets these CORS headers itself. Browsers refuse a response that has them twice. */
 const CORS_ANSWERS = ['access-control-allow-origin', 'access-control-allow-credentials']
 
 const { nowMs } = systemClocks
 
-/** Builds a router; it listens when told to. */
+/** Builds a router and connects its parts. It takes requests after `listen`. */
 export async function startRouter(options: RouterOptions): Promise<Router> {
   const tokens = createTokenReplica(options)
   const mirror = <Stored>(name: keyof typeof STORE_PREFIXES, onChange: (id: string) => void): StoreMirror<Stored> =>
@@ -176,7 +176,7 @@ function proxyOptionsOf(options: RouterOptions, pipeline: Pipeline): ProxyServer
   }
 }
 
-/** Somebody says that a service's overrides or suspension changed: reads them now instead of waiting for the watch. */
+/** Reads a service's changed overrides and suspension now, instead of waiting for the watch. */
 async function refresh(
   store: KeyValueStore,
   mirrors: { readonly [Name in 'overrides' | 'suspensions']: Pick<StoreMirror<unknown>, 'learn'> },

@@ -13,8 +13,8 @@ export interface StopServingParts {
 }
 
 /**
- * Takes no more requests and finishes what runs within `graceMs`. Requests that wait may still get an instance until then;
- * afterwards, or at once when nobody can start one, they are told to come again.
+ * Takes no more requests and finishes what runs within `graceMs`. Requests that wait may still get an instance until
+ * then; afterwards, or at once when none can be started, they are refused and may retry.
  */
 export async function stopServing({ server, table, leader }: StopServingParts, graceMs: number): Promise<void> {
   if (leader?.isConnected !== true) table.refuseWaiting(STOPPING, { isHopelessOnly: true })

@@ -63,7 +63,7 @@ export interface BrokenServiceConfig {
   readonly minHosts: number
 }
 
-/** One host is enough, or services on a single machine would restart in vain for ever. */
+/** One host is enough, or services on a single machine would restart for ever. */
 export const DEFAULT_BROKEN_SERVICE: BrokenServiceConfig = { timeoutMins: 30, minHosts: 1 }
 
 export interface DecideBrokenInput {
@@ -77,7 +77,7 @@ export interface DecideBrokenInput {
   readonly nowMs: number
 }
 
-/** Says whether a service that has never got healthy again is given up (rules G6, G7). */
+/** Says whether a service that has never got healthy again is deleted (rules G6, G7). */
 export function decideBroken(input: DecideBrokenInput): GarbageVerdict {
   const { config } = input
   const isBroken = input.healthy === 0 && input.failedHosts > 0 && input.failedHosts >= config.minHosts

@@ -70,7 +70,7 @@ export function explainMemory(instance: InstanceFacts, { effective }: ServiceDef
   }
 }
 
-/** Of a program that crashed, or that somebody else killed, also when a shell tells so by its exit code. */
+/** Of a program that crashed or was killed from outside, also if a shell reports that by its exit code. */
 function explainSignal(instance: InstanceFacts): StartCause | undefined {
   const signal = KILLED.exec(instance.message ?? '')?.[1] ?? signalOfCode(instance)
   if (signal === undefined) return undefined

@@ -4,7 +4,7 @@ import { explainMemory, explainStart } from './explain-start.ts'
 import type { InstanceFacts } from './instance-facts.ts'
 import { tellingLineOf } from './last-output.ts'
 
-/** Most services have started by then: nobody has to hear that they are about to. */
+/** Most services have started by then, so earlier progress is not reported. */
 const QUIET_MS = 1_000
 /** A failed start says nothing any more about the next one after so long, beside the grace period. */
 const FORGOTTEN_AFTER_MS = 300_000

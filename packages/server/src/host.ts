@@ -3,7 +3,7 @@ import type { InstanceNetwork } from '@waiter/schedulers'
 import type { Settings } from './config/schema.ts'
 import type { HostContext } from './process/messages.ts'
 
-/** Names that mean another machine to each who hears them. */
+/** Names that mean a different machine on each host. */
 const OWN_MACHINE = new Set(['127.0.0.1', 'localhost', '::1'])
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i
 /** Ports of nodes that other hosts are to reach, unless configured. */

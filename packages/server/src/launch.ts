@@ -16,7 +16,7 @@ const SAME_SIGNAL_MS = 500
 /** As the rest of the command line does for what it cannot understand. */
 const EXIT_USAGE = 2
 
-/** How whoever launches it is called, for the text of `--help`. */
+/** The name of the command, for `--help`. */
 export interface LaunchOptions {
   /** For example `npm start --`. */
   readonly command: string
@@ -62,7 +62,7 @@ async function run(args: readonly string[], command: string): Promise<void> {
 
   let cluster: RunningCluster | undefined
   const starting = startCluster({ options, settings, data, logTarget, log })
-  // Whoever started us is gone (killed, not stopped): leave at once, as if killed too. Instances are adopted next time.
+  // The parent was killed, so exit at once too. Instances are adopted next time.
   process.on('disconnect', () => process.exit(1))
   stopOnSignal(async () => {
     if (!options.isJson) process.stdout.write('\nStopping Waiter and what it started (Ctrl-C again: at once) …\n')

@@ -5,7 +5,7 @@ import type { Bind } from './process/messages.ts'
 const PRIVILEGED_PORTS_END = 1_024
 
 /**
- * Listens, or says what keeps us from it and how to mend that.
+ * Listens, or explains why that fails and how to fix it.
  *
  * @throws WaiterError WTR_LISTEN_FAILED
  */

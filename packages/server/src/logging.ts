@@ -54,7 +54,7 @@ class RotatedFile {
     this.#writer.write(line)
   }
 
-  /** Begins a new file when this one is too large, or when somebody has removed it. */
+  /** Begins a new file when this one is too large, or was removed. */
   #check(): void {
     try {
       const size = statSync(this.#path, { throwIfNoEntry: false })?.size

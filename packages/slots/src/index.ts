@@ -10,8 +10,8 @@
  * machine (`wakeAtMs`); one `release` per grant. Both machines answer at once and never throw, except on a broken
  * contract, which is a bug.
  *
- * Between routers, a `SlotLender` lends slots that nobody here needs more, and a `SlotBorrower` borrows for whoever waits
- * here: so that all routers together behave like one queue.
+ * Between routers, a `SlotLender` lends slots and a `SlotBorrower` borrows them for waiting requests. So all routers
+ * together behave like one queue.
  *
  * Not here: how many instances there are (`@waiter/scaling`), how messages travel.
  *

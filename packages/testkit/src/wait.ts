@@ -1,12 +1,12 @@
 import type { EventEmitter } from 'node:events'
 import type { Readable } from 'node:stream'
 
-/** How long to wait before the test is told that it waits in vain. */
+/** How long to wait before the test fails. */
 export interface WaitOptions {
   readonly timeoutMs?: number
 }
 
-/** A hung test is better told what it hangs on than killed by the runner, which allows 240 s. */
+/** A hung test should say what it waits for before the runner kills it after 240 s. */
 const WAIT_MS_MAX = 60_000
 /** The pause between two polls grows with the wait: constant polling costs more CPU time than most tests themselves. */
 const PAUSE_MS_MIN = 10

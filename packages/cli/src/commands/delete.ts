@@ -8,7 +8,7 @@ export interface DeleteOptions extends FormatOptions {
   readonly force?: boolean
 }
 
-/** `waiter delete TOKEN`: refuses while a service is in use, and when somebody changes the token meanwhile. */
+/** `waiter delete TOKEN`: refuses while a service is in use, and when the token changes meanwhile. */
 export async function deleteToken(context: CommandContext, token: string, options: DeleteOptions): Promise<number> {
   const format = formatOf(options)
   const { api, stored } = await findToken(context, token)

@@ -47,7 +47,7 @@ export function chooseService(services: readonly Json[], token: string): Json | 
   return services.find(isCurrent) ?? services[0]
 }
 
-/** Services that run, start or fail: what somebody may be using. */
+/** Services that run, start or fail: those that may be in use. */
 export function isInUse(service: Json): boolean {
   return textOf(service, 'status') !== 'Inactive'
 }

@@ -93,7 +93,7 @@ function newestFirst(a: Json, b: Json): number {
 
 type Output = (file: string, bytes: Uint8Array) => Promise<void>
 
-/** Several files are told apart as `tail` does it. */
+/** Several files get headings, as with `tail`. */
 function createOutput({ io }: CommandContext, hasHeadings: boolean): Output {
   let current: string | undefined
   return async (file, bytes) => {

@@ -65,7 +65,7 @@ async function checkSnapshot(file: string): Promise<{ readonly header: SnapshotH
   return { header: reader.finish(), bytes }
 }
 
-/** What was checked: no more than it had then, should somebody write more. */
+/** Only the part that was checked, even if the file grows. */
 function readPieces(file: string, bytes: number = Number.POSITIVE_INFINITY) {
   return createReadStream(file, { highWaterMark: PIECE_BYTES, end: bytes - 1 })
 }

@@ -35,7 +35,7 @@ export function renderMissing(token: string, missing: readonly string[]): string
 }
 
 function findMissing(body: JsonObject, config: ServicesConfig): readonly string[] {
-  // Whoever writes a token runs its service unless it says otherwise.
+  // By default a service runs as the user who writes its token.
   return findMissingRequired(body, config).filter(name => Object.hasOwn(EXAMPLES, name))
 }
 

@@ -2,7 +2,7 @@ import { lineOfJsonError } from '@waiter/services'
 import { cliError } from '../errors.ts'
 
 /**
- * Reads JSON that somebody wrote.
+ * Reads JSON that a user wrote.
  *
  * @param hint what may be wrong
  * @throws WaiterError naming file and line; `JSON.parse`'s own message would repeat a piece of the text

@@ -12,7 +12,7 @@ import {
 } from 'yaml'
 import type { DocumentProblem, Place } from './token-document.ts'
 
-/** A file that somebody wrote. */
+/** A file that a user wrote. */
 export interface DocumentFile {
   /** As the user named it. */
   readonly name: string

@@ -5,7 +5,7 @@ import type { Io } from '../io.ts'
 
 export const FILE_BYTES_MAX: number = 4 * 1024 * 1024
 
-/** A file that somebody wrote, as text; `-` is standard input. */
+/** A file that a user wrote, as text; `-` is standard input. */
 export async function readText(io: Io, name: string): Promise<string> {
   if (name === '-') return withoutMark(await io.readStdin(FILE_BYTES_MAX))
   try {

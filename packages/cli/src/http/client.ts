@@ -66,7 +66,7 @@ export function createClient(options: {
       for (let attempt = 0; ; attempt++) {
         const isLast = attempt >= http.retries
         const outcome = await attemptOnce(cluster, http, request, trace)
-        // Whoever waits longer than usual has waited when it fails.
+        // A call with a long time-out has already waited when it fails.
         const isRepeatable = request.method === 'GET' && request.readTimeoutMs === undefined
         if (outcome.kind === 'answer') {
           if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer

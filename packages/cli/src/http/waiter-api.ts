@@ -30,7 +30,7 @@ export interface FileAddress {
   readonly file: string
 }
 
-/** Nothing is heard while a large cluster's tokens are read or written: 4 GiB at some megabytes a second. */
+/** No data arrives while a large cluster's tokens are read or written: 4 GiB at some megabytes a second. */
 const SNAPSHOT_MS = 1_800_000
 const NOT_FOUND = 404
 const PARTIAL = 206
@@ -50,7 +50,7 @@ export class WaiterApi {
     return this.#client.cluster
   }
 
-  /** Who the Waiter thinks we are. */
+  /** The user that Waiter authenticates us as. */
   async whoAmI(): Promise<string> {
     return (await this.#expect({ method: 'GET', path: '/waiter-auth' })).body.toString('utf8').trim()
   }
@@ -123,7 +123,7 @@ export class WaiterApi {
     return isAbsent(answer) ? undefined : this.#json(request, answer)
   }
 
-  /** @param timeoutMs how long Waiter waits for its routers to hear of it */
+  /** @param timeoutMs how long Waiter waits for its routers to learn of it */
   async killService(serviceId: string, timeoutMs: number): Promise<Json> {
     const request: ApiRequest = {
       method: 'DELETE',

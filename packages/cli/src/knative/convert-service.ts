@@ -8,7 +8,7 @@ import { Fields, type Note } from './fields.ts'
 export interface ConvertOptions {
   /** Knative's domain: the token is the host name that the service has there. Absent: the token is its name. */
   readonly domain?: string | undefined
-  /** Whose account, and whose token. Absent: of whoever asks. */
+  /** The run-as user and the token's owner. The default is the requester. */
   readonly runAsUser?: string | undefined
 }
 

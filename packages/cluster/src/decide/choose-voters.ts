@@ -7,7 +7,7 @@ const SIZES = [1, 3, 5]
 export interface Candidate {
   readonly id: NodeId
   readonly hostId: string
-  /** Whom to prefer: those that vote already, then those that could at once. */
+  /** Current voters are preferred, then members that could vote at once. */
   readonly rank: 'voter' | 'ready' | 'other'
 }
 

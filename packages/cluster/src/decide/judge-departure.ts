@@ -2,14 +2,14 @@ import type { HostState } from '@waiter/control'
 
 /** No leader says anything for so long: what runs is not going to be moved. Longer than an election takes. */
 const LEADERLESS_MS_MAX = 5_000
-/** Nobody is there to take anything for so long: a leader that has just begun may not have heard the others. */
+/** How long to wait for a host that can take instances. A new leader may not have reached the others yet. */
 const NOWHERE_MS_MAX = 1_000
 
 /** Why a host that is to stop need not wait any longer. */
 export type DepartureEnd =
   /** Nothing runs here any more. */
   | 'emptied'
-  /** No other host takes anything: all stop, or none is heard. */
+  /** No other host can take instances: they all stop or are unreachable. */
   | 'nowhere'
   /** Nobody leads who could move anything. */
   | 'leaderless'

@@ -8,7 +8,7 @@ const LAG_ENTRIES_MAX = 100
 export interface WantedMember {
   readonly id: NodeId
   readonly hostId: string
-  /** `leaving`: is to be let go once somebody can take its place; `gone`: at once. */
+  /** `leaving`: is removed once another member can replace it. `gone`: is removed at once. */
   readonly state: 'staying' | 'leaving' | 'gone'
 }
 
@@ -17,14 +17,14 @@ export interface GroupStatus {
   readonly id: NodeId
   readonly commit: number
   readonly progress: readonly Pick<ProgressStatus, 'id' | 'match' | 'isRecentlyActive'>[]
-  /** For how long members have not been heard; absent: that is not looked at. */
+  /** How long members have been unreachable. If absent, that is ignored. */
   readonly silence?: MemberSilence
 }
 
-/** Who has not been heard for how long, and when somebody else votes instead. */
+/** How long each member has been unreachable, and after how long a voter is replaced. */
 export interface MemberSilence {
   readonly ofMember: (id: NodeId) => number
-  /** 0: nobody ever does without being told to. */
+  /** 0: voters are never replaced automatically. */
   readonly replaceAfterMs: number
 }
 
@@ -35,7 +35,7 @@ export type MembersStep =
   | {
       readonly kind: 'change'
       readonly changes: readonly ConfChangeSingle[]
-      /** A voter that has not been heard for long: it learns from now on, if it comes back. */
+      /** A voter that has been unreachable for too long. It is demoted to learner. */
       readonly replaced?: NodeId
     }
   /** This leader is not to vote any more: another one leads first. */
@@ -79,8 +79,8 @@ export function nextMembersStep(
 }
 
 /**
- * Members that do not count as candidates: learners that have been silent for long, and the voter that has been so for
- * longest, if as many others can vote, have everything, and are heard. One at a time: the next one when that is done.
+ * Members that are no candidates: learners that have been unreachable for too long, and the voter that has been so for
+ * longest. The voter is excluded only if enough others are reachable and up to date. Voters are replaced one at a time.
  */
 function chooseDead(conf: ConfState, wanted: readonly WantedMember[], status: GroupStatus): ReadonlySet<NodeId> {
   const { silence, id: leader, progress } = status
@@ -104,12 +104,12 @@ function chooseDead(conf: ConfState, wanted: readonly WantedMember[], status: Gr
   return isSafe ? dead : new Set(learners)
 }
 
-/** Who would vote when the changes asked for are done, as far as is known now. */
+/** The expected voters after all requested changes. */
 export function votersAfter(conf: ConfState, wanted: readonly WantedMember[], status: GroupStatus): readonly NodeId[] {
   return chooseVoters(toCandidates(conf, wanted, status))
 }
 
-/** Undefined: somebody chosen has not caught up yet. */
+/** Undefined if a chosen member has not caught up yet. */
 function chooseNext(
   conf: ConfState,
   wanted: readonly WantedMember[],
@@ -143,7 +143,7 @@ function toCandidates(
   return [...known, ...unknown].map(({ id, hostId }) => ({ id, hostId, rank: rankOf(id) }))
 }
 
-/** Who leads instead of a leader that is not to vote any more, if somebody can. */
+/** The successor of a leader that is to lose its vote, if there is one. */
 function heirOf(conf: ConfState, chosen: readonly NodeId[], status: GroupStatus): NodeId | undefined {
   if (chosen.includes(status.id)) return undefined
   const able = status.progress.filter(

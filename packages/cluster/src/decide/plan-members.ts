@@ -11,7 +11,7 @@ export interface MembersFile {
   readonly format: 1
   /** Names the group; members of another one are refused. */
   readonly group: string
-  /** Who founded it, and in which term. Empty: another host founded it. */
+  /** The founding members and their term. Empty: another host founded it. */
   readonly 'first-members': readonly number[]
   readonly 'first-term': number
   /** Always false. Earlier releases read it, and an upgrade can be taken back. */

@@ -3,7 +3,7 @@ import type { AnnounceResponse, Caller, ClusterCalls, MemberAddress } from '@wai
 import { NONE } from 'raft-ts'
 import type { RaftMember } from './raft-member.ts'
 
-/** Who did not answer is told again after this; without a leader all are asked again. */
+/** Failed announcements are retried after this. Without a leader, all are repeated. */
 const ROUND_MS = 1_000
 /** Ticks without a word of the leader: several elections would have fitted into it. */
 const SILENCE_TICKS_MAX = 20
@@ -20,8 +20,8 @@ export interface AnnouncerOptions {
 }
 
 /**
- * Tells the other members where this one is, until each has heard it: who comes back elsewhere is found without a leader.
- * Without a leader it goes on asking: perhaps the others have let this one go, and nobody can tell it otherwise.
+ * Announces this member's address until every other member has confirmed it. So a member that has moved is found
+ * without a leader. While it has no leader it keeps announcing, because only a response can show that it was removed.
  */
 export class Announcer {
   readonly #options: AnnouncerOptions
@@ -83,7 +83,7 @@ export class Announcer {
   }
 }
 
-/** Whom the group has let go it stops talking to; who has learnt so much of it that it is none of them never asks for votes. */
+/** The group sends nothing to a removed member, and a member that knows of its removal never campaigns. */
 function hasLeaderContact({ store: { node } }: RaftMember): boolean {
   const { voters, votersOutgoing, learners } = node.conf
   const isIn = [...voters, ...votersOutgoing, ...learners].includes(node.id)

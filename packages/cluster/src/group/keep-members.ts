@@ -9,7 +9,7 @@ const LOOK_MS = 100
 const IDLE_LOOK_MS = 1_000
 const TRANSFER_MS = 2_000
 
-/** Who is to belong to the group, as the store says. */
+/** The desired members, according to the store. */
 export function toWanted({ records, book }: RaftMember): readonly WantedMember[] {
   return records.all.flatMap(({ id, record }): WantedMember[] => {
     const isReachable = (book.get(id)?.grpc ?? '') !== ''
@@ -23,7 +23,7 @@ export interface KeepOptions {
   readonly signal: AbortSignal
   /** Whether nothing is left on a host that is to leave. */
   readonly mayLeave: (hostId: string) => boolean
-  /** A voter that has not been heard for so long learns, and another one votes, if one can; 0: never. */
+  /** A voter that is unreachable for this long is demoted, if a learner can replace it. 0: never. */
   readonly replaceAfterMs: number
   readonly log: Logger
 }

@@ -13,14 +13,14 @@ const RETRY_MS = 200
 const memberRecord = z.object({
   node: z.string(),
   host: z.string(),
-  /** Empty until it has told. */
+  /** Empty until the member has announced itself. */
   grpc: z.string(),
   raft: z.string(),
   'since-ms': z.number(),
   release: z.string(),
   /** `joining`: has an id, and is to be taken in; `member`: belongs to the group; `leaving`: is to be let go. */
   state: z.enum(['joining', 'member', 'leaving']),
-  /** It leaves whatever becomes of it: nothing waits for it, or for somebody in its place. */
+  /** It is removed without waiting for it or for a replacement. */
   'is-forced': z.boolean(),
 })
 

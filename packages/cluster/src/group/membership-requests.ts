@@ -19,7 +19,7 @@ import type { RaftMember } from './raft-member.ts'
 const NODE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/
 /** Nodes that one host may bring at once. */
 const JOINING_MAX = 16
-/** Somebody else writes the same record at the same time; that often in a row is a bug. */
+/** Writes of one record can conflict. This many conflicts in a row are a bug. */
 const ATTEMPTS_MAX = 20
 
 export interface MembershipRequestsOptions {
@@ -195,7 +195,7 @@ export class MembershipRequests {
     return found
   }
 
-  /** Every id below the next one was given to somebody; who has no record any more has left. */
+  /** Every id below the next one was given out. So an id without a record belongs to a removed member. */
   async #isRemoved(id: number): Promise<boolean> {
     const { store } = this.#options.member
     const next = await store.get(NEXT_ID_KEY)

@@ -33,7 +33,7 @@ const FIRST_CAMPAIGNS_MAX = 20
 const KEY_BYTES = 32
 /** An election takes no longer. */
 const HAND_OVER_MS = 1_000
-/** Longer than an election time-out, after which a leader counts anew whom it hears, and a heartbeat. */
+/** Longer than a heartbeat plus an election time-out, after which a leader resets the activity of members. */
 const LISTEN_LOOKS = RAFT.electionTicks + RAFT.heartbeatTicks + 1
 
 /** Which member of which group a control process is. */
@@ -51,7 +51,7 @@ export interface RaftStart {
 
 /** Where to listen; port 0 lets the system choose. */
 interface Bind extends HostAndPort {
-  /** No other port will do: somebody was told of it. */
+  /** The port is configured, so no other will do. */
   readonly isFixed?: boolean
 }
 
@@ -66,7 +66,7 @@ export interface RaftMemberOptions {
   readonly log: Logger
 }
 
-/** What a member does itself; who comes and goes is seen to elsewhere. */
+/** The calls that a member answers itself. `MembershipRequests` handles joining and leaving. */
 type MemberNode = Omit<ClusterNode, 'join' | 'announce' | 'leave' | 'members'>
 
 /** This process as a member of the group of control nodes: its store, whom it knows, and who leads. */
@@ -79,7 +79,7 @@ export class RaftMember implements MemberNode {
   readonly #transport: TcpTransport
   readonly #listeners = new Set<() => void>()
   readonly #memberListeners = new Set<() => void>()
-  /** Where the transport was told that the others are. */
+  /** The addresses that the transport has. Setting one again would close its connection. */
   readonly #transportPeers = new Map<NodeId, string>()
   /** Where all members are, and what the store says of them. */
   readonly book: AddressBook
@@ -142,7 +142,7 @@ export class RaftMember implements MemberNode {
     this.#hastenFirstElection()
   }
 
-  /** Somebody tells where members are. */
+  /** Takes announced addresses. */
   learn(members: readonly MemberAddress[]): void {
     if (this.book.learn(members)) this.#onBook()
   }
@@ -216,7 +216,9 @@ export class RaftMember implements MemberNode {
     return { nodeId, term, leaderId, members, commitIndex: hardState.commit, appliedIndex: applied }
   }
 
-  /** Whom this leader hears, itself included. After each election time-out it begins anew: one look is not enough. */
+  /**
+   * The members that this leader reaches, itself included. Raft resets this at each election time-out, so it is polled.
+   */
   async findReachable(): Promise<ReadonlySet<NodeId>> {
     const { node } = this.store
     const reachable = new Set<NodeId>([node.id])
@@ -309,7 +311,7 @@ export class RaftMember implements MemberNode {
     for (const listener of [...this.#listeners]) listener()
   }
 
-  /** One of them asks the others at once. Where somebody leads already, the others refuse, and nothing is disturbed. */
+  /** The first voter campaigns at once. If there is a leader already, the others refuse, which does no harm. */
   #hastenFirstElection(): void {
     const { node } = this.store
     if (Math.min(...node.conf.voters) !== node.id) return

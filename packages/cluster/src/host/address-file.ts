@@ -62,12 +62,12 @@ export class AddressFile {
     return true
   }
 
-  /** Somebody who knows says so now, whatever was known before. */
+  /** Replaces the list with the one from the response to a join. */
   begin(members: readonly MemberAddress[]): void {
     this.#set(members, 0)
   }
 
-  /** What somebody else knows: of two addresses of one member the later one counts. */
+  /** Adds another node's list. The later of two addresses wins. */
   merge(members: readonly MemberAddress[]): void {
     const book = new AddressBook()
     book.setRecorded(this.#members)

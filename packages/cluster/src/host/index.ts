@@ -1,6 +1,6 @@
 /**
- * What a host's launcher needs to know of its cluster: who it is, which control nodes run here, and how to join. Small: nothing here
- * loads gRPC or Raft before it is used.
+ * What a host's launcher needs to know of its cluster: its identity, which control nodes run here, and how to join.
+ * Small: nothing here loads gRPC or Raft before it is used.
  */
 export { countControlNodes, type Newcomer } from '../decide/plan-members.ts'
 export { HOST_NAME, type HostIdentity, nameHost, noteLeft, openHost } from './host-file.ts'

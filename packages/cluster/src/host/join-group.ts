@@ -6,7 +6,7 @@ import type { Newcomer } from '../decide/plan-members.ts'
 /** Hosts of a cluster may be started together: seeds come up, and elect a leader, within this. */
 const PATIENCE_MS = 30_000
 const RETRY_MS = 300
-/** Whoever says this says it for good. */
+/** These refusals are final. */
 const FINAL: ReadonlySet<string> = new Set([
   'WTR_WRONG_CLUSTER',
   'WTR_WRONG_VERSION',

@@ -13,9 +13,9 @@ export interface HostKeeperOptions {
 }
 
 /**
- * Keeps this host's scheduler for a leader on another host. Of the control processes of a host the one that the leader
- * watches does; it goes on when nobody leads. The directory settles any dispute (`Tenancy`): a later term wins, and of
- * equals whoever came last; the other one goes quiet.
+ * Runs this host's scheduler for a leader on another host. The keeper is the control process that the leader watches,
+ * and it continues without a leader. If two claim the directory (`Tenancy`), the later term wins, then the later claim.
+ * The other process stops acting.
  */
 export class HostKeeper implements HostSeat {
   readonly #options: HostKeeperOptions
@@ -60,7 +60,7 @@ export class HostKeeper implements HostSeat {
     this.#isClosed = true
   }
 
-  /** The host ends, and what it runs with it; whoever watches hears that. */
+  /** Stops all instances because the host stops. Watchers get the events. */
   async stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void> {
     this.close()
     await this.#inTurn(async () => {

@@ -97,9 +97,9 @@ export interface ServiceLeases {
   readonly definition: ServiceDefinition
   readonly leases: readonly InstanceLease[]
   readonly summary: ServiceSummary
-  /** Requests that wait for a slot at other routers; told while it matters for `max-queue-length`. */
+  /** Requests that wait for a slot at other routers. Sent only while it matters for `max-queue-length`. */
   readonly waitingElsewhere?: number
-  /** Stopped in a moment, whatever still runs there: WebSockets are told so. */
+  /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]
   /** Other routers that lend slots of it. */
   readonly lenderIds?: readonly RouterId[]
@@ -159,7 +159,7 @@ export interface ServiceBeliefRow {
 /** What the agent asks of the router that it serves. Every call is synchronous. */
 export interface AgentHost {
   applyAssignment(change: AssignmentChange): void
-  /** What it told of other routers may no longer be so. */
+  /** The leader is unreachable, so its data about other routers may be outdated. */
   leaderLost(): void
   /** Rows that changed since the last call; all rows when `all` is set (after a new leader). */
   collectLoads(all: boolean): readonly ServiceLoadRow[]
@@ -173,9 +173,9 @@ export interface AgentHost {
   collectNeeds(): readonly { definition: ServiceDefinition; sourceTokens: readonly SourceToken[] }[]
   /** Routers with which slots are lent or borrowed: a new leader waits for them, or declares them dead. */
   collectRelated(): readonly RouterId[]
-  /** References that no leader has heard of yet; all that are remembered when `all` is set. */
+  /** References that have not been sent to a leader yet. With `all`, every remembered reference. */
   collectReferences(all: boolean): readonly ReferenceRow[]
-  /** Versions that are still to take over, or did so a short while ago: told to every new leader. */
+  /** Pending and recent successions. Every new leader gets them. */
   collectSuccessions(): readonly SuccessionRequest[]
 }
 
@@ -195,7 +195,7 @@ export interface ClusterView {
   readonly routers: readonly { routerId: RouterId; httpUrl: string }[]
 }
 
-/** What somebody wants to happen to one instance. */
+/** What a user wants to happen to one instance. */
 export interface InstanceSignal {
   readonly serviceId: ServiceId
   readonly instanceId: InstanceId
@@ -214,7 +214,7 @@ export interface RouterAnswers {
   readonly silentRouterIds: readonly RouterId[]
 }
 
-/** Answers what the leader asks on somebody's behalf; the topic says what the argument is. */
+/** Answers a question that the leader passes on. The topic determines the type of the argument. */
 export type AnswerQuestion = (topic: string, argument: unknown) => Promise<unknown>
 
 /** What one instance of a bypass service said of itself. */
@@ -247,8 +247,8 @@ export interface LeaderLink {
   /** A newer version is to take over: have it started as large as it must be, and say in its summary when it is. */
   wantSuccession(request: SuccessionRequest): void
   /**
-   * This router wants to hear of a service though no request for it is here: with many routers, only some are told of each.
-   * One that there is not is told as removed.
+   * Subscribes to a service for which this router has no request. With many routers, only some follow each service. An
+   * unknown service is reported as removed.
    */
   followService(serviceId: ServiceId): void
   /** A figure of some service changed, or a service was reached in a new way: it travels with the next report, at once if the last one is long enough ago. */

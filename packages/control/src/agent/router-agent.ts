@@ -110,7 +110,7 @@ export class RouterAgent implements LeaderLink {
   #leaderId: string | null = null
   #term: Term = 0
   #version = 0
-  /** Definitions of services that the leader told of; it tells each once. */
+  /** The definitions of services. The leader sends each only once. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /** Pieces of an assignment whose last one has not come yet. */
   #pieces: AssignmentChange | undefined
@@ -177,7 +177,10 @@ export class RouterAgent implements LeaderLink {
     if (this.#isWelcome) this.#tellDraining()
   }
 
-  /** Another router has ended, for certain. Without a leader it is not told: the next one finds out, a little later. */
+  /**
+   * Reports that another router's process has ended. Without a leader the report is dropped, and the next one finds out
+   * later.
+   */
   reportEnded(routerId: RouterId): void {
     this.#send({ $case: 'ended', value: { routerId } })
   }
@@ -262,7 +265,7 @@ export class RouterAgent implements LeaderLink {
     const address = this.#leaderAddress()
     const stream = this.#clients.get(address).watchInstances({ joinsPieces: true })
     const cancel = (): void => stream.cancel()
-    // Whoever watches begins again with the new leader.
+    // Watchers start again with the new leader.
     const unsubscribe = this.#options.locator.onLeader(cancel)
     signal.addEventListener('abort', cancel, { once: true })
     try {
@@ -401,7 +404,7 @@ export class RouterAgent implements LeaderLink {
     this.#acknowledge(host.collectUse(change.upserts.map(({ definition }) => definition.id)))
   }
 
-  /** A question without an answer costs whoever asked some waiting, nothing else. */
+  /** A missing answer only makes the caller wait. */
   async #answer(stream: ClientDuplexStream<AttachRequest, AttachResponse>, question: RouterQuestion): Promise<void> {
     const { answer, log } = this.#options
     try {
@@ -435,7 +438,7 @@ export class RouterAgent implements LeaderLink {
   #report(all: boolean): void {
     this.#isReportDue = false
     this.#cancelReport()
-    // Rows stay marked as changed until a leader is there to hear them.
+    // Rows stay marked as changed until a leader is there to receive them.
     if (!this.#isWelcome) return
     const references = this.#options.host.collectReferences(all)
     if (references.length > 0) this.#send({ $case: 'referenced', value: { references: references.map(fromReference) } })

@@ -69,7 +69,7 @@ function renderOnce(value: object): string {
   return json
 }
 
-/** @param isKnown the router has been told the definition on this stream: it need not travel again */
+/** @param isKnown the router already got the definition on this stream, so it is omitted */
 export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): proto.ServiceAssignment {
   return {
     serviceId: service.definition.id,

@@ -12,7 +12,7 @@ import { toServiceError } from '../rpc/call-unary.ts'
 import { PIECE_SIZE } from '../rpc/pieces.ts'
 import { serveStream } from '../rpc/serve-stream.ts'
 
-/** A leader that hears nothing for a few of these looks for another process of the host. */
+/** A leader that misses a few of these heartbeats tries another process of the host. */
 export const SIGN_OF_LIFE_EVERY_MS = 500
 
 /** The scheduler of one host, as the process that keeps it offers it to the leader. */
@@ -23,7 +23,7 @@ export interface KeptHost {
   readonly drains: () => boolean
 }
 
-/** Who keeps the scheduler of this host, as a control process of the host sees it. */
+/** How a control process gets the scheduler of its host. */
 export interface HostSeat {
   /**
    * The leader of this term has come here to have the scheduler kept: this process takes it over, from whichever process
@@ -46,7 +46,7 @@ export function notHostKeeper(hostId: string): WaiterError {
 }
 
 /**
- * Offers the scheduler of this host to whoever leads. The process that the leader watches keeps it; when that one dies or
+ * Offers the scheduler of this host to the leader. The process that the leader watches keeps it; when that one dies or
  * hangs, the leader goes to another one of the host.
  *
  * @param hostId a call for another host is refused: addresses are used again
@@ -114,8 +114,8 @@ export function createHostSchedulerHandlers(hostId: string, seat: HostSeat, log:
 }
 
 /**
- * Who watches. A leader that does not know yet that it was deposed hears nothing any more from the moment that its
- * successor watches: the successor may rely on that for what starts from then on.
+ * The leaders that watch this host. A deposed leader gets no more events once its successor watches. So only the
+ * successor knows the instances that start from then on.
  */
 class Watchers {
   readonly #terms = new Map<AbortController, Term>()

@@ -28,9 +28,9 @@ import { channelOptions } from '../rpc/channel-options.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { NodeAuth } from '../rpc/node-auth.ts'
 
-/** A process that says nothing for so long is given up for another one: four signs of life have not come. */
+/** After this long without a message (four heartbeats), another process of the host is tried. */
 const SILENT_MS_MAX = 2_000
-/** A start is an entry on disk; whoever takes longer has a problem with it. */
+/** A start only writes an entry to disk. A host that takes longer has a disk problem. */
 const ORDER_MS_MAX = 5_000
 /** Beyond the grace period that was asked for, until SIGKILL has done its work. */
 const KILL_SLACK_MS = 15_000
@@ -71,13 +71,13 @@ export class RemoteHost implements FleetHost, Scheduler {
   #addresses: readonly string[]
   /** Which of them is tried next. */
   #next = 0
-  /** The one that keeps the scheduler; undefined while none is heard. */
+  /** The process that keeps the scheduler. Undefined while none is reachable. */
   #keeper: string | undefined
   #capacity = UNKNOWN_CAPACITY
   #drains = false
   /** What ran when this leader looked for the first time; undefined: it has not yet. */
   #firstIds: ReadonlySet<InstanceId> | undefined
-  /** Services that the host has heard of lately, or will in a moment, and those of the latter. */
+  /** Services whose use was reported to the host recently or is about to be, and the latter alone. */
   readonly #used = new Set<ServiceId>()
   readonly #unsaid = new Set<ServiceId>()
   readonly #unsaidBusy = new Map<InstanceId, BusyInstance>()
@@ -117,7 +117,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     this.#clients.close()
   }
 
-  /** A predecessor hears nothing of the host since this leader watches it (`Watchers` there). */
+  /** An earlier leader gets no events from the host since this leader watches it (`Watchers` there). */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return this.#firstIds?.has(instanceId) === false
   }

@@ -140,8 +140,8 @@ function serveWatch(
 }
 
 /**
- * A new service takes the leader some milliseconds. When very many are asked for at once, the first ones are started, and
- * their requests answered, before it has heard of the last.
+ * A new service takes the leader some milliseconds. When very many are asked for at once, the first ones are started,
+ * and their requests answered, before it has read the last.
  */
 const NEEDS_PER_TURN_FIRST = 1
 

@@ -32,8 +32,8 @@ import { viewOf } from '../services/service-view.ts'
 const DELETE_DRAIN_MS = 5_000
 
 /**
- * Decides for the whole cluster: hears all routers and the scheduler, keeps the number of instances of every service
- * right, and says which router may use which instance.
+ * Decides for the whole cluster. It takes the reports of routers and scheduler, scales every service, and assigns the
+ * slots of instances to routers.
  *
  * News only mark services as touched; at the end of the turn each touched service is reviewed once
  * (`ServiceReviewer`). Between news, a service is reviewed when something about it depends on time; an idle service
@@ -133,7 +133,7 @@ export class Leader {
       if (version !== undefined && service.ledger.has(session.routerId)) {
         if (service.ledger.ack(session.routerId, version, inUse)) this.#state.touch(service)
       } else if (inUse.size > 0 || service.ledger.has(session.routerId)) {
-        // What it borrowed of a router that is not there any more. It must not be overlooked when that one is buried.
+        // The router uses slots of a lender that is gone. They must stay counted when that lender is declared dead.
         this.#subscriptions.follow(service, session.routerId)
         service.ledger.noteUse(session.routerId, inUse)
         this.#state.touch(service)
@@ -147,7 +147,7 @@ export class Leader {
     this.#lifecycle.need(definition, sourceTokens, session)
   }
 
-  /** A service that is known: whoever needs it need not describe it. */
+  /** The definition of a known service. It saves parsing the one that a router sends. */
   definitionOf(serviceId: ServiceId): ServiceDefinition | undefined {
     return this.#state.services.get(serviceId)?.definition
   }
@@ -156,7 +156,7 @@ export class Leader {
     this.#lifecycle.reference(rows)
   }
 
-  /** A router wants to hear of these services, and of those that there are not. */
+  /** Subscribes a router to these services. Unknown ones are reported as removed. */
   follow(session: RouterSession, serviceIds: readonly ServiceId[]): void {
     for (const serviceId of serviceIds) {
       const service = this.#state.services.get(serviceId)
@@ -207,7 +207,7 @@ export class Leader {
   async delete(serviceId: ServiceId): Promise<boolean> {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return false
-    // What somebody wants deleted goes, also when it is only being collected so far, which a request would revoke.
+    // A user's deletion replaces that of an idle service, because a request could revoke the latter.
     if (service.deletion === undefined || (service.deletion.isRevocable && !service.deletion.isStarted))
       service.deletion = {
         reason: 'deleted on request',

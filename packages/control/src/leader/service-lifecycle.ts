@@ -72,7 +72,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#versions.stop()
   }
 
-  /** A request waits for this service somewhere: make sure that it runs, and that the router at which it waits hears of it. */
+  /** A request waits for this service. Makes sure that the service runs, and subscribes the request's router to it. */
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {
     if (!this.#isListed) {
       this.#early.push({ definition, sourceTokens, session })

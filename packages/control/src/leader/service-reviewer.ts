@@ -29,7 +29,7 @@ const RETRY_MS = 1_000
 const REFUSED_RETRY_MS = 5_000
 /** An idle service that is collected has nothing in flight; a router that does not acknowledge is waited for this long. */
 const COLLECT_DRAIN_MS = 60_000
-/** The scheduler hears of use that lasts at least this often: well before it would take the service for unused (30 s). */
+/** Ongoing use is reported at least this often, well before the scheduler considers a service unused (30 s). */
 const USE_MS_MAX = 10_000
 /** So long before an instance is stopped with requests under way, its WebSockets get a close frame: time for an answer. */
 const GOODBYE_MS = 3_000
@@ -77,7 +77,8 @@ export class ServiceReviewer {
   }
 
   /**
-   * Offers a service to the scheduler again after a failed call, or after a refusal once somebody asks for the service.
+   * Offers a service to the scheduler again after a failed call, or after a refusal once a request comes for the
+   * service.
    *
    * @returns when it wants to do so
    */
@@ -166,7 +167,7 @@ export class ServiceReviewer {
     if (reason !== null) this.#state.log.warn({ serviceId: service.id, healthy, reason }, 'instances do not start')
   }
 
-  /** The scheduler looks less often at what nobody uses. @returns when it wants to hear again of use that lasts */
+  /** The scheduler checks unused services less often. @returns when to report ongoing use again */
   #noteUse(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
     // By this clock, which is not that of the routers.
@@ -206,7 +207,7 @@ export class ServiceReviewer {
     })
     service.memory = memory
     service.lastDecision = { ...decision, atMs: nowMs }
-    // Who would have to go is looked at only when somebody has to.
+    // Candidates are only computed for a scale-down.
     const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
     const action = applyLimits({
       decision,
@@ -327,7 +328,7 @@ export class ServiceReviewer {
     }
   }
 
-  /** Routers hear once that time is nearly over: requests may still end, WebSockets would not by themselves. */
+  /** Notifies routers once that the drain time is nearly over, because WebSockets do not end by themselves. */
   #sayGoodbye(service: ManagedService, leaving: { isClosing?: boolean }): void {
     if (leaving.isClosing) return
     leaving.isClosing = true
@@ -428,7 +429,7 @@ function turnOf({ hash }: ManagedService, nowMs: number): number {
 function nextDrainOf(service: ManagedService, nowMs: number): number {
   let nextMs = Number.POSITIVE_INFINITY
   for (const [instanceId, { isStopping, drainUntilMs }] of service.removals) {
-    // Of a host that is heard again, its instances' news tell.
+    // When the host is reachable again, the events of its instances cause a review.
     if (service.instances.get(instanceId)?.hostContact !== undefined) continue
     nextMs = Math.min(
       nextMs,
@@ -440,8 +441,8 @@ function nextDrainOf(service: ManagedService, nowMs: number): number {
 }
 
 /**
- * How a service may be scaled now: one that is to take over grows to the size that it needs; one that may have to take
- * everything back keeps its size for a while; a withdrawn one keeps a single instance, for whoever looks for the reason.
+ * The current limits for scaling a service. A successor grows to the size that it needs. A predecessor keeps its size
+ * for a while, in case the traffic returns. A withdrawn version keeps one instance for debugging.
  */
 function scaleSpecFor(service: ManagedService, floor: number, nowMs: number): ScaleSpec {
   const isStale = service.staleness !== undefined

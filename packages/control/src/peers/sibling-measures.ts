@@ -13,7 +13,7 @@ import { createRpcClients } from '../rpc/clients.ts'
 import type { NodeAuth } from '../rpc/node-auth.ts'
 import { serveStream } from '../rpc/serve-stream.ts'
 
-/** Who scrapes waits behind it, and gives up after ten seconds by default. */
+/** Prometheus waits for this call, and times out after ten seconds by default. */
 const MEASURE_TIMEOUT_MS = 8_000
 /** A worker that says nothing for so long hangs. */
 const SILENCE_MS_MAX = 1_000

@@ -21,10 +21,10 @@ import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
 /** A lender that cannot be reached is tried again after this, doubling up to the maximum. */
 const RETRY_MS_FIRST = 20
 const RETRY_MS_MAX = 1_000
-/** A stream of which nothing was used for one to two such periods is closed: a new one costs whoever waits for it. */
+/** A stream is closed after one to two such periods without use. Not sooner, because opening one delays a request. */
 const IDLE_CHECK_MS = 300_000
 
-/** Routers that are remembered as given up. */
+/** How many dead routers are remembered. */
 const DEAD_MAX = 1_000
 
 export interface SlotExchangeOptions {
@@ -38,7 +38,7 @@ export interface SlotExchangeOptions {
 
 /** What the leader says of other routers. */
 export interface PeerChange {
-  /** True: who is not listed may not be asked any more; only `dead` ones are known to have ended. */
+  /** If true, unlisted routers must not be asked any more. Only those in `dead` are known to have ended. */
   readonly isFull: boolean
   readonly peers: readonly {
     readonly routerId: RouterId
@@ -47,7 +47,7 @@ export interface PeerChange {
     readonly gossipAddress?: string
   }[]
   readonly dead: readonly RouterId[]
-  /** With `isFull`: others that may be serving. Who is not listed either is dead; absent: that is not known. */
+  /** With `isFull`: other routers that may be serving. A router in neither list is dead. Absent if that is unknown. */
   readonly awaited?: readonly RouterId[]
 }
 
@@ -64,16 +64,16 @@ export interface ExchangeCounts {
 type BorrowCall = ServerDuplexStream<BorrowRequest, BorrowResponse>
 
 /**
- * Lends and borrows slots over gRPC: one stream per borrower and lender, opened when something is wanted and closed when
- * nothing has been for a while. What is to be sent is gathered until the end of the turn. Who lends what to whom is
- * decided by `SlotLender` and `SlotBorrower`.
+ * Lends and borrows slots over gRPC: one stream per borrower and lender, opened when something is wanted and closed
+ * when nothing has been for a while. What is to be sent is gathered until the end of the turn. `SlotLender` and
+ * `SlotBorrower` make the decisions.
  */
 export class SlotExchange {
   readonly #options: SlotExchangeOptions
   readonly #lender: SlotLender
   readonly #borrower: SlotBorrower
   readonly #addresses: Map<RouterId, string> = new Map()
-  /** The leader gave them up: nothing is lent to them until it says that they are back. Whether the log has told so. */
+  /** Routers that were declared dead. They get no slots until they are back. The value: a refusal was logged. */
   readonly #dead: Map<RouterId, boolean> = new Map()
   readonly #lines: Map<RouterId, LenderLine> = new Map()
   readonly #borrowers: Map<RouterId, BorrowCall> = new Map()
@@ -100,7 +100,7 @@ export class SlotExchange {
     return { borrow: (call: BorrowCall) => this.#serve(call) }
   }
 
-  /** Who waits for this service may have changed. */
+  /** The queue of this service may have changed. */
   noteQueue(serviceId: ServiceId): void {
     this.#borrower.noteQueue(serviceId)
   }
@@ -143,7 +143,7 @@ export class SlotExchange {
     for (const { routerId, address } of peers) {
       this.#addresses.set(routerId, address)
       const isBack = this.#dead.delete(routerId)
-      // It may count as ours what we gave up with it, or what was lost on its way: it has to hear what we hold.
+      // The lender may still count slots that we dropped or never received, so it needs our list.
       if ((isBack || this.#retries.has(routerId)) && !this.#lines.has(routerId)) this.#open(routerId)
       this.#borrower.retry(routerId)
     }
@@ -279,7 +279,7 @@ export class SlotExchange {
     call.on('error', leave)
   }
 
-  /** A router that was given up and lives tries again and again: that is told once. */
+  /** A live router that was declared dead keeps retrying. This is logged once. */
   #explain(error: unknown, borrowerId: RouterId | undefined): void {
     const { log } = this.#options
     if (!(error instanceof WaiterError) || error.code !== 'WTR_ROUTER_GIVEN_UP' || borrowerId === undefined) {
@@ -317,7 +317,7 @@ export class SlotExchange {
     this.#lender.gone(borrowerId)
   }
 
-  /** Who was given up while this router was away is not told of again: it is missing. */
+  /** Deaths during this router's absence are not repeated. The dead routers are just missing from the list. */
   #declareOthersDead(living: ReadonlySet<RouterId>): void {
     const known = [...this.relatedRouterIds, ...this.#lines.keys(), ...this.#borrowers.keys(), ...this.#retries.keys()]
     for (const routerId of new Set(known)) if (!living.has(routerId)) this.#declareDead(routerId)

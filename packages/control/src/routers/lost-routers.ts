@@ -4,7 +4,7 @@ import { isSameSeat, type Seat } from './router-registry.ts'
 
 /** Of a router that we know from others only. */
 const NO_SEAT: Seat = { nodeId: '', worker: 0 }
-/** A router that others hear counts as alive for at most so many times `deadAfterMs`. */
+/** A router that others still reach counts as alive for at most this many times `deadAfterMs`. */
 const REACHABLE_FACTOR_MAX = 6
 /** A second opinion that takes longer comes too late. */
 export const OPINION_MS_MAX = 1_000
@@ -13,8 +13,8 @@ export interface LostRoutersOptions {
   readonly clock: LeaderClock
   readonly deadAfterMs: number
   /**
-   * Whether other routers hear one that we do not: a second opinion, asked for before a router that was attached here is
-   * given up. It may put that off, never hasten it.
+   * Asks whether other routers reach a lost router, before it is declared dead. Only for routers that were attached to
+   * this leader. The answer can delay the declaration, but never speed it up.
    */
   readonly isReachable?: (routerId: RouterId) => Promise<boolean>
   readonly onDead: (routerId: RouterId) => void
@@ -26,7 +26,7 @@ interface Lost {
   cancel: () => void
 }
 
-/** Routers that may be serving although we do not hear them. After a while, each of them counts as dead. */
+/** Routers that are not attached but may still be serving. Each is declared dead after a while. */
 export class LostRouters {
   readonly #options: LostRoutersOptions
   readonly #lost = new Map<RouterId, Lost>()
@@ -66,7 +66,7 @@ export class LostRouters {
     this.#lost.clear()
   }
 
-  /** Gives it up after `deadAfterMs`, unless others have said shortly before that they hear it: then again. */
+  /** Declares it dead after `deadAfterMs`. If others still reach it shortly before, the time starts again. */
   #watch(routerId: RouterId, lost: Lost, roundsLeft: number): void {
     const { clock, deadAfterMs, isReachable, onDead } = this.#options
     if (isReachable === undefined || !lost.wasAttached || roundsLeft === 1) {

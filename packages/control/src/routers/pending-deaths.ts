@@ -1,19 +1,19 @@
 import type { RouterId } from '@waiter/base'
 
 /**
- * Which dead routers not everybody knows to be dead. Slots that a router had leased may be lent to others, which go on
- * using them when it dies: they are free only when each surviving router has heard of the death, and with that has told
- * what it still runs on them.
+ * Deaths of routers that not all survivors have acknowledged. A dead router may have lent slots, and the borrowers keep
+ * using them. So its slots are free only when every survivor has acknowledged the death and reported what it still runs
+ * on them.
  */
 export class PendingDeaths {
-  /** By dead router: who has not acknowledged yet. */
+  /** For each dead router, the survivors that have not acknowledged yet. */
   readonly #waitingFor = new Map<RouterId, Set<RouterId>>()
 
   /**
-   * A router died; it need not hear of the death of others any more.
+   * A router died. It no longer has to acknowledge other deaths.
    *
-   * @param survivors who must hear of it
-   * @returns dead routers that nobody has to hear of any more
+   * @param survivors the routers that must acknowledge the death
+   * @returns dead routers whose death needs no more acknowledgements
    */
   begin(deadId: RouterId, survivors: readonly RouterId[]): readonly RouterId[] {
     this.#waitingFor.set(deadId, new Set(survivors))
@@ -27,7 +27,7 @@ export class PendingDeaths {
     return done
   }
 
-  /** @returns true when that was the last one to hear of it */
+  /** @returns true if this was the last missing acknowledgement */
   acknowledge(deadId: RouterId, survivorId: RouterId): boolean {
     const waitingFor = this.#waitingFor.get(deadId)
     if (!waitingFor?.delete(survivorId) || waitingFor.size > 0) return false
@@ -35,12 +35,12 @@ export class PendingDeaths {
     return true
   }
 
-  /** Not everybody has heard yet that it is dead. */
+  /** Some router has not acknowledged its death yet. */
   isPending(routerId: RouterId): boolean {
     return this.#waitingFor.has(routerId)
   }
 
-  /** Deaths that a router has not heard of: it must be told again when it comes back. */
+  /** Deaths that a router has not acknowledged. They are sent again when it returns. */
   unacknowledgedBy(survivorId: RouterId): readonly RouterId[] {
     return [...this.#waitingFor].filter(([, waitingFor]) => waitingFor.has(survivorId)).map(([deadId]) => deadId)
   }

@@ -9,7 +9,7 @@ export interface LeaderQuestions {
   'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
 }
 
-/** Whether any attached router hears another one by gossip. Never rejects: without an answer, nobody does. */
+/** Whether any attached router reaches this one by gossip. Never rejects: no answer means false. */
 export async function isReachableByOthers(
   routerId: RouterId,
   questions: RouterQuestions,

@@ -10,7 +10,7 @@ import type { RouterQuestions } from './router-questions.ts'
 import { isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
 import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
 
-/** Which routers there are: they attach, drain, get lost, come back, and are given up. */
+/** Tracks routers as they attach, drain, get lost, return, and are declared dead. */
 export class RouterLifecycle implements SessionSource {
   readonly #state: LeaderState
   readonly #subscriptions: Subscriptions
@@ -32,13 +32,14 @@ export class RouterLifecycle implements SessionSource {
       clock,
       deadAfterMs: settings.routerDeadAfterMs,
       isReachable: routerId => isReachableByOthers(routerId, questions, sessions.values()),
-      // Only who leads may say that somebody is dead: the store tells. Until then, the router can come back.
+      // Only the current leader may declare a death, and the write to the store proves that. Until then the router can
+      // return.
       onDead: routerId => this.#registry.markDead(routerId, () => this.#declareDead(routerId)),
     })
     this.#registry = new RouterRegistry({ store, own: host ?? { hostId: '', startId: '' }, term, clock, log })
   }
 
-  /** Routers that may be serving although nobody hears them here. */
+  /** Routers that may be serving although they are not attached. */
   get lostIds(): Iterable<RouterId> {
     return this.#lost.ids
   }
@@ -67,7 +68,7 @@ export class RouterLifecycle implements SessionSource {
     return { leases: leasesOf(service, routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
   }
 
-  /** Routers that attached to an earlier leader may serve from what it assigned: they are heard first, or given up. */
+  /** Routers of an earlier leader may still use its assignments. They must attach or be declared dead first. */
   async expectEarlier(signal: AbortSignal): Promise<void> {
     for (const router of await this.#registry.takeOver(signal)) {
       const isHere = [...this.#state.sessions.values()].some(session => isSameSeat(session, router))
@@ -102,8 +103,8 @@ export class RouterLifecycle implements SessionSource {
     // Deposed, and not replaced yet: nobody would ever close this session.
     if (this.#state.isStopped) throw notLeader('')
     const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
-    // What others have lent it counts as free for those who have heard of its death, and not for the others: as long as they
-    // differ, nothing that it hears here could be right for both. It goes on with what it has, and comes again.
+    // Until all routers have acknowledged its death, they disagree about which of the slots lent to it are free. No
+    // assignment could be right for all of them, so the router keeps what it has and retries.
     if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
     const former = this.#state.sessions.get(routerId)
     if (former !== undefined) this.#close(former)
@@ -179,7 +180,7 @@ export class RouterLifecycle implements SessionSource {
     this.#questions.left(session)
   }
 
-  /** It is here, or waited for, or given up already. */
+  /** It is attached, lost, or already declared dead. */
   #isKnown(routerId: RouterId): boolean {
     return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#deaths.isPending(routerId)
   }

@@ -51,7 +51,7 @@ interface SeatRecord {
   readonly start: string
   /** Of the leader that wrote it; absent: older than that. No leader touches what a later one wrote. */
   readonly term?: Term
-  /** Others are being told that it is dead. What it has is its own as long as the record is there. */
+  /** Its death is being announced. It keeps its slots as long as the record exists. */
   readonly 'given-up'?: true
 }
 
@@ -74,9 +74,9 @@ interface Wanted {
 }
 
 /**
- * Which routers may have slots, in the store: whom a new leader hears before it gives anything away, and whose word it
- * takes. So a router is written down before it is told of any slots, and struck off before others get what it had
- * (decision 14). A later leader writes its term on all of it: what a former one still wants to write comes too late.
+ * Records in the store which routers may hold slots. A new leader waits for these routers before it assigns slots, and
+ * trusts only their reports. So a router is registered before it gets slots, and removed before others get them
+ * (decision 14). A new leader writes its term into all records, so late writes of an earlier leader fail.
  */
 export class RouterRegistry {
   readonly #options: RouterRegistryOptions
@@ -108,12 +108,15 @@ export class RouterRegistry {
         await new Promise<void>(resolve => clock.schedule(STORE_RETRY_MS, resolve))
       }
     }
-    // A later leader leads; what this one does counts no more, and it will hear of that.
+    // There is a later leader. This one's writes no longer count, and it will be deposed.
     if (!signal.aborted) await new Promise(resolve => signal.addEventListener('abort', resolve, { once: true }))
     return []
   }
 
-  /** @param onRegistered called, at once if possible, when the store has it; not if it is given up, or replaced, before */
+  /**
+   * @param onRegistered called, at once if possible, when the store has it; not if it is declared dead or replaced
+   * first
+   */
   register(router: RegisteredRouter & Partial<HostStart>, onRegistered: () => void): void {
     const { routerId, nodeId, worker, hostId, startId } = router
     const { own, term } = this.#options

@@ -6,11 +6,12 @@ import type { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 
 /**
- * Knows which routers follow which services: are told of them and have a share of their slots (rules H1 and H2, L10 to
- * L12). With a few routers, all follow everything; with many, what a service costs must not grow with their number.
+ * Tracks which routers follow which services. A subscriber gets the service's state and a share of its slots (rules H1,
+ * H2 and L10 to L12). A few routers all follow everything. With many, the cost of a service must not grow with their
+ * number.
  */
 export class Subscriptions {
-  /** Routers that an earlier leader had, and that have not been heard. */
+  /** Routers of an earlier leader that have not attached yet. */
   readonly expected: ExpectedRouters = new ExpectedRouters()
   readonly #state: LeaderState
   /** Routers that have attached, or are expected to, and are not dead. */
@@ -20,7 +21,7 @@ export class Subscriptions {
     this.#state = state
   }
 
-  /** A router lives, and may use what runs; this leader has not heard it. */
+  /** Notes a live router that may use running instances but has not attached. */
   expect(routerId: RouterId): void {
     this.expected.expect(routerId)
     this.#join(routerId)
@@ -32,8 +33,7 @@ export class Subscriptions {
   }
 
   /**
-   * A router attached, perhaps again: it says what it works from. What it does not mention, it does not have. After this,
-   * it can be told what it follows.
+   * A router has attached, perhaps again, and reports all the slots that it has. After this it can get assignments.
    */
   attached(session: RouterSession, beliefs: readonly ServiceBeliefRow[]): void {
     const { services } = this.#state

@@ -32,7 +32,7 @@ export function callUnary<Response>(
   })
 }
 
-/** Somebody else leads, or nobody does: nothing has happened. */
+/** This node is not the leader. The call had no effect. */
 export function notLeader(leaderId: string): WaiterError {
   const who = leaderId === '' ? 'no leader is known at present' : `${leaderId} leads`
   return new WaiterError(`this control node does not lead; ${who}`, {
@@ -60,7 +60,7 @@ const UNREACHABLE: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.DEA
 
 /** Rebuilds the failure that the far side described. */
 export function fromServiceError(error: ServiceError): WaiterError {
-  // A refused proof of membership is a matter between nodes: whoever asked has done nothing wrong, and may ask again.
+  // A refused proof is a problem between nodes. The client is not at fault, and may retry.
   const isUnreachable = error.code !== undefined && UNREACHABLE.has(error.code)
   const [, code, message] = /^(WTR_[A-Z_]+): (.*)$/s.exec(error.details ?? '') ?? []
   if (code !== undefined && message !== undefined)
@@ -78,7 +78,7 @@ export function fromServiceError(error: ServiceError): WaiterError {
   })
 }
 
-/** Who is to blame is said by the far side; an error that says nothing is nobody's request. */
+/** The remote side says whose fault it is. An error without that information is not the request's fault. */
 function statusOf(error: ServiceError): number {
   const given = Number(error.metadata?.get(STATUS_KEY)[0])
   return Number.isInteger(given) && given >= 400 && given < 600 ? given : 500

@@ -7,7 +7,7 @@ import { RPC_MESSAGE_BYTES_MAX } from './rpc-server.ts'
 /** So much may be under way to a client at once: HTTP/2's default of 64 KiB lets a busy leader send that much per turn. */
 const WINDOW_BYTES = 1024 * 1024
 
-/** Who is asked answers such a call at once. It may be busy, but not for so long. */
+/** Such a call is answered at once. Even a busy process does not take this long. */
 const GREETING_MS_MAX = 10_000
 
 /** Options of every client that talks to another node: proofs, limits, quick reconnects. */
@@ -23,17 +23,18 @@ export function channelOptions(auth: NodeAuth): ClientOptions {
     // A host that is up answers at once. Linux repeats a lost SYN after 1, 3, 7, 15 … seconds: with a new attempt every 3 s, one that
     // comes back is found soon, however long it was away.
     [ACCEPT_MS_MAX]: 3_000,
-    // A busy process needs some turns for TLS and HTTP/2; one that hangs is given up before its host could have started again.
+    // A busy process needs some turns for TLS and HTTP/2; one that hangs is dropped before its host could have started
+    // again.
     [HANDSHAKE_MS_MAX]: 6_000,
     // A restarted control process should be found at once, not after gRPC's default back-off of up to two minutes.
     'grpc.initial_reconnect_backoff_ms': 50,
     'grpc.max_reconnect_backoff_ms': 1_000,
-    // A host that was gone and is back knows nothing of the connection: it must have been given up by then.
+    // A host that was gone and is back knows nothing of the connection, so it must be closed by then.
     'grpc.keepalive_time_ms': 2_000,
     'grpc.keepalive_timeout_ms': 4_000,
     // A host that is advertised by name may move: its name is looked up again when the connection is lost.
     'grpc.dns_min_time_between_resolutions_ms': 1_000,
-    // Else whoever owns the zone could set time limits and retries, by a TXT record.
+    // Otherwise the owner of the DNS zone could set time limits and retries, by a TXT record.
     'grpc.service_config_disable_resolution': 1,
   }
 }

@@ -5,7 +5,9 @@ import { RouterServiceClient } from '../generated/waiter/v1/router.ts'
 import { channelOptions } from './channel-options.ts'
 import type { NodeAuth } from './node-auth.ts'
 
-/** Makes clients of what other processes offer. Nothing connects before its first call; whoever asks for one closes it. */
+/**
+ * Makes clients of what other processes offer. Nothing connects before its first call; the caller closes each client.
+ */
 export interface RpcClients {
   cluster(address: string): ClusterServiceClient
   coordinator(address: string): CoordinatorServiceClient

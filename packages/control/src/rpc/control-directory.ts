@@ -61,7 +61,7 @@ export class ControlDirectory implements ControlLocator {
     const leader = this.#known?.address
     if (leader !== undefined && this.#watches.get(leader)?.isUp) return leader
     for (const [address, watch] of this.#watches) if (watch.isUp) return address
-    // Nobody answers: whoever is asked says so.
+    // No node is reachable. Any address will do, because the call reports the failure.
     const [first] = this.#watches.keys()
     return leader ?? first ?? ''
   }

@@ -4,7 +4,7 @@ export interface ControlLocator {
   leader(): string | undefined
   /** Of whom to ask when any control node will do: the leader if it is reachable, else another that is. */
   any(): string
-  /** Whether somebody else may lead after this one. */
+  /** Whether another node may lead after this one. */
   readonly hasOthers: boolean
   /** Calls the listener when another one leads. @returns what ends that */
   onLeader(listener: () => void): () => void

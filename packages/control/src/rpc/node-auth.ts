@@ -50,13 +50,13 @@ export interface NodeTls {
 export interface NodeAuthOptions {
   /** Shared by all nodes of a cluster, at least 16 characters each. The first makes proofs, all are accepted. */
   readonly secrets: readonly string[]
-  /** Who we are. */
+  /** The identity of this caller. */
   readonly nodeId: string
   readonly tls?: NodeTls | undefined
   readonly clocks?: Clocks
 }
 
-/** Who calls has shown already that it has the secret. */
+/** The caller has shown already that it has the secret. */
 function describeSkew(skewMs: number): string {
   const MS_PER_S = 1_000
   const seconds = Math.round(Math.abs(skewMs) / MS_PER_S)

@@ -17,8 +17,8 @@ interface FarEnd {
 }
 
 /**
- * Connections that have not made a call with a proof of membership yet. Whoever holds them may be a stranger, or a host that has died
- * meanwhile: they are few, and end soon.
+ * Connections that have not made a call with a proof of membership yet. They may come from an attacker or a dead host,
+ * so their number and lifetime are limited.
  */
 export class PendingConnections {
   readonly #limits: PendingLimits

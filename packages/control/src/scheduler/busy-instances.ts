@@ -3,9 +3,9 @@ import { decideBusy } from '@waiter/scaling'
 import type { InstanceRecord, Scheduler } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** The scheduler hears again that an instance is busy when that lasts so much longer than it knows, */
+/** A busy instance is reported again when its busy time has grown by this much. */
 const NEWS_MS = 1_000
-/** and after so long in any case: what it was told may have been lost. */
+/** It is also reported again after this long, because a report may be lost. */
 const AGAIN_MS = 5_000
 
 interface Sent {
@@ -22,7 +22,7 @@ const NOTHING: Sent = { untilMs: 0, atMs: 0 }
  */
 export class BusyInstances {
   readonly #scheduler: Scheduler
-  /** Instances whose latest health check was not answered in time, and what the scheduler was told of each. */
+  /** Instances whose latest health check was not answered in time, and the last report about each. */
   readonly #silent = new Map<ServiceId, Map<InstanceId, Sent>>()
 
   constructor(scheduler: Scheduler) {

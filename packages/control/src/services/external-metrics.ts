@@ -8,7 +8,7 @@ export function applyExternalMetrics(service: ManagedService, row: ExternalMetri
   const record = service.instances.get(row.instanceId)
   if (record === undefined || isEnded(record)) return false
   const before = service.externalMetrics.get(row.instanceId)
-  // What is from the future was said before somebody set the clock back: all that comes now is newer.
+  // A report from the future was made before the clock was set back. Any current one is newer.
   const known = before !== undefined && before.updatedAtMs <= clocks.wallMs() ? before : undefined
   if (known !== undefined && known.updatedAtMs >= row.updatedAtMs) return false
   const lastRequestMs = Math.max(row.lastRequestMs, known?.lastRequestMs ?? 0)

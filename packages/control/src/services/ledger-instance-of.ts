@@ -3,7 +3,7 @@ import type { TrackedInstance } from './tracked-instance.ts'
 
 /** An instance as its slots are shared out; what the ledger knows already is given again, so that there is one of it. */
 export function ledgerInstanceOf(
-  // Routers hear the same start from every leader.
+  // Routers get the same start time from every leader.
   { instanceId, host, port, reported: { startedAtMs } }: TrackedInstance,
   facts: {
     readonly slots: number

@@ -6,7 +6,7 @@ import type { Subscribers } from './subscribers.ts'
 const HOLDERS_FLOOR_MS = 1_000
 const NOBODY: readonly RouterId[] = []
 
-/** Whom each router that follows a service was told to ask for slots (rules L10, P12). */
+/** The lenders that each subscriber of a service was given (rules L10, P12). */
 export class LenderLists {
   readonly #ledger: SlotLedger
   readonly #subscribers: Subscribers
@@ -40,7 +40,7 @@ export class LenderLists {
    * Looks which routers have slots, or will soon. Where very many have, nobody asks all of them anyway: they are looked at
    * once a second.
    *
-   * @returns routers that are to ask others than before, so that they must be told
+   * @returns the routers whose list has changed
    */
   observe(nowMs: Millis): readonly RouterId[] {
     const isDue = nowMs >= this.dueMs

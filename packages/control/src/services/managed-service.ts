@@ -60,7 +60,7 @@ export class ManagedService {
   readonly ledger: SlotLedger
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
-  /** Whom each router was told to ask for slots. */
+  /** The lenders that each router was given. */
   readonly lenders: LenderLists
   #instances = new Map<InstanceId, TrackedInstance>()
   readonly #removals = new Map<InstanceId, Removal>()
@@ -87,7 +87,7 @@ export class ManagedService {
   memory: unknown
   lastDecision: (ScaleDecision & { readonly atMs: Millis }) | undefined
   lastModifiedMs: Millis
-  /** When a request came or ended last, as this leader heard it; 0: none has. */
+  /** When this leader last learned that a request began or ended. 0 if none has. */
   lastUsedMs: Millis = 0
   /** What is known of its starts, as of the last review. */
   #starts: StartReview = NOTHING_KNOWN
@@ -109,7 +109,7 @@ export class ManagedService {
   readonly #unanswering = new Unanswering()
   readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
-  /** Grow with every change to the instances, and to anything that routers hear of; what follows is kept until then. */
+  /** These grow with each change of the instances, and of anything that routers get. Caches depend on them. */
   #instancesRevision = 0
   #revision = 0
   #reviewedRevision = -1
@@ -124,7 +124,7 @@ export class ManagedService {
   /** Resolves when the service is deleted. */
   readonly gone: Promise<void> = this.#gone.promise
 
-  /** @param expected routers that may use it from before and have not been heard; absent: it is new */
+  /** @param expected routers that may use it from before and have not attached; absent: it is new */
   constructor(definition: ServiceDefinition, nowMs: Millis, expected?: ExpectedRouters) {
     this.id = definition.id
     this.hash = hashText(definition.id)
@@ -156,7 +156,7 @@ export class ManagedService {
     return this.#removals
   }
 
-  /** Instances that somebody wants replaced. */
+  /** Instances that a user wants replaced. */
   get expireRequests(): ReadonlySet<InstanceId> {
     return this.#expireRequests
   }
@@ -212,7 +212,7 @@ export class ManagedService {
     this.#change()
   }
 
-  /** A figure that routers hear of changed. */
+  /** A figure that routers get has changed. */
   #changeFigures(): void {
     this.#revision += 1
   }
@@ -234,7 +234,7 @@ export class ManagedService {
     this.lastUsedMs = nowMs
   }
 
-  /** Requests that have begun on an instance, and those that have ended, as long as this leader has heard of them. */
+  /** Requests that have begun on an instance, and those that have ended, as reported to this leader. */
   progress(): { readonly begun: number; readonly ended: number } {
     const { total, outstanding, waiting } = this.usage()
     return { begun: total - waiting, ended: total - outstanding }
@@ -255,7 +255,7 @@ export class ManagedService {
     for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
   }
 
-  /** Takes one instance's news; `isFresh`: it was started under this leader, and nobody has heard of it from another. */
+  /** Takes an instance's latest record. `isFresh`: it started under this leader, and no other leader knows it. */
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh.add(record.instanceId)
     this.#follow(trackInstance(record, clocks, this.#instances.get(record.instanceId)), clocks)
@@ -329,8 +329,8 @@ export class ManagedService {
   }
 
   /**
-   * Other routers judge `max-queue-length` with what waits here: they hear of it while the queues together are at least
-   * half full, and once more when they are not any longer. @returns whether they must be told
+   * Routers need each other's queue lengths for `max-queue-length`. They get them while the queues together are at
+   * least half full, and once more afterwards. @returns whether to send them
    */
   observeWaiting(): boolean {
     const wasNearlyFull = this.#isQueueNearlyFull
@@ -419,7 +419,7 @@ export class ManagedService {
     this.ledger.setInstances(shared.map(rowOf))
   }
 
-  /** Looks for a reason why nothing comes up. @returns true when routers have something new to hear of the service */
+  /** Looks for a reason why instances do not start. @returns true if routers need a new summary */
   reviewProblem(config: DeploymentErrorConfig, nowMs: Millis): boolean {
     if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return false
     this.#reviewedRevision = this.#revision
@@ -455,7 +455,7 @@ export class ManagedService {
     return this.#starts.failing !== null
   }
 
-  /** When figures that have not been told yet may be, or time alone says something new. */
+  /** When a postponed summary is due, or the summary changes by time alone. */
   get nextPublishMs(): Millis {
     return this.#nextPublishMs
   }

@@ -5,11 +5,11 @@ export interface Removal {
   readonly reason: string
   readonly sinceMs: Millis
   isStopping: boolean
-  /** Somebody wants exactly this instance gone: returning load does not bring it back. */
+  /** A user wants exactly this instance gone: returning load does not bring it back. */
   readonly isFinal?: boolean
   /** Until then what runs there may go on; absent: as long as the settings say. */
   readonly drainUntilMs?: Millis
-  /** Routers have been told that its time is nearly over. */
+  /** Routers were notified that its drain time is nearly over. */
   isClosing?: boolean
   /** Stopped without a grace period. */
   readonly isHard?: boolean
@@ -22,7 +22,7 @@ export interface Deletion {
   readonly drainUntilMs: Millis
   /** A request that comes in time keeps the service. */
   readonly isRevocable: boolean
-  /** Routers have been told that its time is nearly over. */
+  /** Routers were notified that its drain time is nearly over. */
   isClosing?: boolean
   isStarted: boolean
 }

@@ -82,7 +82,7 @@ export class ServiceLoads {
     this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
     this.#waiting += row.waiting - (known?.waiting ?? 0)
     this.#total += row.total - (known?.total ?? 0)
-    // What is from the future was said before somebody set the clock back.
+    // A time in the future was reported before the clock was set back.
     this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
     if (known === undefined) this.#rows.set(routerId, rememberRow(row, nowMs))
     else updateRow(known, row, nowMs)

@@ -1,14 +1,14 @@
 import type { Millis, RouterId } from '@waiter/base'
 
-/** For so long after its last request at a router, the router is told of a service, and has a share of its slots. */
+/** A router follows a service for this long after its last request for it. */
 export const INTEREST_MS = 300_000
 
 /** Interest is noted again after this: routers report several times a second. */
 const INTEREST_STEP_MS = 1_000
 
 /**
- * Routers that are told of one service and take part in the distribution of its slots: its homes (`chooseHomes`), and
- * those at which it was asked for of late. Holds state; who acts on it is `Subscriptions`.
+ * The routers that follow one service: its homes (`chooseHomes`), and routers with recent requests for it. This class
+ * only holds state; `Subscriptions` acts on it.
  */
 export class Subscribers {
   #homes: readonly RouterId[] = []
@@ -23,7 +23,7 @@ export class Subscribers {
     return this.#homes
   }
 
-  /** When somebody may have lost interest. */
+  /** When the next subscription may expire. */
   get dueAtMs(): Millis {
     return this.#dueAtMs
   }

@@ -27,7 +27,7 @@ const SAMPLES_MAX = 512
 
 /**
  * One version on its way to take over from another: first it grows to the size that it needs, then it serves, on
- * probation. Holds state and asks the pure rules; whoever owns it acts.
+ * probation. Holds state and asks the pure rules; `SuccessionController` acts.
  */
 export class Succession {
   request: SuccessionRequest

@@ -9,7 +9,7 @@ type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
  * present, whatever becomes of wall clocks here and on other hosts.
  */
 export interface TrackedInstance extends InstanceRecord {
-  /** The times as its host told them, for people. */
+  /** The times as its host reported them, for display. */
   readonly reported: Times
 }
 

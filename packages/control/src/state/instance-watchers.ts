@@ -23,7 +23,7 @@ export interface InstanceWatcher {
 interface Watching {
   readonly watcher: InstanceWatcher
   readonly dirty: Set<ServiceId>
-  /** It has not been told everything once. */
+  /** It has not received the full list yet. */
   isNew: boolean
   isBlocked: boolean
 }

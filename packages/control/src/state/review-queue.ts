@@ -67,7 +67,7 @@ export class ReviewQueue<Service> {
     if (this.#isStopped) return
     const nowMs = this.#clock.nowMs()
     for (const service of this.#due.takeDue(nowMs)) this.#touched.add(service)
-    // Who is touched meanwhile is reviewed in the next turn; who is forgotten meanwhile, not at all.
+    // A service that is touched meanwhile is reviewed in the next turn. One that is forgotten meanwhile is skipped.
     const touched = firstOf(this.#touched, REVIEWS_PER_TURN_MAX)
     for (const service of touched)
       if (this.#touched.delete(service)) this.#due.set(service, this.#review(service, nowMs))

@@ -32,7 +32,7 @@ export interface SessionSource {
   readonly awaitedRouterIds: readonly RouterId[]
 }
 
-/** What a router was told of a service on this stream. */
+/** What was sent about a service on this stream. */
 interface SentService {
   definition: ServiceDefinition
   /** The oldest assignment version that it may work from, with the stream version that carried it. */
@@ -61,8 +61,8 @@ function sizeOf(service: ServiceAssignment | undefined): number {
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
 
 /**
- * One attached router. Remembers which services it has to be told about and tells it in batches: however many changes a
- * loop turn brings, each service travels once, and a router that reads slowly gets the newest state, not a backlog.
+ * One attached router. Changed services are sent in batches, each at most once per turn of the event loop. A router
+ * that reads slowly gets the newest state, not a backlog.
  */
 export class RouterSession {
   readonly routerId: RouterId
@@ -82,7 +82,7 @@ export class RouterSession {
   readonly #soon: (task: () => void) => void
   readonly #dirty = new Set<ServiceId>()
   readonly #sent = new Map<ServiceId, SentService>()
-  /** Routers that this one must hear of, those that are dead, and which of these travelled with which version. */
+  /** Peers and deaths that are still to be sent, and the stream version that carried each death. */
   readonly #freshPeers = new Set<RouterId>()
   readonly #deadPeers = new Set<RouterId>()
   #deathsSent: { readonly streamVersion: number; readonly routerId: RouterId }[] = []
@@ -105,7 +105,7 @@ export class RouterSession {
     readonly stream: SessionStream
     readonly source: SessionSource
     readonly term: Term
-    /** It may have been given up before, and work from what others have by now. */
+    /** It may have been declared dead earlier, and use slots that others hold by now. */
     readonly isUnregistered?: boolean
     /** Runs a task at the end of the turn. */
     readonly soon: (task: () => void) => void
@@ -124,13 +124,13 @@ export class RouterSession {
     this.#soon = options.soon
   }
 
-  /** The router must hear of this service (again). */
+  /** Queues the service for the next assignment. */
   markDirty(serviceId: ServiceId): void {
     this.#dirty.add(serviceId)
     this.#scheduleFlush()
   }
 
-  /** Another router came, or came back: whoever was told that it is dead has not heard of its next death. */
+  /** Another router has attached or returned. Acknowledging its earlier death does not count for its next one. */
   markPeer(routerId: RouterId): void {
     this.#deadPeers.delete(routerId)
     this.#deathsSent = this.#deathsSent.filter(sent => sent.routerId !== routerId)
@@ -174,7 +174,7 @@ export class RouterSession {
     this.#stream.write({ message: { $case: 'welcome', value: { term: this.#term, leaderId } } })
   }
 
-  /** The router may be told of slots. Sends the first, full assignment even when there is nothing to assign. */
+  /** The router may get slots from now on. Sends the first, full assignment even when there is nothing to assign. */
   allow(): void {
     this.#isAllowed = true
     this.#scheduleFlush()
@@ -224,7 +224,8 @@ export class RouterSession {
     if (this.#isClosed || !this.#hasNews) return
     this.#streamVersion += 1
     const services = this.#takeServices()
-    // Pieces are applied with the last one, which says what they are. Who understands none takes each by itself.
+    // Pieces are applied with the last one, which says what they are. A router that cannot join pieces applies each by
+    // itself.
     const moreFollows = this.#joinsPieces && this.#dirty.size > 0
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
     const value = { term: this.#term, version: this.#streamVersion, ...services, ...routers, moreFollows }
@@ -270,7 +271,7 @@ export class RouterSession {
   #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'moreFollows'> {
     const isFull = this.#isFull
     this.#isFull = false
-    // A stranger ends everything with the others first: whoever is not named is dead to it.
+    // An unregistered router must first close all its streams. It treats the routers that are not listed as dead.
     const isAlone = !this.#isIntroduced
     const known = !isAlone && (isFull || this.#freshPeers.size > 0) ? this.#source.peersOf(this.routerId) : []
     const peers = known.filter(peer => isFull || this.#freshPeers.has(peer.routerId))

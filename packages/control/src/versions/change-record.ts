@@ -9,7 +9,7 @@ export interface RecordChange<T> {
   readonly mirror: StoreMirror<T>
   readonly prefix: string
   readonly name: string
-  /** What is to be stored instead; undefined: nothing any more. Called again when somebody else was quicker. */
+  /** Returns the new value, or undefined to delete it. It is called again after a conflicting write. */
   readonly change: (stored: T | undefined) => T | undefined
 }
 

@@ -100,7 +100,7 @@ export class SuccessionController {
     const { token, version } = request
     succession.withdraw(reason)
     log.warn({ serviceId: service.id, predecessorId, token, version, code, reason }, 'withdrew a bad version')
-    // Whoever waits to be collected is wanted again.
+    // The predecessor is needed again, even if it was about to be deleted as unused.
     predecessor.revokeDeletion()
     this.#state.publish(service)
     this.#state.touch(predecessor)

@@ -25,7 +25,7 @@ import { RateLimit } from './rate-limit.ts'
 import { StreamClients } from './stream-clients.ts'
 import { StreamServer, type Traffic } from './stream-server.ts'
 
-/** Who gossips, where, and with whom. */
+/** The identity, address and seeds of a member. */
 export interface GossipNodeOptions {
   readonly id: MemberId
   /** Packets and streams share the port; 0 lets the system choose. */
@@ -34,7 +34,7 @@ export interface GossipNodeOptions {
   readonly advertisedHost?: string
   /** What all members share. The first seals, all open. */
   readonly secrets: readonly [string, ...string[]]
-  /** Members of differently named clusters do not hear each other, even with one secret. */
+  /** Members of differently named clusters ignore each other, even with one secret. */
   readonly cluster: string
   readonly seeds?: readonly Address[]
   readonly settings?: Partial<GossipSettings>
@@ -69,7 +69,7 @@ export interface GossipNodeStatus extends GossipStatus {
 const PACKETS_PER_SECOND_MAX = 2_000
 /** Ports are tried so often until one is free for packets and streams. */
 const PORT_TRIES = 20
-/** A name clash or the like is told about once in so long. */
+/** A name clash or the like is logged at most once in this time. */
 const COMPLAINT_GAP_MS = 60_000
 const TIMER_MS_MAX = 60_000
 /** Timers that are remembered for `loopDelayP99Ms`; an idle member has about four a second. */
@@ -151,8 +151,8 @@ export class GossipNode implements AsyncDisposable {
     this.#gossip = new Gossip({
       id: options.id,
       address: this.address,
-      // By the wall clock, so that this start counts for more than the one before. Had the clock been set back in between, this
-      // one would hear what is said of it, and go above that.
+      // By the wall clock, so that this start counts for more than the one before. Had the clock been set back in
+      // between, this one would receive the claims about it, and go above that.
       incarnation: Date.now(),
       random: createPrng(randomBytes(4).readUInt32LE()),
       nowMs: nowMs(),
@@ -212,7 +212,7 @@ export class GossipNode implements AsyncDisposable {
     }
   }
 
-  /** Says goodbye to the others; resolves when they had the chance to hear it. */
+  /** Says goodbye to the others; resolves when they had the chance to receive it. */
   async leave(): Promise<void> {
     if (this.#isStopped) return
     const left = Promise.withResolvers<void>()
@@ -275,7 +275,7 @@ export class GossipNode implements AsyncDisposable {
       what(this.#gossip, performance.now())
       this.#settle()
     } catch (error) {
-      // Whoever gossips can do without; nothing else may end because of it.
+      // The application works without gossip, so this failure must not end it.
       this.#options.log.error({ err: error }, 'a bug: gossip ends here')
       void this.stop()
       this.#options.onFailed?.()
@@ -351,7 +351,7 @@ export class GossipNode implements AsyncDisposable {
   }
 }
 
-/** Who does not answer is found out by the probes; whether a packet left says little. */
+/** Probes detect unreachable members. A successful send proves little. */
 function ignoreFailure(): void {}
 
 async function bindBoth(bind: GossipNodeOptions['bind'], server: StreamServer): Promise<Socket> {

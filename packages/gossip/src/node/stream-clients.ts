@@ -6,7 +6,7 @@ import type { ClusterKey } from './keys.ts'
 import { type AnswerFrame, BUFFERED_BYTES_MAX, PSK_CIPHERS, serveFrames, type Traffic } from './stream-server.ts'
 
 const CONNECT_MS_MAX = 2_000
-/** Who could not be reached is not tried again at once. */
+/** An unreachable peer is not retried at once. */
 const RETRY_AFTER_MS = 500
 /** Streams at a time; with more, what would open another one fails. */
 const STREAMS_MAX = 1_024

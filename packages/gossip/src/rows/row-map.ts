@@ -30,7 +30,7 @@ export class RowMap {
   readonly #rules: Rules
   readonly #own: Row
   readonly #rows = new Map<MemberId, Row>()
-  /** How often our own row had to start over because somebody knew a later one. */
+  /** How often our own row had to start over because a peer knew a later one. */
   ownRestarts = 0
 
   constructor(options: RowMapOptions) {
@@ -101,8 +101,8 @@ export class RowMap {
   }
 
   /**
-   * R3: somebody knows a later row of ours: an earlier life's. Ours goes on above it, by a random step: two lives that
-   * went above the same row must not meet in one generation.
+   * R3: a peer has a later row of ours, from an earlier process. Ours continues above it by a random step, so that two
+   * processes do not end up with the same generation.
    */
   noteOwn(position: RowPosition | undefined): boolean {
     if (position === undefined || !this.#rules.isLater(position, this.#own.position)) return false

@@ -65,7 +65,7 @@ export class RowSpreader {
     return effects
   }
 
-  /** D3: everything that somebody with this digest lacks. */
+  /** D3: everything that a peer with this digest lacks. */
   answer(peer: MemberId, digest: Digest, nowMs: number): StreamMessage[] {
     if (this.#rows.noteOwn(digest.get(this.#self))) this.isDirty = true
     this.#knownBy.set(peer, new Map(digest))
@@ -110,7 +110,7 @@ export class RowSpreader {
     return { kind: 'want', from: this.#self, digest: new Map([[owner, { generation: 0, version: 0 }]]) }
   }
 
-  /** What was sent there may be lost: it is told everything again when there is something to tell. */
+  /** What was sent to this peer may be lost. It gets everything again with the next change. */
   forget(peer: MemberId): void {
     this.#knownBy.delete(peer)
   }

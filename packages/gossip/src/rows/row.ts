@@ -18,7 +18,7 @@ export class Row {
   readonly owner: MemberId
   generation: number
   version = 0
-  /** Versions up to here can no longer be told apart: what was deleted before has been forgotten. */
+  /** Versions up to here can no longer be distinguished: what was deleted before has been forgotten. */
   #floor = 0
   #entries = new Map<string, Entry>()
   #bytes = 0
@@ -58,7 +58,7 @@ export class Row {
     return entry === undefined || entry.expiresAtMs <= nowMs ? undefined : entry.value
   }
 
-  /** Whether somebody may still read a value, if only because a clock is behind. */
+  /** Whether a member may still read a value, if only because a clock is behind. */
   has(key: string): boolean {
     return this.#entries.get(key)?.value !== undefined
   }
@@ -82,7 +82,7 @@ export class Row {
     return found
   }
 
-  /** R4: what somebody lacks who knows the row up to `known`. */
+  /** R4: what a peer lacks that knows the row up to `known`. */
   deltaSince(known: RowPosition | undefined, nowMs: number): RowDelta | undefined {
     const isSame = known?.generation === this.generation
     if (known !== undefined && known.generation > this.generation) return undefined
@@ -110,7 +110,7 @@ export class Row {
     for (const { key, value, version, ttlMs } of delta.entries) {
       const known = isSame ? previous.get(key) : undefined
       const heardMs = ttlMs === undefined ? Number.POSITIVE_INFINITY : nowMs + ttlMs
-      // R7: the same entry never lives longer because it was heard again.
+      // R7: the same entry never lives longer because it was received again.
       const expiresAtMs = known?.version === version ? Math.min(known.expiresAtMs, heardMs) : heardMs
       const absentSinceMs = value === undefined ? nowMs : undefined
       this.#put(key, { value, version, expiresAtMs, absentSinceMs })
@@ -125,7 +125,7 @@ export class Row {
       if (entry.value !== undefined && entry.expiresAtMs <= nowMs) {
         if (terms.isOwn) this.write(key, undefined, { nowMs })
         else this.#bytes -= entry.value.length
-        // The expiry stays, so that the entry cannot come back from somebody whose clock is behind (R7).
+        // The expiry stays, so that the entry cannot come back from a peer whose clock is behind (R7).
         if (!terms.isOwn) entry.value = undefined
       } else if (entry.absentSinceMs !== undefined && entry.absentSinceMs + terms.tombstoneMs <= nowMs) {
         this.#floor = Math.max(this.#floor, entry.version)

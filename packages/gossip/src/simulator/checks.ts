@@ -15,7 +15,7 @@ interface WrittenEntry {
 const CALM_MS = 15_000
 /** Lifetimes travel as what is left of them, so every hop, and every pause on the way, may add its delay. */
 const EXPIRY_SLACK_MS = 15_000
-/** Until nobody is told any more of a death that was declared at the last moment. */
+/** Until a death that was declared at the last moment is no longer spread. */
 const SETTLING_MS = 3_000
 
 /** What must hold after every input of every node. */

@@ -27,7 +27,7 @@ export interface SimNode {
   life: number
 }
 
-/** What a watcher of the group is told. */
+/** The events for a watcher of the group. */
 export interface GroupWatcher {
   onEffect?(node: SimNode, effect: Effect): void
   onInput?(node: SimNode): void
@@ -60,7 +60,7 @@ export class SimGroup {
   readonly #byAddress = new Map<Address, SimNode>()
   /** Packets of these directed links are lost; streams take another way. */
   readonly cutLinks: Set<string> = new Set<string>()
-  /** Nodes of different sides hear nothing of each other. */
+  /** Nodes of different sides cannot reach each other. */
   sideOf: ((node: SimNode) => number) | undefined
   lossRate: number
   nowMs = 0

@@ -66,7 +66,7 @@ function requireAgreement(group: SimGroup, checks: Checks): number {
   throw new Violation('agreement', `${limitMs} ms after everything was repaired ${disagreement(group)}`)
 }
 
-/** L2: when there is no news, nothing is told; and what was agreed on stays. */
+/** L2: when there is no news, nothing is sent; and what was agreed on stays. */
 function requireQuiet(group: SimGroup): void {
   group.runUntil(group.nowMs + QUIET_MS)
   const dispute = disagreement(group)

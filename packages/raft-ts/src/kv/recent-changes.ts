@@ -13,7 +13,7 @@ export type ChangesSince =
 export class RecentChanges {
   readonly #maxChanges: number
   #changes: KeyValueChange[] = []
-  /** Nothing at or below this version can be told any more. */
+  /** Changes at or below this version are no longer available. */
   #floor: number
 
   constructor(maxChanges: number, floor: number) {

@@ -71,7 +71,9 @@ export class AppliedMachine<R> {
     }
   }
 
-  /** All first members begin with the same state at index 1: who joins later is sent it, and learns who they were. */
+  /**
+   * All first members begin with the same state at index 1. A later member gets it, and so learns the first members.
+   */
   async bootstrap(members: readonly NodeId[] | undefined, term: number): Promise<void> {
     const { storage, machine } = this.#options
     const { hardState } = storage.reader.initialState()

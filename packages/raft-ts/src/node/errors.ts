@@ -15,7 +15,7 @@ export type RaftNodeErrorCode =
   | 'RAFT_DROPPED'
   /** Another leader's entry stands in the proposal's place: it did not happen. */
   | 'RAFT_OVERWRITTEN'
-  /** The deadline passed or the caller gave up. A proposal may still happen. */
+  /** The deadline passed or the caller cancelled. A proposal may still happen. */
   | 'RAFT_TIMEOUT'
   /** A snapshot covered the proposal's place before its result was known here. */
   | 'RAFT_OUTCOME_UNKNOWN'
@@ -37,7 +37,7 @@ export type Outcome = 'notHappened' | 'unknown'
 export interface RaftNodeErrorOptions {
   readonly code: RaftNodeErrorCode
   readonly outcome?: Outcome
-  /** Whom to ask instead; 0: nobody known. */
+  /** The node to ask instead. 0 if none is known. */
   readonly leader?: NodeId
   readonly cause?: unknown
   readonly details?: Readonly<Record<string, unknown>>

@@ -39,7 +39,7 @@ export interface RaftNodeMetrics {
   messagesSent: number
   messagesReceived: number
   peersUnreachable: number
-  /** Told that a peer's process had ended. */
+  /** How often a peer was reported as ended. */
   peersGone: number
   campaigns: number
   leaderChanges: number

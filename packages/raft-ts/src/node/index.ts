@@ -16,7 +16,7 @@
  * - Votes and acknowledgements leave after the sync of what they promise. A failed sync ends the node; nothing is tried
  *   again on the same file (rule D8).
  * - A torn last write is cut off at the next start, with a line in the log. Damage in what was durable stops the node
- *   with a message that names file and byte and says how to mend it.
+ *   with a message that names file and byte and says how to fix it.
  * - Every queue is bounded, every promise settles: by its result, its deadline, its signal or the node's end.
  *
  * ## What it asks for

@@ -65,7 +65,7 @@ export class ProposalQueue<R> {
     }
   }
 
-  /** An entry has been applied. `result` is computed only if somebody waits. */
+  /** An entry has been applied. `result` is computed only if a caller waits. */
   onApplied(entry: Entry, result: R): void {
     const waiting = this.#waiting.get(entry.index)
     if (waiting === undefined) return
@@ -96,7 +96,7 @@ export class ProposalQueue<R> {
       if (batch.length > 0 && (isChange || bytes + size > this.#limits.maxBatchBytes)) break
       taken++
       this.#queuedBytes -= size
-      // Whose caller has given up meanwhile is not proposed.
+      // A proposal whose caller has cancelled is skipped.
       if (queued.request.isSettled) continue
       batch.push(queued)
       bytes += size

@@ -21,8 +21,8 @@ export interface RaftNodeOptions<R> {
    */
   readonly bootstrap?: readonly NodeId[]
   /**
-   * The term that a new group begins in, the same on each of its first members; 1 unless given. For whoever uses terms to
-   * fence something that has seen terms of an earlier group.
+   * The term that a new group begins in, the same on each of its first members; 1 unless given. For applications that
+   * use terms to fence something that has seen terms of an earlier group.
    */
   readonly bootstrapTerm?: number
   /** How the protocol behaves; see `RaftOptions`. */
@@ -31,13 +31,13 @@ export interface RaftNodeOptions<R> {
   /** Unique for each start of this node, for ever; a random one unless given. */
   readonly incarnation?: string
   readonly limits?: Partial<RaftNodeLimits>
-  /** Told everything from the first moment on; `subscribe` comes too late for what happens while starting. */
+  /** Gets all events from the first moment on; `subscribe` comes too late for what happens while starting. */
   readonly onEvent?: (event: RaftNodeEvent) => void
 }
 
 /** The bounds of a node. */
 export interface RaftNodeLimits {
-  /** Callers that wait, whatever for; more are told to try again later. */
+  /** How many callers may wait. Further ones are refused and may retry. */
   readonly maxOpenRequests: number
   readonly maxQueuedProposals: number
   readonly maxQueuedBytes: number
@@ -60,9 +60,9 @@ export interface RaftNodeLimits {
   readonly trailingEntries: number
   /** Larger snapshots are refused. */
   readonly maxSnapshotBytes: number
-  /** A snapshot on its way is given up after this time. */
+  /** A snapshot on its way is aborted after this time. */
   readonly snapshotTimeoutMs: number
-  /** Also when no piece of it has moved for so long: who sends or takes it may be gone without a word. */
+  /** It is also aborted when no piece has moved for this long, because the peer may be gone. */
   readonly snapshotStallTimeoutMs: number
   /** How long `stop` waits for a write that does not come back. */
   readonly stopTimeoutMs: number

@@ -200,7 +200,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return this.#storage.snapshot?.index ?? 0
   }
 
-  /** Ends the node in order: what is being written is finished, everybody who waits is told, files and sockets close. */
+  /** Ends the node in order: what is being written is finished, waiting calls fail, files and sockets close. */
   stop(): Promise<void> {
     this.#stopping ??= this.#end(undefined)
     return this.#stopping

@@ -7,7 +7,7 @@ export interface RequestOptions {
   readonly signal?: AbortSignal
 }
 
-/** One promise somebody waits for. Settled once; later settling is ignored. */
+/** One promise that a caller waits for. Settled once; later settling is ignored. */
 export class Request<T> {
   readonly promise: Promise<T>
   readonly deadlineTick: number
@@ -78,7 +78,7 @@ export class Requests {
     return request
   }
 
-  /** One tick of time: whoever waited too long is told. */
+  /** Advances one tick, and fails the requests that have timed out. */
   tick(): void {
     this.#tick++
     for (const request of this.#open) {
@@ -86,7 +86,7 @@ export class Requests {
     }
   }
 
-  /** The node ends: everybody is told. */
+  /** The node ends, so all requests fail. */
   rejectAll(reasonOf: (request: OpenRequest) => RaftNodeError): void {
     for (const request of this.#open) request.reject(reasonOf(request))
   }

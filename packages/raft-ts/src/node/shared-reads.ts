@@ -56,7 +56,7 @@ export class SharedReads {
     return served
   }
 
-  /** Forgets rounds whose callers have all given up: an answer may never come. */
+  /** Forgets rounds whose callers have all cancelled: an answer may never come. */
   sweep(): void {
     for (const [readId, requests] of this.#asked) {
       if (requests.every(request => request.isSettled)) this.#asked.delete(readId)

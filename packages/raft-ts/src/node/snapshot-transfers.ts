@@ -8,7 +8,7 @@ import type { Transport } from './transport.ts'
 export interface TransferContext {
   readonly storage: LogStorage
   readonly transport: Transport
-  /** A transfer that takes longer is given up. */
+  /** A transfer that takes longer is aborted. */
   readonly timeoutTicks: number
   /** So is one in which nothing moves for so long: the other side may be gone without a word. */
   readonly stallTicks: number
@@ -103,7 +103,7 @@ export class SnapshotTransfers {
     return transfer
   }
 
-  // Notes every piece, and does not wait for one that never comes once the transfer has been given up.
+  // Notes every piece, and does not wait for one that never comes once the transfer has been aborted.
   async *#watched(chunks: AsyncIterable<SnapshotChunk>, transfer: Transfer): AsyncGenerator<SnapshotChunk> {
     const { signal } = transfer.abort
     const iterator = chunks[Symbol.asyncIterator]()

@@ -1,4 +1,4 @@
-/** Who makes time pass. Tests tick by hand. */
+/** The source of ticks. Tests tick by hand. */
 export interface Ticker {
   readonly tickMs: number
   /** Calls back once per tick until the returned function is called. */

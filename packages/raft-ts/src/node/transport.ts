@@ -19,10 +19,10 @@ export interface Transport {
   stop(): Promise<void>
 }
 
-/** Who is told what arrives. */
+/** The receiver of incoming messages. */
 export interface TransportHandler {
   onMessages(messages: readonly Message[]): void
-  /** Something sent to this peer was lost for certain. May be told many times. */
+  /** Something sent to this peer was lost for certain. May be called many times. */
   onUnreachable(peer: NodeId): void
   /**
    * The peer's process is gone for certain: it lost its connections, and its host, which is there, says that nobody listens.

@@ -49,7 +49,7 @@ export class Checker {
     return this.#ledger.lastIndex
   }
 
-  /** The term of what was committed at an index, whoever did it. */
+  /** The term of what was committed at an index, by any node. */
   committedTerm(index: LogIndex): number | undefined {
     return this.#ledger.term(index)
   }

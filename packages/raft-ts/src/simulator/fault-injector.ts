@@ -17,7 +17,7 @@ export class FaultInjector {
     for (const kind of world.profile.enabled) this.#repeat(kind, world.fork(`fault ${kind}`))
   }
 
-  /** Ends all faults: everything is repaired and everybody started. Who is paused wakes up in its time. */
+  /** Ends all faults: everything is repaired and all nodes are started. A paused node wakes up in its time. */
   heal(): void {
     this.#isStopped = true
     const world = this.#world

@@ -10,7 +10,7 @@ const READ_DEADLINE_MS = 10_000
 const POLL_MS = 50
 /** Long enough for a cut-off follower to have campaigned several times over. */
 const MESH_ELECTIONS = 6
-/** Told one after the other, for so many ticks each: several times an election time-out. */
+/** Nodes get the report one after the other, for so many ticks each: several times an election time-out. */
 const RUMOUR_VICTIMS = 2
 const RUMOUR_TICKS = 40
 
@@ -49,7 +49,7 @@ export class Healing {
     const { conf, hardState, lastIndex, applied } = status
     if (isJoint(conf) || applied !== lastIndex || hardState.commit !== lastIndex) return false
     const members = [...conf.voters, ...conf.learners]
-    // Whoever is not a member would be switched off by its operator, and must be: it may campaign for ever.
+    // A node that is not a member would be switched off by its operator, and must be: it may campaign for ever.
     for (const node of this.#world.upNodes()) if (!members.includes(node.id)) this.#world.crashNode(node)
     if (!this.#clients.every(client => client.isIdle)) return false
     return members.every(id => this.#isSettled(this.#world.nodes.get(id), leader))
@@ -132,7 +132,7 @@ export class Healing {
         this.#world.nodes.get(id)?.request(raw => raw.reportGone(leader.id))
         this.#runFor(tickMs)
       }
-      // It hears the leader again before the next one is told: two at once may be a majority.
+      // It reaches the leader again before the next node gets the report, because two may be a majority.
       this.#runFor(RUMOUR_TICKS * tickMs)
     }
     const after = this.#world.leader()

@@ -44,7 +44,7 @@ export class Oracle {
     else this.#versionByKey.set(command.key, change.version)
   }
 
-  /** A client was told that its write succeeded: it must never be lost. */
+  /** A client's write was acknowledged, so it must never be lost. */
   onAcknowledged(write: string, version: number): void {
     const effect = this.#effects.get(write)
     if (effect === undefined || effect.version !== version) {
@@ -53,7 +53,7 @@ export class Oracle {
     this.#acknowledged.push({ index: effect.index, write })
   }
 
-  /** A node was told which index makes a read linearizable. */
+  /** A node has learned which index makes a read linearizable. */
   onReadIndex(node: NodeId, index: LogIndex, floor: LogIndex): void {
     if (index >= floor) return
     throw new Violation('oracle', `node ${node} may read at ${index}, but ${floor} was committed when it was asked`)

@@ -26,7 +26,7 @@ const ATTEMPT_TIMEOUT_MS = 250
 const RETRY_MS = 40
 const MAX_ATTEMPTS = 20
 
-/** A client that does one thing at a time, retries what it may, and writes down what it was told. */
+/** A client that does one thing at a time, retries what it may, and records the results. */
 export class SimClient {
   readonly #world: World
   readonly #random: Prng

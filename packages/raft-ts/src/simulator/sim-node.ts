@@ -265,8 +265,8 @@ export class SimNode {
   }
 }
 
-// First members start from a snapshot at index 1: who joins later cannot be fed from the log alone, which does not say
-// who the first members were.
+// First members start from a snapshot at index 1: a node that joins later cannot be fed from the log alone, which does
+// not say who the first members were.
 function firstSnapshot(conf: ConfState): Snapshot {
   if (conf.voters.length === 0) return { index: 0, term: 0, conf, data: NO_DATA }
   const machine = new KeyValueMachine()

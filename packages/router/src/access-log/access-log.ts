@@ -81,7 +81,7 @@ export interface ProxiedEnding {
   /** What an instance did wrong, for example the rule that its answer breaks; absent when all went well. */
   readonly backendFailure?: string | undefined
   readonly errorClass: string | undefined
-  /** As the client was told it; absent when it was not gRPC. */
+  /** As sent to the client. Absent if the request was not gRPC. */
   readonly grpcStatus: string | undefined
   /** Absent when the token disables authentication. */
   readonly identity: LoggedIdentity | undefined

@@ -16,7 +16,7 @@ const QUEUE_CHUNKS_MAX = QUEUE_BYTES_MAX / CHUNK_BYTES
 const SPARES_MAX = 2
 /** After an error of the disk the next attempt waits so long. */
 const RETRY_MS = 1_000
-/** How often we look whether somebody moved the file away. */
+/** How often to check whether the file was moved away. */
 const IDENTITY_CHECK_MS = 5_000
 const NEWLINE = 0x0a
 /** Errors after which the open file is still the right one. */

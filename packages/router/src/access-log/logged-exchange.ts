@@ -1,7 +1,7 @@
 import type { Exchange, ForwardTarget, OwnResponse, RequestHead, StreamWriter } from '@waiter/proxy'
 import type { AccessLog, LoggedIdentity, MeantService, RequestType } from './access-log.ts'
 
-/** An exchange that Waiter answers itself: whoever answers it, and however it ends, there is one line in the log. */
+/** An exchange that Waiter answers itself. It gets exactly one line in the log, however it ends. */
 export class LoggedExchange implements Exchange {
   readonly #inner: Exchange
   readonly #log: AccessLog

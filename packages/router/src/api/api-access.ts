@@ -99,7 +99,7 @@ async function corsHeaders(pipeline: Pipeline, exchange: Exchange): Promise<read
   return verdict.isAllowed ? cors.answerHeaders(origin, true) : []
 }
 
-/** Browsers get a cookie, and whoever asks for one. */
+/** Browsers get a cookie, and so do clients that ask for one. */
 function cookiesFor(
   pipeline: Pipeline,
   exchange: Exchange,

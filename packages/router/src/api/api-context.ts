@@ -43,7 +43,7 @@ export interface ApiParts {
 export interface ApiBindings {
   readonly exchange: Exchange
   readonly context: RequestContext
-  /** Undefined where nobody was asked who he is. */
+  /** Undefined on paths without authentication. */
   readonly identity: Identity | undefined
   /** The principal of the authenticated user; empty when there is none. */
   readonly requester: string
@@ -73,7 +73,7 @@ export function leaderOf(parts: ApiParts): LeaderLink {
   throw new WaiterError('this router is still starting', { code: 'WTR_STARTING', status: 503, retryable: true })
 }
 
-/** What tokens call whoever asks. */
+/** The requester's user name, as tokens have it. */
 export function userOf(call: ApiCall): string {
   return call.env.identity?.user ?? ''
 }
@@ -89,7 +89,7 @@ export function mayLookInside(call: ApiCall, { options }: ApiParts, description:
 }
 
 /**
- * Whose eyes a service is seen with: administrators may name somebody else in `x-view-as-user`.
+ * The user whose view is shown. Administrators may name another user in `x-view-as-user`.
  *
  * @throws WaiterError WTR_FORBIDDEN (401) for others
  */

@@ -7,7 +7,7 @@ import type { AsyncTicket } from './async-tickets.ts'
 
 /** Routers answer within milliseconds, or they are not well. */
 const ASK_TIMEOUT_MS = 2_000
-/** However often a client asks how its work goes, whoever keeps the slot is looked for this often at most. */
+/** The router that holds the slot is looked up at most this often, however often the client polls. */
 const LOOK_INTERVAL_MS = 5_000
 /** Requests of which is remembered when that was. */
 const LOOKED_MAX = 10_000
@@ -31,13 +31,13 @@ export class AsyncFollowUp {
   /** The request is over: the router that keeps its slot gives it back. */
   onOver({ requestId }: AsyncTicket): void {
     if (this.#options.requests().complete(requestId)) return
-    // Whoever is not reached notices by itself, at its next look at the instance.
+    // An unreachable router finds out at its next check of the instance.
     this.#ask('async-complete', requestId).catch(error =>
       this.#options.log.info({ err: error, requestId }, 'could not tell that an asynchronous request is over'),
     )
   }
 
-  /** Its instance works: the slot must be kept by somebody, also when the router that accepted it is gone. */
+  /** The instance still works. Some router must hold the slot, even if the one that accepted the request is gone. */
   onWorking(ticket: AsyncTicket, request: Pick<AnsweredRequest, 'runtime' | 'base' | 'headers'>): void {
     const { requests, nowMs, log } = this.#options
     const { requestId } = ticket

@@ -119,7 +119,7 @@ export class AsyncRequests {
     return true
   }
 
-  /** A client was told that it is over. False: it is not held here. */
+  /** A client has seen the request end. False if this router does not hold its slot. */
   complete(requestId: string): boolean {
     const held = this.#held.get(requestId)
     if (held === undefined) return false

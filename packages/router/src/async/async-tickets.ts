@@ -17,7 +17,7 @@ export interface AsyncTicket {
   readonly acceptedAtMs: number
   readonly requestTimeoutMs: number
   readonly checkIntervalMs: number
-  /** Nobody is asked who he is: the token disables authentication. */
+  /** The token disables authentication. */
   readonly isOpen: boolean
   /** The token lets anybody permitted start its service. */
   readonly isPreauthorized: boolean

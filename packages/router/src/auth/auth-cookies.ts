@@ -56,7 +56,7 @@ export class AuthCookies {
     this.#options = options
   }
 
-  /** Who the cookie says it is; undefined without a valid one. */
+  /** The cookie's user. Undefined without a valid cookie. */
   read(cookieHeader: string | undefined): Known | undefined {
     if (cookieHeader === undefined) return undefined
     let tried = 0
@@ -71,7 +71,7 @@ export class AuthCookies {
     return undefined
   }
 
-  /** `set-cookie` fields for a user who has just proved who he is. */
+  /** `set-cookie` fields for a user who has just authenticated. */
   issue(
     { principal }: Pick<Identity, 'principal'>,
     proof: string,

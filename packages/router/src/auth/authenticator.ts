@@ -21,9 +21,9 @@ export interface Authenticator {
   readonly onlyPrincipal: string | null
   /** Request headers that carry the proof: they never reach a backend. */
   readonly privateHeaders: readonly string[]
-  /** Does this `authorization` hold a credential that would prove who somebody is? Then it must not reach a backend. */
+  /** Does this `authorization` hold a credential that would authenticate a user? Then it must not reach a backend. */
   holdsCredential(authorization: string): boolean
-  /** Who the request itself says it is from: counts before a cookie. Undefined: it says nothing of that. */
+  /** The user that the request itself names, which overrides a cookie. Undefined if it names none. */
   readShown?(exchange: Exchange): Authentication | undefined
   /**
    * Looks at the head only, and answers at once whenever it can: on the hot path it may cost no more than a map look-up.

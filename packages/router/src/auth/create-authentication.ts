@@ -14,7 +14,7 @@ import { RequestAuthentication } from './request-authentication.ts'
 import { createSealedBox } from './sealed-box.ts'
 import { createTrustedHeader } from './trusted-header.ts'
 
-/** How users are told apart, as configured. */
+/** How users are authenticated, as configured. */
 export type AuthenticatorSpec =
   | { readonly kind: 'one-user'; readonly principal: string }
   | { readonly kind: 'api-keys'; readonly keys: readonly ApiKey[] }
@@ -24,7 +24,7 @@ export type AuthenticatorSpec =
 
 export interface AuthenticationSettings {
   readonly authenticator: AuthenticatorSpec
-  /** Who everybody is with `one-user`; his logins end when that ends. */
+  /** The single user of `one-user`. This user's logins end when the mode is changed. */
   readonly oneUser?: string | undefined
   /** Whose web tokens are believed beside; not with one user. */
   readonly identityProvider?: IdentityProviderSettings | undefined

@@ -4,7 +4,7 @@ import type { AuthenticatorSpec } from './create-authentication.ts'
 /** What a login cookie says of its origin. */
 export interface Login {
   readonly principal: string
-  /** With what the user proved who he is; undefined: release ea603dc gave the cookie. */
+  /** How the user authenticated; undefined: release ea603dc gave the cookie. */
   readonly proof: string | undefined
   readonly hasWebToken: boolean
 }
@@ -22,7 +22,7 @@ export interface LoginTestOptions {
   readonly authenticator: AuthenticatorSpec
   /** Can people log in at an identity provider? */
   readonly hasOpenId: boolean
-  /** Who everybody is, or was, with one user. */
+  /** The current or former single user of `one-user`. */
   readonly oneUser: string | undefined
   readonly entitlements: Pick<Entitlements, 'mayAdminister'>
 }
@@ -34,7 +34,7 @@ export function createLoginTest(options: LoginTestOptions): (login: Login) => bo
   const proofs = new Set(keys.map(({ principal, sha256 }) => `${keyProof(sha256)} ${principal}`))
   const holders = new Set(keys.map(({ principal }) => principal))
 
-  /** Nobody knows how such a cookie was come by: when everybody was one user, anybody got his. */
+  /** The origin of such a cookie is unknown: with `one-user`, every client got that user's cookie. */
   const isSafeWithoutProof = ({ principal, hasWebToken }: Login): boolean => {
     if (hasWebToken) return hasOpenId
     if (principal === oneUser || entitlements.mayAdminister(principal)) return false

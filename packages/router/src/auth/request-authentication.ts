@@ -59,7 +59,7 @@ export class RequestAuthentication {
     return typeof holds === 'boolean' ? choose(holds) : holds.then(choose)
   }
 
-  /** A cookie may be of whoever used the browser before. */
+  /** A cookie may belong to an earlier user of the browser. */
   #readShown(exchange: Exchange, byCookie: Known): Authentication {
     const shown = this.#authenticator.readShown?.(exchange)
     const isSame = shown?.kind === 'known' && shown.identity.principal === byCookie.identity.principal
@@ -67,7 +67,7 @@ export class RequestAuthentication {
   }
 
   /**
-   * Does this `authorization` hold a credential that Waiter would take, from whoever shows it, on any of its hosts? Then it
+   * Does this `authorization` hold a credential that Waiter would accept from any client on any of its hosts? Then it
    * must not reach a service.
    *
    * @param host to which it was sent
@@ -77,7 +77,7 @@ export class RequestAuthentication {
     return this.identityProvider?.ownTokens.isOurs(authorization, host) ?? false
   }
 
-  /** Who the request's cookie says it is. */
+  /** The user of the request's cookie. */
   byCookie(exchange: Exchange): Known | undefined {
     return bearerTokenOf(exchange.head.get('authorization')) === undefined ? this.#readCookie(exchange) : undefined
   }
@@ -105,7 +105,7 @@ export class RequestAuthentication {
       : this.identityProvider.authenticate({ exchange, headers, target, returnTo }, next)
   }
 
-  /** Cookies for whoever has just proved who he is; none for one who came with a cookie, or shows a token each time. */
+  /** Cookies for a user who has just authenticated. None if the request has a cookie or a bearer token. */
   cookiesFor(known: Known, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
     return known.proof === undefined ? [] : this.#cookies.issue(known.identity, known.proof, isHttps)
   }

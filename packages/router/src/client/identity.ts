@@ -1,21 +1,21 @@
 import { createUserNames } from '@waiter/services'
 import { toHeaderValue } from '../http/headers.ts'
 
-/** How somebody proved who he is. */
+/** How a user authenticated. */
 export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trusted-header' | 'jwt'
 
-/** Who a request comes from. One object serves all requests of the same proof. */
+/** The sender of a request. One object serves all requests of the same proof. */
 export interface Identity {
   /** The whole name, `alice@EXAMPLE.COM`. */
   readonly principal: string
-  /** What descriptions and tokens call him. */
+  /** The user name in descriptions and tokens. */
   readonly user: string
   readonly method: AuthenticationMethod
   /** Lines that tell a backend who it is. */
   readonly requestLines: string
 }
 
-/** @param webToken which the user proved himself with, now or at his login: backends get it, too */
+/** @param webToken the token of this request or of the login; backends get it too */
 export type IdentityFactory = (
   principal: string,
   method: AuthenticationMethod,
@@ -24,7 +24,7 @@ export type IdentityFactory = (
 
 /**
  * @param renderHeader of the proxy engine: the lines go to the wire as they are
- * @param nameOf what descriptions and tokens call somebody with a principal
+ * @param nameOf maps a principal to the user name in descriptions and tokens
  */
 export function createIdentityFactory(
   renderHeader: (name: string, value: string) => string,

@@ -7,7 +7,7 @@ import type { RouterGossip } from '../gossip/router-gossip.ts'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 
-/** While somebody waits for a service that this router has not heard of, the leader is asked for it this often. */
+/** While a client waits for a service that this router does not know, the leader is asked this often. */
 const FOLLOW_EVERY_MS = 1_000
 
 /** What a router knows that answers questions. */

@@ -15,15 +15,15 @@ export interface WatchedInstance {
   readonly record: InstanceRecord
 }
 
-/** What a watcher hears: at first all healthy instances, then those that came, changed or went. */
+/** What a watcher receives: at first all healthy instances, then those that came, changed or went. */
 export interface InstanceNews {
   readonly updated: readonly WatchedInstance[]
   readonly removed: readonly WatchedInstance[]
 }
 
 /**
- * Healthy instances of the whole cluster, followed for as long as somebody watches. When the leader changes, or the line
- * to it breaks, watchers hear nothing for a moment and then only what is different.
+ * Healthy instances of the whole cluster, followed for as long as a client watches. When the leader changes, or the
+ * line to it breaks, watchers get nothing for a moment and then only what is different.
  */
 export class InstanceWatch {
   readonly #leader: () => LeaderLink | undefined

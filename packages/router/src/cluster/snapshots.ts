@@ -10,7 +10,7 @@ import {
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'
 
-/** Everything that people have told the cluster; who its members are, and what runs, is not part of it. */
+/** The data that users have written. Members and running services are not part of it. */
 const PREFIXES: readonly string[] = Object.values(STORE_PREFIXES)
 
 /** Lines are written to the disk so many characters at a time. */
@@ -23,7 +23,7 @@ export interface TakenSnapshot {
   close(): Promise<void>
 }
 
-/** A copy of what the cluster keeps, all of one moment; it waits in `directory` for whoever fetches it, however slowly. */
+/** A consistent copy of the users' data. It is spooled in `directory`, so the client may read it slowly. */
 export async function takeSnapshot(
   store: KeyValueStore,
   header: { readonly cluster: string; readonly release: string },
@@ -58,7 +58,7 @@ export interface ReceivedSnapshot {
 }
 
 /**
- * Takes a snapshot file from whoever sends it. Nothing of it is used before all of it has come and is checked.
+ * Receives a snapshot file. Nothing of it is used before all of it has come and is checked.
  *
  * @param send calls its argument with each piece, and resolves after the last one
  * @throws WaiterError WTR_SNAPSHOT_CORRUPT, WTR_NO_SPACE, or whatever `send` is rejected with

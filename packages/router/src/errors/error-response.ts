@@ -3,10 +3,10 @@ import type { OwnResponse } from '@waiter/proxy'
 import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
 
-/** What a user is told when Waiter itself ends a request. */
+/** The error that a user gets when Waiter itself ends a request. */
 export interface RequestError {
   readonly status: number
-  /** A sentence: what, where, how to mend. */
+  /** A sentence that says what is wrong, where, and how to fix it. */
   readonly message: string
   /** What is known beyond the message, and what to do: people read it below the message, programs find it in the details. */
   readonly explanation?: string
@@ -55,7 +55,7 @@ const TITLES: Readonly<Record<string, string>> = {
   'waiter.CorsRequestForbidden': 'Cross-Origin Request Forbidden',
 }
 
-/** What somebody accepts who wants to read the answer. */
+/** What a client accepts if a person will read the response. */
 const PAGES = /application\/json|text\/html|text\/plain/
 
 type Format = 'json' | 'html' | 'text'

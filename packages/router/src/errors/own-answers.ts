@@ -8,7 +8,7 @@ import { type ErrorContext, type RequestError, renderRequestError } from './erro
 import { type Messages, withMessages } from './messages.ts'
 import type { SupportInfo } from './support-info.ts'
 
-/** Caches must know that pages of other origins may get another answer, whoever asked first. */
+/** Caches must know that pages of other origins may get another answer. */
 export const VARY: HeaderPair = ['vary', 'origin']
 
 /** What services may be asked with; the engine refuses CONNECT. */
@@ -89,7 +89,7 @@ export class OwnAnswers {
     const { head } = exchange
     const { tokens, onlyPrincipal, supportInfo } = this.#options
     const principal = context.identity?.principal ?? onlyPrincipal
-    // Whose a token is, is told to users only.
+    // Only authenticated users see the owner of a token.
     const owner = about.token === undefined || principal === null ? undefined : tokens.find(about.token)?.record.owner
     return {
       cid: context.cid,

@@ -5,7 +5,7 @@ type Details = Readonly<Record<string, unknown>>
 /** What a failed instance wrote: as private as its log files. */
 const OUTPUT = new Set(['stderr', 'stdout', 'start-output'])
 
-/** Why a service cannot start, for somebody who may look inside it, or not: then without what its instances wrote. */
+/** Why a service cannot start. The output of instances is only for users who may inspect the service. */
 export function visibleDetails(details: Details, isInsider: boolean): Details {
   if (isInsider) return details
   return Object.fromEntries(Object.entries(details).filter(([name]) => !OUTPUT.has(name)))

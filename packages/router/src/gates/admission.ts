@@ -50,7 +50,7 @@ export interface AdmissionOptions {
   readonly clientFacts: ClientFacts
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
-  /** Did the requester agree that the service runs as himself? The descriptor as it then is, or the answer. */
+  /** Checks the requester's consent. Returns the descriptor that runs as the requester, or the refusal. */
   readonly consent?: (visit: Visit, identity: Identity) => Descriptor | RequestError
   readonly interstitials: Interstitials
 }
@@ -62,9 +62,8 @@ const NO_PAGE: PageAdmission = { answerHeaders: NO_HEADERS }
 const NOBODY: Requester = { principal: undefined }
 
 /**
- * The gates before a service, in this order: maintenance, https redirect, authentication or its bypass,
- * cross-origin rules, descriptor with authorization, consent, interstitial. Answers at once, unless the
- * authenticator has to wait for somebody.
+ * The gates before a service, in this order: maintenance, https redirect, authentication or its bypass, cross-origin
+ * rules, descriptor with authorization, consent, interstitial. Answers at once, unless the authenticator has to wait.
  */
 export class AdmissionGates {
   readonly #options: AdmissionOptions

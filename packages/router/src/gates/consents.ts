@@ -29,7 +29,7 @@ export interface ConsentsOptions {
   readonly nowMs: () => number
 }
 
-/** Who agreed that a token's service runs as himself: kept in a sealed cookie of his own. */
+/** Users' consents that a service runs as them. Each user's consent is in a sealed cookie. */
 export class Consents {
   readonly #options: ConsentsOptions
 
@@ -37,7 +37,7 @@ export class Consents {
     this.#options = options
   }
 
-  /** The service as it runs as the requester, if he agreed; else the way to the page that asks him. */
+  /** The service that runs as the requester, or a redirect to the consent page. */
   judge = ({ exchange, selection }: Visit, identity: Identity): Descriptor | RequestError => {
     const resolution = selection.resolveFor({ principal: identity.principal, hasConsent: true })
     if (!resolution.ok) return requestErrorOf(resolution.error)

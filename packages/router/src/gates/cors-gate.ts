@@ -80,7 +80,7 @@ export class CorsGate {
     return { origin, scheme, authority: head.authority, path: head.path, method, rules, fetchSite }
   }
 
-  /** What would let the request through, for whoever may want that. */
+  /** Advice on how to allow the request. */
   #adviceFor(request: CorsRequest, isFormPost: boolean): Readonly<Record<string, unknown>> {
     const { kind } = this.#options.policy
     const rule = ruleFor(request)

@@ -17,9 +17,9 @@ export const FOREIGN_HOST: RequestError = {
   errorClass: 'waiter.CorsRequestForbidden',
 }
 
-/** Values of `sec-fetch-site` that only a browser on somebody else's page sends. */
+/** Values of `sec-fetch-site` that only a browser on a foreign page sends. */
 const FOREIGN_SITES: ReadonlySet<string> = new Set(['cross-site', 'same-site'])
-/** IPv4 and IPv6 as hosts: no name that somebody could let point here. */
+/** IPv4 and IPv6 addresses as hosts. Unlike names, an attacker cannot point them here. */
 const ADDRESS = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:.]+\])$/i
 
 export interface ForeignPagesOptions {
@@ -79,8 +79,8 @@ export class ForeignPages {
   }
 
   /**
-   * A page whose name was made to point here could read tokens as if it were ours: whoever names one that is not the
-   * host itself must have come by one of Waiter's own names, by an address, or by a token.
+   * A page whose name was made to point here could read tokens as if it were ours. So a request that names a token
+   * other than its host must have come by one of Waiter's own names, by an address, or by a token.
    */
   isForeignHost({ head }: Exchange): boolean {
     const { host } = head

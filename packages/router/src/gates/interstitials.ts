@@ -8,9 +8,9 @@ import { encodeTarget, targetOf } from '../http/own-targets.ts'
 
 export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
-/** Services whose start somebody watches; the oldest are forgotten, and their users wait without a page. */
+/** Services whose start a user watches; the oldest are forgotten, and their users wait without a page. */
 const SERVICES_MAX = 10_000
-/** A service that was given up this long ago is shown starting again. */
+/** A service whose page timed out this long ago is shown as starting again. */
 const FORGET_MS = 600_000
 const MS_PER_S = 1_000
 const SEE_OTHER = 303
@@ -61,7 +61,7 @@ export class Interstitials {
     }
   }
 
-  /** What becomes of the page of each service that somebody has waited for, for `/state`. */
+  /** What becomes of the page of each service that a user has waited for, for `/state`. */
   state(): { readonly isInitialized: boolean; readonly byService: Readonly<Record<string, string>> } {
     const byService = [...this.#starts.keys()].map(id => [id, this.#stateOf(id)] as const)
     return { isInitialized: this.#table.isInformed, byService: Object.fromEntries(byService) }

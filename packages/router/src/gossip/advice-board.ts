@@ -3,7 +3,7 @@ import type { MemberId, RowEntry } from '@waiter/gossip'
 import type { Accusation } from '@waiter/slots'
 import { EJECTED_PREFIX, parseObservation } from './row.ts'
 
-/** Of one router; what it says beyond that is not heard. */
+/** The limit for one router. Further entries are ignored. */
 const OBSERVATIONS_MAX = 256
 
 interface Received {
@@ -60,7 +60,7 @@ export class AdviceBoard {
     return found
   }
 
-  /** How many accusations there are, by whoever they are. */
+  /** The number of accusations by all routers. */
   get size(): number {
     let size = 0
     for (const received of this.#bySender.values()) size += received.size

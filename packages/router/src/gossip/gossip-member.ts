@@ -28,7 +28,7 @@ export interface GossipMember {
   status(): GossipMemberStatus
 }
 
-/** Somebody came, went, or is doubted. */
+/** A member joined, left, or is suspected. */
 export interface MemberChange {
   readonly id: MemberId
   readonly state: MemberState | 'reaped'

@@ -3,7 +3,7 @@ import { assertNever } from '@waiter/base'
 import type { MemberChange } from './gossip-member.ts'
 
 const WINDOW_MS = 60_000
-/** In one window; what is beyond is counted and told with the first line of a later one. */
+/** The limit for one window. Further lines are counted, and the next logged line has the count. */
 const LINES_MAX = 30
 
 /** Log lines about who comes and goes, few of them when many do. */

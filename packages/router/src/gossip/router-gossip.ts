@@ -22,11 +22,11 @@ import {
 } from './row.ts'
 
 export interface RouterGossipSettings {
-  /** How often the own load is told, when it has changed. */
+  /** How often the router publishes its load, if it has changed. */
   readonly loadIntervalMs: number
   /** Of so many services, those with the most to do. */
   readonly loadServicesMax: number
-  /** Tell which instances this router leaves alone, and hear it from others. */
+  /** Publish this router's ejections, and use those of others. */
   readonly sharesEjections: boolean
 }
 
@@ -43,9 +43,9 @@ export interface RouterGossipOptions {
 
 /** Instances that one row accuses; with more, the rest is kept to oneself. */
 const SHARED_MAX = 256
-/** An ejection that is over before the others hear of it is not worth telling. */
+/** An ejection that ends before it reaches the others is not published. */
 const SHARED_MS_MIN = 500
-/** The delay of the event loop is told every so many times that load is. */
+/** The delay of the event loop is published once in this many load intervals. */
 const LOOP_EVERY = 10
 /** Routers to look for when they do not gossip with us. */
 const SEEDS_MAX = 1_024
@@ -55,8 +55,8 @@ interface Shared {
 }
 
 /**
- * What a router tells the others of itself in its row, and does with what they tell: who is there, how much there is to
- * do, which instances fail. Advice and figures for people; a router without gossip serves as well.
+ * Publishes this router's row and reads the rows of others: members, load and failing instances. The data is only
+ * advice and statistics, so a router also works without gossip.
  */
 export class RouterGossip {
   readonly advice: AdviceBoard = new AdviceBoard()
@@ -66,7 +66,7 @@ export class RouterGossip {
   readonly #shared = new Map<ServiceId, ReadonlyMap<InstanceId, Shared>>()
   #sharedCount = 0
   #ejections = 0
-  /** Ejections that were not told: too many, or the row is full. */
+  /** Ejections that were not published: too many, or the row is full. */
   unshared = 0
   #about: AboutRouter | undefined
   #loads = new Set<ServiceId>()
@@ -100,7 +100,7 @@ export class RouterGossip {
     this.#timer.unref()
   }
 
-  /** It has no place any more: what others said does not hold, and nothing is told. */
+  /** The router has left the group. It drops the data of others and publishes nothing. */
   quit(): void {
     const ids = this.#member?.members().map(({ id }) => id) ?? []
     this.#member = undefined
@@ -114,7 +114,7 @@ export class RouterGossip {
     this.#member?.set(ABOUT_KEY, renderAbout(about))
   }
 
-  /** The leader says which routers there are: who is missing among the members is looked for there. */
+  /** Takes the leader's list of routers, and contacts those that are not members yet. */
   applyPeers({ isFull, peers, dead }: PeerChange): void {
     if (isFull) this.#seeds.clear()
     for (const { routerId, gossipAddress } of peers)

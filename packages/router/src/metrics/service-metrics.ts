@@ -2,7 +2,7 @@ import { LogHistogram } from './log-histogram.ts'
 import { Meter } from './meter.ts'
 
 const US_PER_MS = 1_000
-/** Statuses of one service that are told apart; a backend can send 500 different ones, and one counter each. */
+/** How many statuses get their own counter in one service. A backend can send 500 different ones. */
 const STATUSES_MAX = 64
 
 /** Errors that Waiter itself answers with for reasons of the service. */

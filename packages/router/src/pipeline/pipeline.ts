@@ -368,7 +368,7 @@ export class Pipeline {
     }
   }
 
-  /** @param authorization the client's, for the service; a promise when somebody has to verify it first */
+  /** @param authorization the client's, for the service; a promise if it must be verified first */
   #proxy(
     visit: Visit,
     admission: Admitted,
@@ -438,7 +438,7 @@ export class Pipeline {
     return plan
   }
 
-  /** May whoever sent a request look inside this service? */
+  /** May the sender of a request look inside this service? */
   #mayLookInside(identity: Identity | undefined, description: ServiceDescription): boolean {
     const principal = identity?.principal ?? this.authentication.onlyPrincipal
     return principal !== null && mayInspect(principal, description, this.#options.entitlements)

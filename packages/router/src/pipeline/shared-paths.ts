@@ -8,7 +8,9 @@ const CALLBACK_PATH = '/oidc/v1/callback'
 /** Paths of Waiter that applications often have as well. */
 const SHARED_PATHS: ReadonlySet<string> = new Set([TOKEN_PATH, '/service-id', '/app-name', CALLBACK_PATH])
 
-/** Who answers a request for a shared path on the host of a service; `body`: that depends on how its body begins. */
+/**
+ * Which side answers a request for a shared path on the host of a service; `body`: that depends on how its body begins.
+ */
 export type PathOwner = 'waiter' | 'application' | 'body'
 
 /** What a request for a shared path says of who should answer it. */

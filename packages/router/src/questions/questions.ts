@@ -18,7 +18,7 @@ export interface Questions extends LeaderQuestions {
   usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }
   /** Does this router keep the slot of this asynchronous request? */
   'async-held': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
-  /** The client of an asynchronous request was told that it is over; true: its slot was kept here. */
+  /** The client has seen an asynchronous request end. The answer is true if this router held its slot. */
   'async-complete': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
   /** The node's routers are about to go; every worker of the node says so. */
   drain: {

@@ -5,8 +5,8 @@ const PATIENCE_MS = 250
 const LOOK_EVERY_MS = 25
 
 /**
- * Goes on as soon as the leader has told how an instance of the service has failed, or has had the time to. When an instance is
- * killed for its memory, its connections are the first that tell of its end.
+ * Continues when the leader has reported why an instance failed, or after a short wait. If an instance is killed for
+ * its memory, its connections break before that report arrives.
  */
 export function afterFailureNews(
   { after }: Pick<RequestEnvironment, 'after'>,

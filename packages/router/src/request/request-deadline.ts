@@ -20,8 +20,8 @@ export function lateError(runtime: ServiceRuntime, timeouts: RequestTimeouts): R
 }
 
 /**
- * What a gRPC instance is told instead of the client's `grpc-timeout`: what is left of it. Undefined: the request did not
- * wait, so that the client's own words, in its own unit, say it best.
+ * The remaining time, which replaces the client's `grpc-timeout`. Undefined if the request did not wait: the header
+ * then stays as it is.
  */
 export function grpcTimeLeft(
   arrivedAtMs: number,

@@ -5,7 +5,7 @@ import type { KeyValueStore } from '@waiter/store'
 import { askRouters } from '../questions/questions.ts'
 import type { ServiceTable } from './service-table.ts'
 
-/** Descriptions that somebody asked for by `/service-id` and that perhaps never run; the oldest go. */
+/** Descriptions that users asked for by `/service-id` and that perhaps never run; the oldest go. */
 const REMEMBERED_MAX = 10_000
 /** Other routers answer at once or not at all. */
 const ASK_TIMEOUT_MS = 1_000
@@ -22,7 +22,7 @@ export interface KnownDescriptionsOptions {
 
 /**
  * Core descriptions by service id, for requests that name a service by `^SERVICE-ID#…`: of what this router knows, of
- * what runs anywhere, and of what somebody asked any router for a while ago. The store does not keep the latter: they
+ * what runs anywhere, and of what a user asked any router for a while ago. The store does not keep the latter: they
  * come in endless variety.
  */
 export class KnownDescriptions {

@@ -6,8 +6,9 @@ export interface OpenTunnel {
 }
 
 /**
- * The upgraded connections of one service on this router, by instance: a WebSocket would outlast the time that a removed
- * instance has, so that it is told before the instance is stopped. Bounded by the connections that there are.
+ * The upgraded connections of one service on this router, by instance: a WebSocket would outlast the time that a
+ * removed instance has, so it gets a close frame before the instance is stopped. Bounded by the connections that there
+ * are.
  */
 export class OpenTunnels {
   readonly #byInstance = new Map<InstanceId, Set<OpenTunnel>>()
@@ -17,7 +18,7 @@ export class OpenTunnels {
     const tunnels = this.#byInstance.get(instanceId) ?? new Set()
     this.#byInstance.set(instanceId, tunnels)
     tunnels.add(tunnel)
-    // Begun after everybody was told.
+    // It was opened after the others got their close frame.
     if (this.#closing.has(instanceId)) tunnel.closeTunnel()
   }
 

@@ -8,7 +8,7 @@ import {
 } from '@waiter/services'
 import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
 
-/** Two writers of one service's overrides meet rarely; who loses this often in a row is told to try again. */
+/** Writes of one service's overrides rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
 
 export interface OverrideServiceOptions {

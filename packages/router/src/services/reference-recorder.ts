@@ -2,7 +2,7 @@ import type { ServiceId } from '@waiter/base'
 import type { ReferenceRow } from '@waiter/control'
 import type { Descriptor } from '@waiter/services'
 
-/** References remembered as told; beyond that all are forgotten and told again when they are met. */
+/** How many sent references are remembered. Beyond that, all are forgotten and sent again on their next use. */
 const REFERENCES_MAX = 20_000
 
 /**
@@ -28,7 +28,7 @@ export class ReferenceRecorder {
     this.onNews()
   }
 
-  /** The service is gone, and what was recorded of it: it is told again if it comes back. */
+  /** The service and its records are gone. Its references are sent again if it returns. */
   forget(serviceId: ServiceId): void {
     this.#size -= this.#rowsByService.get(serviceId)?.size ?? 0
     this.#rowsByService.delete(serviceId)

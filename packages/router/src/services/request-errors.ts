@@ -149,7 +149,7 @@ function explanationOf(details: ServiceFailure['details']): string {
   return [details?.cause, details?.advice].filter(text => typeof text === 'string').join(' ')
 }
 
-/** What a user is told when no service was found. */
+/** The error for a request whose service was not found. */
 export function requestErrorOf(error: DescriptorError): RequestError {
   return {
     status: error.status,
@@ -168,7 +168,7 @@ export function maintenanceError({ token, owner, message }: Maintenance): {
   const details = { token, owner }
   return { ok: false, error: { kind: 'forbidden', status: 503, message, errorClass: 'waiter.Maintenance', details } }
 }
-/** Somebody has suspended the service. */
+/** The service is suspended. */
 export function suspendedError(runtime: ServiceRuntime, suspension: SuspensionRecord): RequestError {
   return {
     status: 503,

@@ -41,9 +41,9 @@ export const systemTime: RuntimeTime = {
   },
 }
 
-/** What the table that owns a runtime wants to hear. */
+/** The events that a runtime sends to its table. */
 export interface RuntimeListener {
-  /** A figure that the leader hears about changed. */
+  /** A figure of the load report has changed. */
   onLoadChange(runtime: ServiceRuntime): void
   /** A request ended on an instance that was taken away or shrunk. */
   onReducedUse(runtime: ServiceRuntime): void
@@ -105,13 +105,13 @@ export class ServiceRuntime implements SharedService {
   readonly metrics: ServiceMetrics
   readonly retries: RetryBudget
   readonly tunnels: OpenTunnels = new OpenTunnels()
-  /** Set while somebody has suspended the service: its requests are refused. */
+  /** Set while the service is suspended: its requests are refused. */
   suspension: SuspensionRecord | undefined
   definition: ServiceDefinition
   sourceTokens: readonly SourceToken[] = []
   summary: ServiceSummary | undefined
   lastRequestMs = 0
-  /** Lines that requests of this service carry to its backend; kept here for whoever renders them. */
+  /** Lines that requests of this service carry to its backend; cached here. */
   requestLines: { readonly identity: unknown; readonly isForwarding: boolean; readonly lines: string } | undefined
   /** Waiter's own for its backend, in Base64; kept like the lines. */
   credentials: string | undefined
@@ -161,7 +161,7 @@ export class ServiceRuntime implements SharedService {
     this.#listener.onLoadChange(this)
   }
 
-  /** Somebody asks how a request goes: the service is in use. */
+  /** A client polls an asynchronous request, so the service is in use. */
   touch(): void {
     this.lastRequestMs = this.#time.epochMs()
     this.#listener.onLoadChange(this)
@@ -306,14 +306,17 @@ export class ServiceRuntime implements SharedService {
   }
 
   /**
-   * Requests that were waiting got slots: the leader must hear that their instances are in use, or it takes them for idle
-   * and stops one.
+   * Requests that were waiting got slots: the leader must learn that their instances are in use, or it takes them for
+   * idle and stops one.
    */
   #tellOfGrants(waitingBefore: number): void {
     if (this.machine.waiting < waitingBefore) this.#listener.onLoadChange(this)
   }
 
-  /** Fails whoever waits if nothing comes up: only now, so that who can be served elsewhere had time to go there. */
+  /**
+   * Fails the waiting requests if no instance can start. This comes last, so that requests can move to another version
+   * first.
+   */
   failIfHopeless(): void {
     const problem = this.summary?.problem
     if (problem) this.machine.fail({ code: problem.key, message: problem.message, details: problem.details })

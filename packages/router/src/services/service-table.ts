@@ -37,7 +37,7 @@ export interface ServiceTableOptions {
   /** The service's last suspension or resumption. */
   readonly findSuspension?: (id: ServiceId) => SuspensionRecord | undefined
   readonly references: ReferenceRecorder
-  /** Successions that a new leader must hear of. */
+  /** Successions that a new leader must be sent. */
   readonly successions: () => readonly SuccessionRequest[]
 }
 
@@ -88,7 +88,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#exchange = exchange
   }
 
-  /** Lets it hear what other routers say of instances, and tell them; before that, and without, it does neither. */
+  /** Lets the table exchange ejections with other routers. Without this call it does not. */
   gossipThrough(gossip: TableGossip | undefined): void {
     this.#gossip = gossip
   }
@@ -126,7 +126,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   /**
-   * This process ends: whoever waits for an instance is told so, now and from now on.
+   * The process is stopping. Refuses the requests that wait for an instance, now and later.
    *
    * @param which `isHopelessOnly`: where an instance is assigned, its slots may still become free
    */
@@ -136,7 +136,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       if (!isHopelessOnly || runtime.leases.size === 0) runtime.refuseWaiting(reason)
   }
 
-  /** A request waits and no instance is assigned: the leader must hear of it at once. */
+  /** A request waits and no instance is assigned. Notifies the leader at once. */
   need(runtime: ServiceRuntime, sourceTokens: readonly SourceToken[]): void {
     const nowMs = this.#time.nowMs()
     if (runtime.sourceTokens === sourceTokens && nowMs < runtime.neededAtMs + NEED_REPEAT_MS) return
@@ -145,7 +145,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#link?.needService(runtime.definition, sourceTokens)
   }
 
-  /** The leader has told once what runs. */
+  /** The first full assignment has arrived. */
   get isInformed(): boolean {
     return this.#isInformed
   }
@@ -158,7 +158,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#link?.needService(definition, sourceTokens)
   }
 
-  /** What becomes of a service matters here, though it is not asked for: with many routers, not all hear of it unasked. */
+  /** Subscribes to a service without a request for it. With many routers, not all follow it by default. */
   follow(id: ServiceId): void {
     const nowMs = this.#time.nowMs()
     if (this.statusOf(id).exists) return
@@ -197,7 +197,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   applyAssignment(change: AssignmentChange): void {
     this.#isInformed ||= change.isFull
-    // The dead first: what they had borrowed serves our own. Not so when others may have got what we had, and we hear of it now.
+    // Apply deaths first, so that slots lent to dead routers serve our requests. A full assignment must come first
+    // instead, because it may take those slots away.
     if (!change.isFull) this.#applyPeers(change)
     const listed = new Set<ServiceId>()
     for (const service of change.upserts) {
@@ -237,7 +238,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#gossip?.applyPeers(peers)
   }
 
-  /** Somebody suspended or resumed a service. */
+  /** A service was suspended or resumed. */
   onSuspension(id: ServiceId): void {
     const runtime = this.#runtimes.get(id)
     if (runtime !== undefined) runtime.suspension = this.#suspensionOf(id)
@@ -352,8 +353,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)
     if (isReduced(runtime)) this.#reduced.add(runtime)
     runtime.neededAtMs = Number.NEGATIVE_INFINITY
-    // Whoever waits when the last instance (or the whole service) goes must be heard again. Not so while the first
-    // instance is still starting: the leader knows, it has just said so.
+    // If requests wait when the last instance or the service goes, the need is sent again. That is not necessary while
+    // the first instance still starts, because the leader knows of it.
     const isTakenAway = before.length > 0 || runtime.isRemoved
     if (isTakenAway && runtime.isNeeded) this.#link?.needService(runtime.definition, runtime.sourceTokens)
   }

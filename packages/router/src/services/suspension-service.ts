@@ -2,7 +2,7 @@ import { type ServiceId, WaiterError } from '@waiter/base'
 import { STORE_PREFIXES, type SuspensionRecord } from '@waiter/services'
 import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
 
-/** Two people who suspend the same service at once are rare; who loses this often in a row is told to try again. */
+/** Suspensions of one service rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
 
 export interface SuspensionServiceOptions {

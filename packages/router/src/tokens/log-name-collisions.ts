@@ -2,7 +2,7 @@ import type { Logger } from '@waiter/base'
 import { hostKey } from '@waiter/services'
 import type { TokenReplica } from './token-replica.ts'
 
-/** Hosts that are told of; whoever has more reads `/state/host-names`. */
+/** How many hosts are logged. `/state/host-names` shows the rest. */
 const LOGGED_MAX = 100
 
 /** Tells operators, once for each host, that it may mean tokens of several owners. Call it when all tokens are known. */

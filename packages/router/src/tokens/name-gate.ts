@@ -3,12 +3,12 @@ import type { KeyValueStore, Write } from '@waiter/store/port'
 
 /** Beside the tokens, for each host name: which tokens for it were created last. No part of snapshots. */
 const GATE_PREFIX = 'token-gates/'
-/** Routers hear of a new token within milliseconds: older ones they know without this. */
+/** Routers learn of a new token within milliseconds: older ones they know without this. */
 const NAMES_MAX = 8
 
 /**
- * What all who create tokens for one host name must change together with the token. So only one of them at a time succeeds, and
- * the next one sees what he created, whatever the watches have told until then.
+ * A record that every creation of a token for one host name must change together with the token. So only one succeeds
+ * at a time, and the next one sees its result even if watches lag.
  */
 export interface NameGate {
   /** Tokens that were created for this host lately, by anybody. */

@@ -18,7 +18,7 @@ export interface KnownToken {
   readonly version: Version
 }
 
-/** Hears of every change of a token: what was known before, and what is now. */
+/** Is called for every change of a token, with the old and the new value. */
 export type TokenListener = (name: string, before: KnownToken | undefined, after: KnownToken | undefined) => void
 
 /**
@@ -103,7 +103,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     })
   }
 
-  /** Grows with every change: whoever caches conclusions from tokens compares it. */
+  /** Grows with every change. Caches compare it to see whether they are outdated. */
   get generation(): number {
     return this.#generation
   }

@@ -33,8 +33,8 @@ export interface TokenFit {
 }
 
 /**
- * The text to store: as many former versions as fit, the newest ones. Who has more than the limit already can still change his
- * tokens, as long as they do not grow.
+ * The text to store: as many former versions as fit, the newest ones. An owner above the limit can still change tokens,
+ * as long as they do not grow.
  *
  * @throws WaiterError WTR_OWNER_FULL
  */

@@ -14,7 +14,7 @@ import { readNameGate } from './name-gate.ts'
 import { TOKEN_PREFIX, type TokenReplica } from './token-replica.ts'
 import { fitDeletedToken, fitLiveToken, renderToken, type TokenFit, withToken } from './token-room.ts'
 
-/** Two writers of one token meet rarely; who loses this often in a row is told to try again. */
+/** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
 /** A new token that a control node has failed to write is put to its successor, and to one more. */
 const FAILURES_MAX = 3

@@ -36,7 +36,7 @@ export interface ReferenceUpdate {
 
 export interface TokenWatcher {
   readonly query: TokenListingQuery
-  /** Who watches: what he may see depends on it. */
+  /** The watching user, which determines what is visible. */
   readonly requester: string
   send(message: TokenWatchMessage): void
 }
@@ -86,7 +86,7 @@ export class TokenWatchers {
         status: 503,
         retryable: true,
       })
-    // Those who were there before hear of pending changes as news; the new one sees them in its first message.
+    // Existing watchers get pending changes as events. The new one sees them in its first message.
     this.#flush()
     const records = [...this.#tokens.entries()].map(([name, { record }]): [string, TokenRecord] => [name, record])
     const object = renderTokenListing(records, watcher.query, this.#contextOf(watcher))

@@ -46,7 +46,7 @@ export interface Selected {
 /** A request's outcome of finding its service. */
 export type Resolution = Selected | { readonly ok: false; readonly error: DescriptorError }
 
-/** Who asks, and whether he agreed that what names no user runs as himself. */
+/** The requester, and whether they agreed that a service without a user runs as them. */
 export interface Requester {
   /** Undefined when the token disables authentication. */
   readonly principal: string | undefined

@@ -52,7 +52,7 @@ export class Rollout {
     if (updatedMs === undefined) return undefined
     const isSplit = splitOf(latest) !== undefined
     const periodSecs = fallbackPeriodSecs(latest, input)
-    // Who splits traffic has two versions that may serve, for as long as that is so.
+    // While a token splits traffic, two versions may serve.
     const untilMs = isSplit ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
     if (nowMs >= untilMs && !facts.isWithdrawn(latest)) return undefined
     const former = [...formerVersions(latest, input)]

@@ -7,7 +7,7 @@ const ANSWER_MS = 2_000
 const AGAIN_MS = 5_000
 /** Successions remembered, to tell a new leader of. */
 const SUCCESSIONS_MAX = 1_000
-/** A new leader hears of those that are at most so old: afterwards a version is not on probation any more. */
+/** A new leader is sent successions up to this age. Older versions are no longer on probation. */
 const REMEMBERED_MS = 600_000
 
 interface Announced {
@@ -54,7 +54,7 @@ export class SuccessionBook {
     return isConnected && announced !== undefined && this.#nowMs() < announced.atMs + ANSWER_MS
   }
 
-  /** When the last answer about a version is given up; `Infinity` when none is awaited. */
+  /** When the wait for the last answer about a version ends. `Infinity` if none is awaited. */
   answerDueAtMs(successorId: ServiceId): Millis {
     let dueAtMs = Number.POSITIVE_INFINITY
     for (const [key, { atMs }] of this.#announced)

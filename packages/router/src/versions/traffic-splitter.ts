@@ -8,7 +8,7 @@ import {
 } from '@waiter/services'
 import type { Selected } from './descriptor-cache.ts'
 
-/** A user stays on his version for a month without visits. */
+/** A user stays on the same version for a month without visits. */
 const COOKIE_SECS = 30 * 86_400
 
 /** What a splitter looks at in a request. */

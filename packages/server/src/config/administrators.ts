@@ -9,7 +9,7 @@ export function toEntitlements(settings: Settings): Entitlements {
   return createSimpleEntitlements([...ownAdministrators(settings), ...entriesOf(settings)], domain)
 }
 
-/** Sentences about configured administrators that nobody is, as far as that can be told before anybody logs in. */
+/** Warnings about configured administrators that match no user, as far as that is known before any login. */
 export function findIdleAdministrators(settings: Settings): readonly string[] {
   const config = settings['authenticator-config']
   const domain = config['trusted-domain']
@@ -29,7 +29,7 @@ export function findIdleAdministrators(settings: Settings): readonly string[] {
   })
 }
 
-/** Who is one without being listed: only where whoever configures Waiter also names every user. */
+/** Implicit administrators. They exist only if the configuration also names every user. */
 function ownAdministrators(settings: Settings): readonly string[] {
   switch (settings['authenticator-config'].kind) {
     case 'one-user':

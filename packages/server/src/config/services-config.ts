@@ -33,7 +33,7 @@ export function findServicesProblems(settings: Settings): readonly ServicesProbl
   return [...findAccessProblems(settings), ...findProviderProblems(settings), ...findDescriptionProblems(settings)]
 }
 
-/** What would let in nobody, or somebody whom nobody meant. */
+/** Settings that would admit no user, or unintended ones. */
 function findAccessProblems(settings: Settings): readonly ServicesProblem[] {
   const config = settings['authenticator-config']
   const origins = settings['cors-config'].patterns['allowed-origins']
@@ -143,7 +143,7 @@ export function oneUserOf(settings: Settings): string {
   return settings['authenticator-config']['one-user']['run-as-user'] ?? ownUserName()
 }
 
-/** Who is one user, an administrator, and so on, for the router. */
+/** The router's settings for authentication. */
 export function toAuthentication(settings: Settings, clusterSecrets: readonly string[]): AuthenticationSettings {
   const config = settings['authenticator-config']
   return {

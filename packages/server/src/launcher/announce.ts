@@ -5,7 +5,7 @@ import type { RunningCluster } from './cluster.ts'
 import type { DataPaths } from './data-directory.ts'
 import type { OpenAccess } from './open-access.ts'
 
-/** Tells whoever started us that requests can come: one line of JSON, or what a person wants to know. */
+/** Prints that Waiter is ready, as one line of JSON or as text. */
 export function announceReady(
   cluster: RunningCluster,
   options: { readonly isJson: boolean; readonly data: DataPaths },

@@ -80,7 +80,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   const left = Promise.withResolvers<void>()
   // A host is left when all its nodes are.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
-  // Any other router of this host tells the leader: it need not wait for who will never be heard again.
+  // Another router of this host reports the end, so that the leader need not wait for a time-out.
   const onEnd = (routerId: string): void => {
     for (const { workers } of routers) workers.send({ kind: 'router-ended', routerId })
   }
@@ -139,7 +139,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   }
 }
 
-/** Lets the group take in who is new, and let go who is not wanted; waits until somebody leads. */
+/** Adds new members, removes unwanted ones, and waits for a leader. */
 async function settleMembers(spec: HostSpec, { members, nodeIds }: OpenedHost, controls: ControlGroup): Promise<void> {
   const { options, log } = spec
   const access = accessOf(contextOf(spec, nodeIds[0] ?? '', 'launcher'))

@@ -57,7 +57,7 @@ export class ControlGroup {
   #drains = false
   #isDeparting = false
   #departed = Promise.withResolvers<string>()
-  /** Who serves as the leader. */
+  /** The member that serves as the leader. */
   #leader: number | undefined
   #isStarted = false
   #isStopping = false
@@ -95,7 +95,7 @@ export class ControlGroup {
   /**
    * Starts all; resolves when they can be called. The first leader comes a moment later.
    *
-   * @throws WaiterError what one of them could not do, with the mend; none is left running then
+   * @throws WaiterError if one fails to start; none is left running then
    */
   async start(): Promise<void> {
     try {

@@ -18,13 +18,13 @@ export function moveMsOf({ controls, settings }: Pick<DepartureParts, 'controls'
 }
 
 /**
- * Before a host stops: load balancers are told, and what it runs is started on others, then stopped here, as its requests
- * end. Resolves when that is done or has taken too long; everything is served until then.
+ * Before a host stops: notifies load balancers, starts its instances on other hosts, and drains them here. Resolves
+ * when that is done or has taken too long; everything is served until then.
  */
 export async function depart({ routers, controls, settings, log }: DepartureParts): Promise<void> {
   const noticeMs = settings['shutdown-notice-ms']
   const moveMs = moveMsOf({ controls, settings })
-  // One that has left has told already, and runs nothing.
+  // A host that has left the cluster has drained already.
   if (routers.length === 0 || noticeMs + moveMs === 0) return
   for (const { workers } of routers) workers.send({ kind: 'drain', drains: true })
   const moved = moveMs === 0 ? undefined : controls.depart(moveMs)

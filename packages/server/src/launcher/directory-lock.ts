@@ -6,7 +6,7 @@ import { writeDurably } from '@waiter/cluster/host'
 
 const SQLITE_BUSY = 5
 
-/** Who has a directory, as its file `lock` says. */
+/** The owner of a directory, according to its file `lock`. */
 interface Owner {
   readonly pid: number
   readonly startTime: string

@@ -2,7 +2,7 @@ import type { Settings } from '../config/schema.ts'
 import { isLoopback } from '../host.ts'
 import { ownUserName } from '../own-user.ts'
 
-/** What somebody who starts Waiter must know about who may use it. */
+/** A warning for the operator about who may use this Waiter. */
 export interface OpenAccess {
   /** One sentence, for the log as well. */
   readonly problem: string

@@ -31,7 +31,8 @@ export interface OpenedHost {
 export type ContextOf = (host: HostContext, nodeId: string) => ChildContext
 
 /**
- * Finds out which cluster this host belongs to: the one that its directory knows, the one it is told to join, or a new one.
+ * Finds out which cluster this host belongs to: the one that its directory knows, the one that `--join` names, or a new
+ * one.
  *
  * @throws WaiterError when it may not join, or has left
  */

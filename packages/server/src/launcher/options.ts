@@ -68,7 +68,7 @@ const CLUSTER_PORT_MAX = 64_000
  * Reads the command line.
  *
  * @returns 'help' when the user asks for it
- * @throws WaiterError WTR_USAGE with the mend
+ * @throws WaiterError WTR_USAGE with advice
  */
 export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND): StartOptions | 'help' {
   const values = parseOrExplain(args, command)

@@ -63,7 +63,7 @@ export class RouterWorkers {
   /** Where they listen; known once the first does, when the system chose the port. */
   #address: string | undefined
   #secureAddress: string | undefined
-  /** For this life of the node: whoever reads it later cannot read what was recorded. */
+  /** New for each start of the node, so that a later leak does not expose recorded traffic. */
   readonly #ticketSecret = randomBytes(TICKET_SECRET_BYTES).toString('base64')
 
   constructor(options: RouterWorkersOptions) {
@@ -85,7 +85,7 @@ export class RouterWorkers {
   /**
    * Starts all and waits until they serve.
    *
-   * @throws WaiterError what one of them could not do, with the mend; none is left running then
+   * @throws WaiterError if one fails to start; none is left running then
    */
   async start(): Promise<RouterAddresses> {
     const { count, bind, securePort } = this.#options

@@ -8,7 +8,7 @@ import { getHeapStatistics } from 'node:v8'
 export const OLD_SPACE_MB = 1_536
 const FLAG = '--max-old-space-size'
 
-/** @param given what whoever started this process asks of Node: a bound of his own stays */
+/** @param given the operator's flags for Node; a limit among them is kept */
 export function controlEngineFlags(given: readonly string[]): readonly string[] {
   const BYTES_PER_MB = 2 ** 20
   if (given.some(text => text.replaceAll('_', '-').includes(FLAG))) return []

@@ -151,7 +151,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       const reign = await leadership.freeze()
       const instanceGraceMs = Math.max(graceMs, STOP_GRACE_MS_MIN)
       const announce = (withinMs: number): void => parent.tell({ kind: 'stops-instances', withinMs })
-      // A leader elsewhere hears what ends, as long as this process serves.
+      // A leader on another host learns which instances end, as long as this process serves.
       if (reign === undefined && stopsInstances) await keeper.stopAll(instanceGraceMs, announce)
       keeper.close()
       server.close()
@@ -210,7 +210,7 @@ interface ReignParts {
 async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): Promise<LeaderReign> {
   const { message, member, keeper, capacity, auth, drains, log } = parts
   const { settings, nodeId } = message
-  // Somebody may lead a later term already: this one has then nothing to open.
+  // If a later term has a leader already, this node must open nothing.
   await member.store.node.read({ signal })
   await keeper.release()
   const hostScheduler = await openHostScheduler(message, log, { term })

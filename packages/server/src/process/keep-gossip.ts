@@ -5,7 +5,7 @@ import type { RouterStart } from './messages.ts'
 
 /** What keeps it from starting may pass: no free port, no memory. */
 const RETRY_MS = 30_000
-/** Who is told goodbye hears it within half a second; nobody waits longer for it. */
+/** A goodbye reaches the others within half a second, so a longer wait is useless. */
 const LEAVE_MS_MAX = 2_000
 
 /** This process's place in the gossip group. */

@@ -12,7 +12,10 @@ export interface HostContext {
   readonly hostId: string
   /** Names this start: routers of earlier ones are gone. */
   readonly startId: string
-  /** Where nodes are listened to; what others are told to call. Loopback unless other hosts are to reach this one. */
+  /**
+   * The address that nodes listen on, and the one that they advertise. Loopback unless other hosts are to reach this
+   * one.
+   */
   readonly listen: string
   readonly advertise: string
 }
@@ -31,7 +34,7 @@ export interface ChildContext {
 export interface Bind {
   readonly host: string
   readonly port: number
-  /** No other port will do: somebody was told of it. */
+  /** The port is configured, so no other will do. */
   readonly isFixed?: boolean
 }
 
@@ -90,7 +93,7 @@ export interface StopMessage {
   readonly stopsInstances: boolean
 }
 
-/** Who the control processes are: again whenever one has another address, or they are others. */
+/** The list of control processes. It is sent again whenever members or addresses change. */
 export interface MembersMessage {
   readonly kind: 'members'
   readonly members: readonly MemberAddress[]
@@ -141,7 +144,7 @@ export type ChildNews =
   | { readonly kind: 'leadership'; readonly leads: boolean }
   /** Another host's control node leads. */
   | { readonly kind: 'led-elsewhere' }
-  /** A router drains, on whoever's behalf, or not any more. */
+  /** A router has begun or ended a drain. */
   | { readonly kind: 'drains'; readonly drains: boolean }
   /** What this host runs need not be waited for any longer. */
   | { readonly kind: 'departed'; readonly why: string }

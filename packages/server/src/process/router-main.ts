@@ -175,7 +175,7 @@ function openSiblings({ workers }: RouterStart, auth: NodeAuth, parent: ParentLi
   return siblings
 }
 
-/** Where clients reach it. Who listens everywhere is reached where its host is. */
+/** The URLs for clients. A router that listens on all interfaces uses its host's advertised address. */
 function urlsOf({ bind, host: { advertise } }: RouterStart, port: number, securePort: number | undefined) {
   const isEverywhere = bind.host === '0.0.0.0' || bind.host === '::'
   const host = isEverywhere && !isLoopback(advertise) ? advertise : bind.host

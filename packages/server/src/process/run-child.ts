@@ -20,13 +20,13 @@ export interface ChildRole extends ChildAddresses {
 
 /** A child's line to its parent while it runs. */
 export interface ParentLink {
-  /** Hears who the control processes are: at once, if that was told before, and whenever it changes. One listener. */
+  /** Sets the one listener for the list of control processes. It gets the latest list at once, then each change. */
   onMembers(listener: (members: MembersMessage['members']) => void): void
-  /** Hears where the other workers of its node are: likewise. */
+  /** The same for the addresses of the node's other workers. */
   onSiblings(listener: (addresses: SiblingsMessage['addresses']) => void): void
-  /** Hears whether it is to drain: likewise. */
+  /** The same for the order to drain. */
   onDrain(listener: (drains: boolean) => void): void
-  /** Hears which other routers of this host end, from now on. One listener. */
+  /** Sets the one listener for routers of this host that end from now on. */
   onRouterEnded(listener: (routerId: string) => void): void
   tell(news: ChildNews): void
 }
@@ -117,7 +117,7 @@ export function runChild<Start extends StartMessage>(
   })
 }
 
-/** What was told last, for one listener that may come later. */
+/** Keeps the latest value for a listener that may be set later. */
 class Latest<Value> {
   #value: Value | undefined
   #listener: ((value: Value) => void) | undefined

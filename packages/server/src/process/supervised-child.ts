@@ -10,7 +10,7 @@ const HEALTHY_AFTER_MS = 10_000
 /** Beyond its own grace a child gets this much to say good-bye before SIGKILL. */
 const STOP_SLACK_MS = 2_000
 
-/** What a child is started with, and who hears of it. */
+/** The flags of a child, and the listeners for its events. */
 export interface SupervisedChildOptions {
   /** For Node and V8, beside those of this process. */
   readonly engineFlags?: readonly string[]
@@ -21,7 +21,7 @@ export interface SupervisedChildOptions {
   readonly onDeath?: () => void
 }
 
-/** Keeps one child process alive until told to stop. */
+/** Keeps one child process alive until `stop`. */
 export class SupervisedChild {
   readonly #entry: string
   readonly #log: Logger
@@ -34,7 +34,7 @@ export class SupervisedChild {
   #restartTimer: NodeJS.Timeout | undefined
   #deaths = 0
   #startedAtMs = 0
-  /** Until then a child that was told to stop may take. */
+  /** The deadline of a child that is stopping. */
   #deadline: NodeJS.Timeout | undefined
 
   /**
@@ -76,7 +76,7 @@ export class SupervisedChild {
    * Starts the child and waits until it serves.
    *
    * @returns its address
-   * @throws WaiterError what the child could not do, with the mend
+   * @throws WaiterError if the child fails to start
    */
   async start(): Promise<string> {
     this.#address = await this.#launch()
@@ -131,7 +131,7 @@ export class SupervisedChild {
             this.#options.onNews?.(message)
         }
       })
-      // For as long as the child lives: an error event that nobody hears would end this process.
+      // For as long as the child lives: an error event without a listener would end this process.
       child.on('error', error => reject(error))
       child.once('exit', (code, signal) =>
         reject(

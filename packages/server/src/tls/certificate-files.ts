@@ -3,7 +3,7 @@ import { type Logger, WaiterError } from '@waiter/base'
 import { type Certificate, type Certificates, loadCertificate, type TlsVersion } from '@waiter/proxy'
 import { readPem } from './read-pem.ts'
 
-/** From then on people are told that a certificate ends. */
+/** Warnings about a certificate's expiry begin this long before it. */
 const EXPIRY_NOTICE_MS = 7 * 24 * 3_600_000
 
 /** Where a certificate is kept. */
@@ -35,10 +35,10 @@ interface Entry {
 }
 
 /**
- * The certificates in their files: read at the start, and again whenever the files change, without a restart or a signal.
- * A file is looked at until it has stayed the same for one interval, since whoever renews a certificate writes two of
- * them. If what is there then cannot be used, the certificate before stays, and that is said in the log, in `/status`
- * and in `/state/tls`.
+ * The certificates in their files: read at the start, and again whenever the files change, without a restart or a
+ * signal. A file is looked at until it has stayed the same for one interval, since a renewal writes two files. If what
+ * is there then cannot be used, the certificate before stays, and that is said in the log, in `/status` and in
+ * `/state/tls`.
  */
 export class CertificateFiles {
   readonly #options: CertificateFilesOptions
@@ -84,7 +84,7 @@ export class CertificateFiles {
     return [first, ...others]
   }
 
-  /** What somebody should see to. */
+  /** Warnings for the operator. */
   warnings(): readonly string[] {
     const nowMs = Date.now()
     return this.#entries.flatMap(({ source, certificate, problem }) => {

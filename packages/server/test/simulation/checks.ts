@@ -13,7 +13,7 @@ export const WAIT_BOUND_MS = 2_000
 /** S3: demand that lasted for so long is known to every leader, a new one included. */
 const DEMAND_WINDOW_MS = 8_000
 const SAMPLE_MS = 100
-/** Slack for a message on its way when a router is given up. */
+/** Slack for a message on its way when a router is declared dead. */
 const GIVE_UP_SLACK_MS = 500
 
 interface DemandSample {
@@ -128,7 +128,10 @@ export class Checks {
       )
   }
 
-  /** The least that was demanded at any moment of the last while, now included, at routers that the leader could hear all the time. */
+  /**
+   * The least that was demanded at any moment of the last while, now included, at routers that the leader could reach
+   * all the time.
+   */
   #lastingDemand(id: ServiceId, leader: SimControl): number {
     const { nowMs } = this.#world.time
     const routers = this.#world.livingRouters().filter(router => {
@@ -276,7 +279,8 @@ export class Checks {
     })
   }
 
-  // -- S7: who is given up ----------------------------------------------------------------------------------------------
+  // -- S7: routers declared dead
+  //   ----------------------------------------------------------------------------------------
 
   attached(routerId: RouterId, term: Term): void {
     this.#attached.set(routerId, { term, isOpen: true, endedAtMs: 0 })

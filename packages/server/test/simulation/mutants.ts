@@ -10,9 +10,9 @@ export interface Mutant {
   readonly story: string
   /** The check that must see it: what else goes wrong does not count. */
   readonly shownBy: string
-  /** The leader as routers hear it. */
+  /** Changes the leader's messages to routers. */
   readonly leaderSays?: (message: AttachResponse, forge: (message: AttachRequest) => void) => readonly AttachResponse[]
-  /** A router as the leader hears it; with how much it has said to this leader before. */
+  /** Changes a router's messages to the leader. It also gets the number of earlier messages to this leader. */
   readonly routerSays?: (message: AttachRequest, saidBefore: number) => readonly AttachRequest[]
   readonly lenderSays?: (message: BorrowResponse, forge: (message: BorrowRequest) => void) => readonly BorrowResponse[]
   readonly borrowerSays?: (message: BorrowRequest) => readonly BorrowRequest[]

@@ -4,7 +4,7 @@ import type { SimTime } from './sim-time.ts'
 /** When the simulated world begins, in epoch milliseconds. */
 const EPOCH_MS = 1_700_000_000_000
 
-/** A machine's clocks: one on the wall, which somebody may set, and one that only stands still while the machine sleeps. */
+/** A machine's clocks: one on the wall, which can be set, and one that only stands still while the machine sleeps. */
 export class SimHost implements Clocks {
   readonly name: string
   readonly #time: SimTime

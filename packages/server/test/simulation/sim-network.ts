@@ -29,7 +29,7 @@ class Emitter {
   }
 }
 
-/** How messages of one kind of stream become bytes, so that nobody shares an object with somebody far away. */
+/** How messages of one kind of stream become bytes, so that processes share no objects. */
 export interface Codec {
   request(message: unknown): unknown
   response(message: unknown): unknown
@@ -123,7 +123,7 @@ class SimStream {
   readonly #down: Way = { queue: [], isMoving: false, dueMs: 0 }
   /** The term of who answers; known once the caller has introduced itself. */
   leaderTerm = 0
-  /** When who answers heard who calls. */
+  /** When the server received the client's hello. */
   heardAtMs = 0
   /** The newest assignment that arrived. */
   arrivedVersion = 0
@@ -237,7 +237,7 @@ class SimStream {
   }
 }
 
-/** Who can be called at an address. */
+/** The server at an address. */
 export interface Listener {
   readonly process: SimProcess
   serve(kind: string, call: ServerEnd, stream: SimStream): void
@@ -322,7 +322,7 @@ export class SimNetwork {
     this.lossPerMille = 0
   }
 
-  /** The process ended: its streams break at once, as far as the others can be told. */
+  /** The process ended: its streams break at once, as far as the others are reachable. */
   ended(process: SimProcess): void {
     for (const stream of this.#open()) {
       if (stream.client !== process && stream.server !== process) continue
@@ -332,7 +332,7 @@ export class SimNetwork {
     }
   }
 
-  /** Whoever is paused does not answer pings either. */
+  /** A paused process does not answer pings either. */
   paused(process: SimProcess): void {
     for (const stream of this.#open())
       if (stream.client === process || stream.server === process) this.#breakIfSilent(stream)

@@ -43,7 +43,10 @@ export class SimRouter {
   readonly directory: ControlDirectory
   readonly #world: World
   readonly requests = new Set<SimRequest>()
-  /** Given up although it lives: it may use what others have, until that leader or a later one tells it what it has. */
+  /**
+   * Declared dead although it lives: it may use what others have, until that leader or a later one tells it what it
+   * has.
+   */
   isGivenUp = false
   givenUpIn: Term = 0
   givenUpAtMs = 0
@@ -134,7 +137,7 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
   readonly #tookMs: number
   readonly arrivedAtMs: number
   instance: SimInstance | undefined
-  /** Its router had been given up while it ran: it counts for nobody. */
+  /** Its router was declared dead while it ran, so it is not counted. */
   isExempt = false
   #slot: Slot | undefined
   #isAnswered = false

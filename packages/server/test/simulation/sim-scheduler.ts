@@ -187,7 +187,7 @@ export class SimScheduler {
   }
 }
 
-/** What one control node hears of the scheduler, in order, a moment later. */
+/** What one control node receives from the scheduler, in order, a moment later. */
 class SimWatch implements AsyncIterableIterator<SchedulerEvent> {
   readonly process: SimProcess
   readonly #time: SimTime

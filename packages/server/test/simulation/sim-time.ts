@@ -2,7 +2,7 @@ import { EventQueue } from '@waiter/base'
 import type { LeaderClock, MonotonicClock } from '@waiter/control'
 import type { SimHost } from './sim-host.ts'
 
-/** Turns within one millisecond; more means that somebody goes in circles. */
+/** Turns within one millisecond; more means an endless loop. */
 const TURNS_MAX = 20_000
 
 /** Virtual time: events in order, and after each turn all promises that can be settled. */
@@ -10,7 +10,7 @@ export class SimTime {
   readonly #queue = new EventQueue()
   #nowMs = 0
   events = 0
-  /** Hears what happens, when somebody wants to compare two runs. */
+  /** Gets every event, so that two runs can be compared. */
   #witness: ((what: string) => void) | undefined
   /** Called after each moment in which anything happened. */
   onMoment: () => void = () => undefined

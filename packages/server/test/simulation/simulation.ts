@@ -31,7 +31,7 @@ export interface SimulationResult {
 }
 
 const FAULTS_MS = 30_000
-/** After everything is repaired, whoever waits must be served and all must follow one leader within this. */
+/** After everything is repaired, all waiting requests must be served and all must follow one leader within this. */
 const HEALING_MS_MAX = 45_000
 /** A request that comes then is served within this, a cold start included. */
 const PROBE_MS_MAX = 10_000
@@ -97,7 +97,7 @@ async function requireServed(world: World): Promise<void> {
     )
 }
 
-/** Now everybody gets what he asks for. */
+/** Now every request must be served. */
 async function requireProbes(world: World): Promise<void> {
   const { time } = world
   const PROBE_MS = 50

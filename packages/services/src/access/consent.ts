@@ -1,6 +1,6 @@
 /**
- * What a user agreed to: that one service, or whatever a token names while its owner stays the same, may
- * run as himself.
+ * What a user agreed to: that one service, or whatever a token names while its owner stays the same, may run as that
+ * user.
  */
 export type ConsentGrant =
   | { readonly mode: 'service'; readonly issuedAtMs: number; readonly serviceId: string }

@@ -1,7 +1,7 @@
 import { compilePattern } from '../values/pattern.ts'
 import type { CorsRule } from '../tokens/token.ts'
 
-/** Who decides which pages of other origins may call services. */
+/** The policy for which pages of other origins may call services. */
 export type CorsPolicy =
   | { readonly kind: 'allow-all' }
   | { readonly kind: 'deny-all' }
@@ -54,7 +54,7 @@ export function judgeCors(policy: CorsPolicy, request: CorsRequest): CorsVerdict
  * May a browser go from a page of another origin to this one, by a form that it posts? Logins (SAML, OpenID's `form_post`)
  * and payments come back like that. The page that posts cannot read the answer.
  *
- * @param isOpen the token disables authentication: whoever posts, the service hears of no user
+ * @param isOpen the token disables authentication, so the service gets no identity
  */
 export function allowsFormPost(policy: CorsPolicy, request: CorsRequest, isOpen: boolean): boolean {
   return policy.kind !== 'deny-all' && (isOpen || judgeByRules(request).isAllowed)

@@ -1,6 +1,6 @@
 /**
- * Who may do what. A subject is somebody's principal (`alice@example.com`) or the name that tokens call a user (`alice`);
- * owners and users that something runs as are such names.
+ * Who may do what. A subject is a principal (`alice@example.com`) or the name that tokens call a user (`alice`); owners
+ * and users that something runs as are such names.
  */
 export interface Entitlements {
   /** What descriptions and tokens call a subject. */
@@ -18,8 +18,8 @@ const SUPERUSER = 'root'
 /**
  * Names users by their principals.
  *
- * @param domain whose users are called by what is before it; others keep their domain. Undefined: everybody loses his
- *   domain, as long as that does not make him root.
+ * @param domain its users are named without it; others keep their domain. If undefined, every domain is dropped, unless
+ *   the name would become root.
  */
 export function createUserNames(domain: string | undefined): (principal: string) => string {
   const trusted = domain?.toLowerCase()

@@ -5,7 +5,7 @@ import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 
 /**
- * Says whose variables a service has that does not run as him: nobody else reads them, not even who runs it. Waiter sets
+ * Names the owner of a service's variables if it runs as another user. That other user cannot read them. Waiter sets
  * it; users cannot, since the name is reserved. Instances do not get it.
  */
 export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
@@ -36,11 +36,11 @@ export interface GivenEnv {
 
 interface ForeignEnv {
   readonly owner: string
-  /** Whom the source runs as: that one may read them. Undefined: nobody but the owner. */
+  /** The source's run-as user, who may read them. If undefined, only the owner may. */
   readonly runAsUser: string | undefined
 }
 
-/** May somebody read the values of a token's variables? Whoever can change its command can, too. */
+/** May a user read the values of a token's variables? Every user who can change its command may. */
 export function mayReadTokenEnv(
   subject: string | undefined,
   token: PreviousToken & { readonly owner?: string },
@@ -48,11 +48,11 @@ export function mayReadTokenEnv(
 ): boolean {
   if (subject === undefined) return false
   if (isPermitted('read-env', roleTowardsToken(subject, token, entitlements))) return true
-  // He sees them in the service.
+  // This user sees them in the service anyway.
   return token['run-as-user'] === entitlements.nameOf(subject)
 }
 
-/** May somebody look inside a service: the values of its variables, what its instances write? */
+/** May a user look inside a service: the values of its variables, what its instances write? */
 export function mayInspect(
   subject: string | undefined,
   description: PreviousToken,
@@ -66,8 +66,8 @@ export function mayInspect(
 }
 
 /**
- * Merges the variables of all sources, later ones over earlier ones. Somebody's variables are for his own program: when
- * another source, or the request, decides what runs, only who may read them takes them along.
+ * Merges the variables of all sources, later ones over earlier ones. Variables are meant for their owner's program. If
+ * another source or the request decides what runs, they are included only for users who may read them.
  */
 export function giveEnv(
   sources: readonly DescriptionSource[],
@@ -85,7 +85,7 @@ export function giveEnv(
     for (const owner of envOwnersOf(description)) foreign.push({ owner, runAsUser: undefined })
     const owner = authorOf(source)
     const runAsUser = description['run-as-user'] ?? '*'
-    // Who lets everybody run his program as himself gives them its variables.
+    // An owner who lets users run the program as themselves gives them its variables.
     if (!isReadable && owner !== undefined && runAsUser !== '*') foreign.push({ owner, runAsUser })
     env = { ...env, ...variables }
   }
@@ -107,7 +107,7 @@ function mayRead(subject: string | undefined, { description, owner }: Descriptio
 
 function isOverridden(source: DescriptionSource, sources: readonly DescriptionSource[], headers: SourceHeaders) {
   if (decides(headers.parameters)) return true
-  // What the owner lets everybody choose is part of his program.
+  // Parameters that the owner allows are part of the owner's program.
   const allowed = source.description['allowed-params'] ?? []
   if (Object.keys(headers.params).some(name => !allowed.includes(name))) return true
   return sources.some(other => authorOf(other) !== authorOf(source) && decides(other.description as JsonObject))

@@ -1,7 +1,7 @@
 import type { Entitlements } from './entitlements.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 
-/** What somebody is to a token or a service, and how the documentation calls it. */
+/** A user's role towards a token or a service, and its name in the documentation. */
 export const ROLES = {
   stranger: 'not logged in',
   user: 'any user',
@@ -35,8 +35,8 @@ export interface Permission {
 }
 
 /**
- * Who may do what: everything that refuses somebody asks this table, and docs/security.md shows it. The owner of a service is
- * whom it runs as.
+ * Who may do what: every permission check uses this table, and docs/security.md shows it. The owner of a service is the
+ * user that it runs as.
  */
 export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
   public: { to: 'read `/`, `/status`, `/metrics`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
@@ -57,7 +57,7 @@ export function isPermitted(permission: PermissionName, role: Role): boolean {
   return PERMISSIONS[permission].roles.includes(role)
 }
 
-/** What a subject is to whatever belongs to an owner, or runs as him. */
+/** A subject's role towards something that belongs to an owner or runs as that owner. */
 export function roleTowards(subject: string, owner: string | undefined, entitlements: Entitlements): Role {
   if (entitlements.mayAdminister(subject)) return 'administrator'
   return owner !== undefined && entitlements.mayManageToken(subject, owner) ? 'manager' : 'user'

@@ -19,7 +19,7 @@ export function hideEnv<Description extends Pick<PreviousToken, 'env'>>(descript
   return { ...description, env: Object.fromEntries(Object.keys(env).map(name => [name, HIDDEN])) }
 }
 
-/** A token with its history as somebody may see it. Who may see its variables now may see former ones. */
+/** A token with its history as a user may see it. A user who may see its variables may also see former ones. */
 export function visibleToken(record: TokenRecord, { requester, entitlements }: TokenViewer): TokenRecord {
   return mayReadTokenEnv(requester, record, entitlements) ? record : hideAll(record)
 }

@@ -6,7 +6,7 @@ import { CONFIG_TOKEN_VARIABLE } from '../request/resolve-descriptor.ts'
 export interface InstanceEnvironmentInput {
   readonly definition: ServiceDefinition
   readonly clusterName: string
-  /** By which instances of this service know Waiter; whoever composes the process derives it. */
+  /** Authenticates Waiter to the instances of this service. The composition root derives it. */
   readonly password: string
   /** Undefined: the image of its container says it. */
   readonly home: string | undefined

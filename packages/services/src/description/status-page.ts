@@ -40,7 +40,7 @@ export interface StatusPageInput {
   readonly records: readonly StatusPageRecord[]
 }
 
-/** Undefined: somebody has chosen the page, or it is known to exist; only 2xx will do (rule M6). */
+/** Undefined: the page was configured, or is known to exist; only 2xx will do (rule M6). */
 export function findStatusPage({ serviceId, core, config, records }: StatusPageInput): StatusPage | undefined {
   if (isHealthCheckUrlChosen(core, config)) return undefined
   if (records.some(({ without }) => without.includes(serviceId))) return 'missing'

@@ -30,7 +30,7 @@ export interface ValidationOptions {
  * Turns unknown input into a description: only known parameters, nested maps sorted, sets sorted. Limits that involve
  * several parameters are judged with defaults and profile filled in, as they will apply.
  *
- * @returns all problems at once, so that a user mends a description in one round
+ * @returns all problems at once, so that a user fixes a description in one round
  */
 export function validateDescription(
   input: JsonObject,

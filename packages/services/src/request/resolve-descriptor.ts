@@ -22,9 +22,9 @@ export interface ResolveInput extends DiscoveryInput {
   readonly requester: string | undefined
   /** True when authentication is one-user: everybody is the same person, so nobody needs to consent. */
   readonly isOneUser: boolean
-  /** The requester agreed that a host token without run-as-user runs as himself. */
+  /** The requester agreed that a host token without run-as-user runs as the requester. */
   readonly hasConsent?: boolean
-  /** Who may read whose `env`; default: everybody his own. */
+  /** Decides who may read whose `env`. By default users read only their own. */
   readonly entitlements?: Entitlements
   /** Looks up the overrides of a service. */
   readonly findOverrides?: (serviceId: string) => ServiceOverrides | undefined

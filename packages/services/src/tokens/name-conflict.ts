@@ -10,8 +10,8 @@ export interface OwnedName {
 }
 
 /**
- * Why a new token cannot have its name: a host that means it would mean Waiter itself, or a token of somebody else. Undefined:
- * it can.
+ * Why a new token cannot have its name: a host that means it would mean Waiter itself, or another user's token.
+ * Undefined: it can.
  *
  * @param sameHost live tokens that hosts with this name may mean (`hostKey`)
  */

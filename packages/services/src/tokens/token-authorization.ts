@@ -14,7 +14,7 @@ export interface TokenAuthorizationInput {
   readonly owner: string
   readonly isAdminMode: boolean
   readonly ifMatch?: string | undefined
-  /** His principal. */
+  /** The requester's principal. */
   readonly requester: string
   readonly countLiveTokens: (owner: string) => number
   readonly entitlements: Entitlements
@@ -33,7 +33,7 @@ export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError |
     return tokenError(403, `Owner '${owner}' cannot run as user '${runAsUser}'`, { token })
   const { live, requester } = input
   const isEditor = live !== undefined && !isPermitted('hand-over', roleTowardsToken(requester, live, entitlements))
-  // Also when an owner gives his token away: nobody has his commands run as the next one.
+  // This also applies when a token changes its owner, so that the old owner's commands do not run as the new one.
   return isEditor ? undefined : findForeignRunAsUser(input)
 }
 

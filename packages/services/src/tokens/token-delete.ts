@@ -13,7 +13,7 @@ export interface TokenDeleteInput extends Preconditions {
   readonly existing: TokenRecord | undefined
   /** Query parameter `hard-delete=true`: forget the token and its history. Administrators only. */
   readonly isHardDelete: boolean
-  /** His principal. */
+  /** The requester's principal. */
   readonly requester: string
   readonly nowMs: Millis
   readonly entitlements: Entitlements
@@ -66,6 +66,6 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   } else if (!isPermitted('hand-over', role)) {
     return tokenError(403, 'User not allowed to delete token', { ...details, owner: existing.owner })
   }
-  // Whoever forgets a deleted token means it as it is.
+  // For a hard delete, preconditions treat a deleted token as present.
   return findUnmetCondition(input, { token, etag: tokenEtag(existing), isPresent: true })
 }

@@ -22,7 +22,7 @@ export interface TokenHistoryEntry {
 export const TOKEN_HISTORY_LENGTH_DEFAULT = 10
 
 export interface TokenHistoryOptions {
-  /** May whoever asks read the values of the token's variables? */
+  /** May the requester read the values of the token's variables? */
   readonly isReader: boolean
   readonly lengthMax: number
   readonly findWithdrawals: FindWithdrawals

@@ -25,7 +25,7 @@ export interface TokenListingQuery {
   readonly shownPaths: readonly string[]
   readonly filters: readonly TokenFilter[]
   readonly isWatch: boolean
-  /** A watcher also wants to hear of what tokens refer to. */
+  /** A watcher also gets what tokens refer to. */
   readonly wantsReferenceUpdates: boolean
   /** A watch ends when nothing was sent for so long; undefined: as configured. */
   readonly streamingTimeoutMs: number | undefined

@@ -26,7 +26,7 @@ export interface TokenPostInput extends Preconditions {
   readonly updateMode?: string | undefined
   /** The `Host` of the request; decides the token's cluster. */
   readonly host?: string | undefined
-  /** His principal. */
+  /** The requester's principal. */
   readonly requester: string
   readonly nowMs: Millis
   /** How many live tokens an owner has. Asked for new tokens only. */

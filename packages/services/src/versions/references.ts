@@ -102,7 +102,7 @@ interface Succeeding {
 
 /**
  * Does a newer version leave the older one in use? It does when what it describes was withdrawn in favour of that one
- * (and not tried again: whoever writes the same once more wants that), and when it splits its traffic with it.
+ * (and not tried again: writing the same once more is a new try), and when it splits its traffic with it.
  */
 function leadsOn(version: Version, latest: TokenRecord, { since, withdrawals, serviceId }: Succeeding): boolean {
   if (version.deleted === true) return false

@@ -33,7 +33,7 @@ export function isForNewest(bucket: number, { percent }: TrafficSplit): boolean 
   return bucket < Math.round(percent * 100)
 }
 
-/** The bucket of somebody, the same on every router: `key` is what they are recognised by. */
+/** A client's bucket, which is the same on every router. `key` identifies the client. */
 export function bucketOf(token: string, key: string): number {
   return hash(`${token}\n${key}`) % SPLIT_BUCKETS
 }

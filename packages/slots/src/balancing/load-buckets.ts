@@ -1,7 +1,7 @@
 import type { Prng } from '@waiter/base'
 import type { InstanceEntry } from '../reservation/instance-entry.ts'
 
-/** Instances are told apart by load in such steps of their slots. */
+/** The load of an instance is measured in this many steps. */
 const BUCKETS = 16
 /** Cold: not fuller than this part of the instances that have room … */
 const COLD_QUANTILE = 0.8

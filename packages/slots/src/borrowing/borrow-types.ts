@@ -13,7 +13,7 @@ export interface BorrowedInstance {
   readonly logDirectory: string | null
 }
 
-/** Who waits at a borrower for a slot of one service; replaces what it said before. */
+/** A borrower's requests that wait for a slot of one service. Replaces its previous need. */
 export interface SlotNeed {
   readonly serviceId: ServiceId
   /** The last grant that the borrower had seen when it wrote this; later ones have served the first of `waiting`. */
@@ -68,9 +68,9 @@ export type FindService = (serviceId: ServiceId) => SharedService | undefined
 
 /** Requests that one router tells another of, for one service: more could not be served before it tells again. */
 export const NEED_REQUESTS_MAX = 8
-/** Requests that one grant serves, one after the other: somebody else may have come meanwhile. */
+/** How many requests one grant may serve in a row. It is limited because others may wait by then. */
 export const KEEPS_MAX = 8
-/** Lenders that a router asks for one service: more would answer more often in vain than they would help. */
+/** How many lenders a router asks for one service. More would mostly cause unused loans. */
 export const LENDERS_MAX = 8
 
 /** One lent or borrowed slot, for people. */

@@ -5,10 +5,9 @@ import { hashText, preferenceOf } from '../rendezvous.ts'
 const NOBODY: readonly RouterId[] = []
 
 /**
- * Whom a router asks for slots: all that have some; of very many, a few, others for every router.
+ * Chooses a router's lenders: all routers with slots, or a few if there are many. Each router gets different ones.
  *
- * @param current whom it asks now: of very many, those stay while half of them have some, so that it need not hear of
- *   every change
+ * @param current its present lenders. Of many, they stay while half of them have slots, which saves updates
  * @param known the holders as a set, for who asks for many borrowers
  * @returns `current` itself when nothing changes
  */

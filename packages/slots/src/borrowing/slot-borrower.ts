@@ -21,7 +21,7 @@ export interface SlotBorrowerOptions {
   readonly onNews: () => void
 }
 
-/** What is to be sent to one lender; needs are to be heard before returns. */
+/** The messages for one lender. It must handle needs before returns. */
 export interface BorrowerNews {
   readonly needs: SlotNeed[]
   readonly returns: SlotReturn[]
@@ -30,7 +30,7 @@ export interface BorrowerNews {
 interface Lender {
   readonly id: RouterId
   isConnected: boolean
-  /** It was given up, and is remembered for what still runs on its slots: it may live, and come back. */
+  /** It was declared dead. It is remembered while requests run on its slots, because it may return. */
   isDead: boolean
   /** The last grant seen on the present stream. */
   lastGrantId: number
@@ -43,12 +43,12 @@ interface Lender {
 const NOBODY: readonly RouterId[] = []
 const NOTHING: readonly number[] = []
 
-/** Who knows so many of the next ones need not hear of each that joins behind them. */
+/** A lender that knows this many of the next requests needs no update for later ones. */
 const KNOWN_ENOUGH = 2
 
 /**
- * Borrows slots of other routers for requests that wait here (rules P1, P7 to P12). What a slot is for is decided when
- * it arrives: for whoever is next then.
+ * Borrows slots of other routers for requests that wait here (rules P1, P7 to P12). A slot goes to the request that is
+ * next when it arrives.
  */
 export class SlotBorrower {
   readonly #options: SlotBorrowerOptions
@@ -56,7 +56,7 @@ export class SlotBorrower {
   readonly #lendersByService: Map<ServiceId, readonly RouterId[]> = new Map()
   readonly #dirty: Set<ServiceId> = new Set()
   #hasNews = false
-  /** Slots that others lent to us, those of them that came in vain, and requests that they served. */
+  /** Counts of borrowed slots, of the unused ones among them, and of the requests that they served. */
   borrowed = 0
   borrowedUnused = 0
   served = 0
@@ -72,7 +72,7 @@ export class SlotBorrower {
     this.#mark(serviceId)
   }
 
-  /** Who waits for this service may have changed. */
+  /** The queue of this service may have changed. */
   noteQueue(serviceId: ServiceId): void {
     if (this.#lendersByService.has(serviceId)) this.#mark(serviceId)
   }
@@ -115,7 +115,7 @@ export class SlotBorrower {
   }
 
   /**
-   * A slot arrives: whoever is next gets it; if nobody waits any more, it goes back.
+   * Gives an arriving slot to the next request, or returns it if none waits.
    */
   granted(lenderId: RouterId, grant: SlotGrant): void {
     const lender = this.#lenders.get(lenderId)
@@ -150,7 +150,7 @@ export class SlotBorrower {
     for (const slot of lender.held.values()) this.#adopt(slot)
   }
 
-  /** The lender is dead: what runs on its slots is ours to count. Should it live and come back, it hears of that. */
+  /** The lender is dead, so this router counts the requests on its slots. It reports them if the lender returns. */
   dead(lenderId: RouterId): void {
     this.lost(lenderId)
     const lender = this.#lenders.get(lenderId)
@@ -159,7 +159,7 @@ export class SlotBorrower {
     if (lender.held.size === 0) this.#lenders.delete(lenderId)
   }
 
-  /** Counts everything that runs on borrowed slots here too: a leader that knows nothing is about to be told. */
+  /** Counts all requests on borrowed slots locally too, so that they appear in the report to a new leader. */
   adoptAll(): void {
     for (const { held } of this.#lenders.values()) for (const slot of held.values()) this.#adopt(slot)
   }
@@ -254,7 +254,7 @@ export class SlotBorrower {
     newsFor(news, lender.id).needs.push({ serviceId, lastGrantId: lender.lastGrantId, waiting })
   }
 
-  /** Gives the slot to whoever is next; false: nobody waits. */
+  /** Gives the slot to the next request. False if none waits. */
   #bind(slot: BorrowedSlot): boolean {
     const request = this.#options.find(slot.serviceId)?.machine.takeNextRequest(this.#options.nowMs())
     if (request === undefined) return false
@@ -298,7 +298,7 @@ export class SlotBorrower {
   }
 }
 
-/** True when a lender that was told these tickets has nothing to learn that matters before one of them is served. */
+/** True if a lender that was sent these tickets needs no update until one of them is served. */
 function knowsEnough(sent: readonly number[], requests: readonly QueuedRequest[]): boolean {
   if (sent.length > requests.length || (sent.length < requests.length && sent.length < KNOWN_ENOUGH)) return false
   return sent.every((ticket, index) => requests[index]!.link.ticket === ticket)

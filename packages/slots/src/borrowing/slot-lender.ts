@@ -11,7 +11,7 @@ import {
 import { QueuedRequest } from '../queue/queued-request.ts'
 import type { Slot } from '../slot.ts'
 
-/** Services for which one borrower's needs are remembered; a need beyond that is not heard. */
+/** Services for which one borrower's needs are remembered; a need beyond that is ignored. */
 const NEEDS_MAX = 10_000
 
 export interface SlotLenderOptions {

@@ -3,7 +3,7 @@ import { preferenceOf } from '../rendezvous.ts'
 
 /** Up to so many routers, every one takes part in the distribution of every service's slots. */
 export const EVERYBODY_MAX = 8
-/** With more routers, so many take part though nobody asks for the service there: whoever is asked first finds slots. */
+/** With more routers, this many follow a service without requests, so that a first request finds slots to borrow. */
 export const HOMES = 3
 
 /** A router, with the hash of its id. */

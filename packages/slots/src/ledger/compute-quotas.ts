@@ -1,8 +1,8 @@
 /** Part of all slots that is shared out evenly among routers with demand, before demand counts. */
 const EVEN_SHARE = 0.2
 /**
- * Few slots lie with few routers: whoever waits tells each of them, and each may lend to it in vain. Not with a single one:
- * until its death is known, nobody could use any.
+ * Scarce slots stay with few routers, because a waiting request registers with each and may cause unused loans. One
+ * router is too few: if it dies, no slot is usable until its death is known.
  */
 const FEW_HOLDERS_MIN = 2
 const FEW_SLOTS_PER_HOLDER = 4
@@ -46,8 +46,8 @@ export function computeQuotas(slots: number, claims: readonly QuotaClaim[], turn
 }
 
 /**
- * Whoever gets what it needs by borrowing does without: a slot that moves serves nobody meanwhile. Among those who starve, a
- * ring of routers is walked from a place that moves on with every turn.
+ * A router that can borrow enough gets none, because a moving slot serves no request. Among starving routers, a ring of
+ * routers is walked from a place that moves on with every turn.
  */
 function dealFew(slots: number, claims: readonly QuotaClaim[], turn: number): readonly number[] {
   const ring = claims.map((_, step) => (turn + step) % claims.length).filter(index => claims[index]!.demand > 0)
@@ -64,8 +64,8 @@ function dealFew(slots: number, claims: readonly QuotaClaim[], turn: number): re
 }
 
 /**
- * Splits `total` in proportion to the weights, in whole numbers (largest remainder). Ties go to whoever has slots to
- * lose, then to whoever has nothing yet, then by order.
+ * Splits `total` in proportion to the weights, in whole numbers (largest remainder). Ties go to routers with slots to
+ * lose, then to those with none yet, then by order.
  */
 function apportion(
   total: number,

@@ -13,7 +13,7 @@ export interface DealRouter {
   readonly isStarved: boolean
 }
 
-/** How badly a router wants one more slot: whoever is of a higher rank comes first, then who has the larger claim. */
+/** How much a router needs one more slot. The higher rank wins, then the larger claim. */
 const RANK = { satisfied: 0, lacking: 1, empty: 2, starved: 3 } as const
 
 /**

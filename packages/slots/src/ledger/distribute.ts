@@ -119,7 +119,7 @@ function worthMoving({ total }: Party, isScarce: boolean): number {
   return isScarce && total > 0 ? 1 + total / 4 : 1
 }
 
-/** Gives slots up: unused ones first, where most are unused. */
+/** Releases slots: unused ones first, where most are unused. */
 function give(router: Party, amount: number, free: Map<InstanceId, number>): void {
   const unused = (instanceId: InstanceId): number =>
     Math.max(0, (router.shares.get(instanceId) ?? 0) - (router.inUse.get(instanceId) ?? 0))

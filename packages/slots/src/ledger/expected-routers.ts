@@ -1,13 +1,13 @@
 import type { RouterId } from '@waiter/base'
 
 /**
- * Routers that are known to live, and that this leader has not heard: they may believe anything (rule L5). One for all
- * ledgers of a leader, so that nothing has to be remembered for each service and router.
+ * Live routers that have not attached to this leader. They may hold any slot (rule L5). One for all ledgers of a
+ * leader, so that nothing has to be remembered for each service and router.
  */
 export class ExpectedRouters {
   readonly #ids: Set<RouterId> = new Set()
 
-  /** True while somebody has not been heard. */
+  /** True while an expected router is missing. */
   get isWaiting(): boolean {
     return this.#ids.size > 0
   }

@@ -3,7 +3,7 @@ import type { AssignedInstance } from '../slot.ts'
 
 /** An instance whose slots are to be shared out: healthy and not draining. `slots` is its concurrency level. */
 export interface LedgerInstance extends AssignedInstance {
-  /** It was started under this leader, and no router can have heard of it from another. */
+  /** It was started under this leader, and no router can know it from another leader. */
   readonly isFresh?: boolean
 }
 
@@ -15,7 +15,7 @@ export interface RouterAssignment {
   readonly instances: readonly AssignedInstance[]
 }
 
-/** What a router says it was told before, when it attaches to a leader that does not know. */
+/** The earlier assignment that a router reports when it attaches. */
 export interface RouterBelief {
   readonly slotsByInstance: ReadonlyMap<InstanceId, number>
   readonly inUseByInstance: ReadonlyMap<InstanceId, number>

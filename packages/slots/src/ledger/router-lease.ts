@@ -66,7 +66,7 @@ export class RouterLease {
     this.#peakDemand = this.demand
   }
 
-  /** Several turns are over: who fared badly in all of them comes first in the next. */
+  /** Several turns are over. A router that was starved in all of them comes first in the next. */
   endRound(): void {
     this.isStarved = !this.#hasFared && this.targetTotal === 0 && this.#begun === this.#begunBefore
     this.#begunBefore = this.#begun
@@ -117,7 +117,7 @@ export class RouterLease {
     for (const slots of target.values()) this.targetTotal += slots
   }
 
-  /** @param known what the assignment gives, where somebody has that already */
+  /** @param known what the assignment gives, if the caller has that already */
   send(assignment: RouterAssignment, known?: Shares): void {
     const shares = known ?? new Map(assignment.instances.map(instance => [instance.instanceId, instance.slots]))
     this.lastSent = assignment
@@ -146,7 +146,7 @@ export class RouterLease {
     this.#settle()
   }
 
-  /** It was told that it has nothing, has acknowledged that, and uses nothing. */
+  /** It has acknowledged an empty assignment, and uses no slot. */
   get hasLetGo(): boolean {
     return this.isLeaving && this.#held.size === 0 && this.#unacked.length === 0
   }

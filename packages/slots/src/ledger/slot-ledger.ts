@@ -47,13 +47,13 @@ export class SlotLedger {
   readonly #added: LedgerInstance[] = []
   /** Targets are what demand asks for: while that stays, another look would change nothing. */
   #isAtRest = false
-  /** Routers that are to be sent something: somebody else may have to let go first. */
+  /** Routers with a pending assignment. Another router may have to release slots first. */
   readonly #lacking: Set<RouterLease> = new Set()
-  /** Instances of which somebody holds less than before: who lacks them may get some now. */
+  /** Instances with newly released slots, which other routers may get now. */
   readonly #freed: Set<InstanceId> = new Set()
-  /** Whoever lacks something may get it now. */
+  /** Routers that lack slots may get them now. */
   #isSendDue = true
-  /** Somebody is to be sent something who was not before. */
+  /** A further router has a pending assignment. */
   #isAnyNew = false
   #wasWaiting = false
   #holdersRevision = 0
@@ -62,7 +62,7 @@ export class SlotLedger {
   #isAnybodyLeaving = false
   readonly #expected: ExpectedRouters
 
-  /** @param expected routers that have not been heard; absent: none of them can know this service */
+  /** @param expected routers that have not attached; absent: none of them can know this service */
   constructor(expected: ExpectedRouters = new ExpectedRouters()) {
     this.#expected = expected
   }
@@ -103,8 +103,9 @@ export class SlotLedger {
   }
 
   /**
-   * A router takes part from now on, or attached again; `belief` is what it says it has. It gets a full assignment next,
-   * even an empty one. Who comes back from the dead works from what others may have got since: he keeps what is left.
+   * A router takes part from now on, or attached again; `belief` is what it says it has. It gets a full assignment
+   * next, even an empty one. A router that returns after it was declared dead keeps only the slots that no other has
+   * got since.
    */
   routerJoined(routerId: RouterId, belief?: RouterBelief): void {
     const known = this.#leases.get(routerId)
@@ -250,7 +251,7 @@ export class SlotLedger {
     return this.#holdersRevision
   }
 
-  /** Routers that have slots, or are about to: whom to ask for some. Sorted. */
+  /** The possible lenders, sorted: routers that have slots or are about to. */
   get holderIds(): readonly RouterId[] {
     const holders: RouterId[] = []
     for (const lease of this.#leases.values()) if (lease.isHolder) holders.push(lease.routerId)
@@ -291,7 +292,7 @@ export class SlotLedger {
     }))
   }
 
-  /** Demand moves slots once a turn, and only when somebody has none left (rule D5): in between, routers borrow. */
+  /** Demand moves slots once a turn, and only when a router has none left (rule D5): in between, routers borrow. */
   #endTurn(turn: number): void {
     this.#turn = turn
     const round = Math.floor(turn / TURNS_PER_ROUND)
@@ -344,7 +345,7 @@ export class SlotLedger {
   }
 
   #dealOutAdded(): void {
-    // Who was too far from his share before is looked at in the next turn.
+    // A router that was too far from its share is checked in the next turn.
     this.#isAtRest = false
     for (const [lease, target] of dealOut(this.#added.splice(0), this.#staying())) this.#aim(lease, target)
   }

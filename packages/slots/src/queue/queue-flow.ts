@@ -54,7 +54,7 @@ export class QueueFlow {
     return this.own.head === undefined && this.foreign.head === undefined
   }
 
-  /** Who is next, wherever that one waits. */
+  /** The next request, at this router or another. */
   get next(): QueuedRequest | undefined {
     const own = this.own.head
     const foreign = this.foreign.head

@@ -1,7 +1,7 @@
 import { QueueFlow } from './queue-flow.ts'
 import type { QueuedRequest } from './queued-request.ts'
 
-/** Flows that are told apart in one lane; all further ones share one. */
+/** The number of separate flows in one lane. All further ones share one. */
 const FLOWS_MAX = 256
 const SHARED_FLOW = 0xffffffff
 

@@ -1,7 +1,7 @@
 import type { QueueFlow } from './queue-flow.ts'
 import type { Slot } from '../slot.ts'
 
-/** Why no instance of the service can serve, as the leader found out; shown to users, so it must say how to mend it. */
+/** Why no instance of the service can serve, as the leader found out; shown to users, so it must say how to fix it. */
 export interface ServiceFailure {
   /** Stable key: `bad-startup-command`. */
   readonly code: string

@@ -106,8 +106,8 @@ export class RequestQueue {
   }
 
   /**
-   * Who should make room for one more of a flow: the last of the flow of which most wait, if that has more than its share.
-   * Never somebody of a bigger priority.
+   * The request that should make room for a new one: the newest of the longest flow, if that flow has more than its
+   * share. It never has a higher priority.
    */
   surplusFor({ priority, flow: key }: Place): QueuedRequest | undefined {
     const lane = this.#lanes.at(-1)
@@ -119,8 +119,8 @@ export class RequestQueue {
   }
 
   /**
-   * Since when the longest of the first lane has waited that is our own, or that `isOther` says yes to; undefined: nobody
-   * waits; minus infinity: somebody of another flow does, whose turn it may be.
+   * Since when the oldest request of the first lane has waited, among our own and those that `isOther` accepts.
+   * Undefined if none waits. Minus infinity if a request of another flow waits, because it may be that flow's turn.
    */
   oldestSinceMs(flowKey: number, isOther: (request: QueuedRequest) => boolean): number | undefined {
     for (const { flows } of this.#lanes) {

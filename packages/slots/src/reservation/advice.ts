@@ -4,9 +4,9 @@ import type { InstanceEntry } from './instance-entry.ts'
 /** Another router leaves an instance alone, and says so. */
 export interface Accusation {
   readonly instanceId: InstanceId
-  /** Who says it. Routers that see the network from the same place are one accuser. */
+  /** Routers that see the network from the same place are one accuser. */
   readonly accuser: string
-  /** When this router heard of it. A later ejection by the same accuser is another accusation. */
+  /** When this router received it. A later ejection by the same accuser is another accusation. */
   readonly receivedAtMs: Millis
   readonly untilMs: Millis
 }

@@ -42,8 +42,8 @@ const ENDED: AsyncVerdict = { kind: 'end', status: 'success' }
 const LOST: AsyncVerdict = { kind: 'end', status: 'instance-error' }
 
 /**
- * Decides how long the slot of one asynchronous request stays in use (rules AS1 to AS6). Pure: time and answers come in,
- * verdicts go out; whoever owns it asks the instance.
+ * Decides how long the slot of one asynchronous request stays in use (rules AS1 to AS6). Pure: time and answers come
+ * in, verdicts go out; the caller asks the instance.
  */
 export class AsyncMonitor {
   readonly #times: AsyncTimes

@@ -31,7 +31,7 @@ export class InstanceEntry implements Slot {
   /** Until when some other router advises against it, and until when enough of them do (rules V1, V2); 0 when none does. */
   doubtedUntilMs = 0
   advisedUntilMs = 0
-  /** What was heard until then is refuted: a request went well. */
+  /** Accusations received until then are dismissed, because a request succeeded. */
   acquittedAtMs: number = Number.NEGATIVE_INFINITY
 
   /** Position in the order of preference, and the picker's own bookkeeping (-1: not listed). */

@@ -178,7 +178,7 @@ export class InstancePool {
     }
   }
 
-  /** Counts a request that runs there on a slot of somebody else's, as if the slot were ours; ended by `giveBack`. */
+  /** Counts a request that runs there on another router's slot, as if the slot were ours; ended by `giveBack`. */
   adopt(instance: BorrowedInstance): InstanceEntry {
     let entry = this.#entries.get(instance.instanceId)
     if (entry === undefined) {

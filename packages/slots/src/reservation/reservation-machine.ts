@@ -31,7 +31,7 @@ export interface ReservationCounts {
   readonly ejectedInstanceIds: readonly InstanceId[]
 }
 
-/** An instance that this router leaves alone, because requests failed there or somebody asked for it. */
+/** An instance that this router has ejected, because requests failed there or a user asked for it. */
 export interface Suspicion {
   readonly instanceId: InstanceId
   readonly untilMs: number
@@ -106,7 +106,7 @@ export class ReservationMachine {
    * Ends one grant. A slot that becomes free goes to the head of the queue before this returns.
    *
    * @param latencyMs how long the instance took to answer; negative: not known; `Infinity`: what it answered was a failure
-   * @returns true when this was the last request on a retired instance, which the leader is waiting to hear
+   * @returns true when this was the last request on a retired instance, which the leader waits for
    */
   release(slot: Slot, status: ReleaseStatus, nowMs: number, latencyMs = -1): boolean {
     assert(slot instanceof InstanceEntry && slot.inUse > 0, 'a slot is released once for each grant')
@@ -154,7 +154,7 @@ export class ReservationMachine {
     return this.#queue.remove(request)
   }
 
-  /** Everybody who waits, the next to be served first; for somebody who knows a better place for them. */
+  /** All waiting requests in the order of service, for a caller that wants to move them. */
   queuedRequests(): readonly QueuedRequest[] {
     return this.#queue.first(Number.POSITIVE_INFINITY)
   }
@@ -187,8 +187,8 @@ export class ReservationMachine {
   }
 
   /**
-   * Since when the oldest waits that `isOther` says yes to, here or at another router; undefined: nobody does; minus
-   * infinity: somebody of another flow does, whose turn it may be.
+   * Since when the oldest request that `isOther` accepts has waited, here or at another router. Undefined if none
+   * waits. Minus infinity if a request of another flow waits, because it may be that flow's turn.
    */
   oldestSinceMs(flow: number, isOther: (request: QueuedRequest) => boolean): number | undefined {
     return this.#queue.oldestSinceMs(flow, isOther)
@@ -300,12 +300,12 @@ export class ReservationMachine {
     this.#waitingElsewhere = count
   }
 
-  /** Requests waiting in other machines, as far as it was told. */
+  /** Requests waiting in other machines, as last reported. */
   get waitingElsewhere(): number {
     return this.#waitingElsewhere
   }
 
-  /** Requests of other routers that wait for a slot of ours, as far as they told. */
+  /** Requests of other routers that wait for a slot of ours, as last reported. */
   get waitingForeign(): number {
     return this.#queue.foreignLength
   }

@@ -17,7 +17,7 @@ export interface KitchenContext {
   readonly asyncRequests: AsyncRequests
   /** @param asker whose own request is left out */
   state(asker: 'http' | 'ws' | 'nobody'): KitchenState
-  /** 200, unless somebody changed it for a while (`--enable-status-change`); applies this visit's wish first. */
+  /** 200, unless a request changed it for a while (`--enable-status-change`); applies this visit's wish first. */
   defaultStatus(visit: Visit): number
   /** Ends the process; a kitchen inside a test's process closes all connections instead. */
   exit(code: number): void

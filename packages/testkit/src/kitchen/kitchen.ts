@@ -146,7 +146,7 @@ async function serve(context: Context, request: IncomingMessage, response: Serve
   try {
     await answer(context, createVisit(request, response))
   } catch {
-    // The visitor left while it was read or written to: nobody is there to be told.
+    // The visitor left while it was read or written to: no response can be sent.
     response.destroy()
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One line per request, to `stdout`, `stderr` or a file's end; nowhere when undefined. The line is only made when
- * somebody wants it.
+ * One line per request, to `stdout`, `stderr` or a file's end; nowhere when undefined. The line is only made when it is
+ * needed.
  */
 export function createRequestLog(output: string | undefined): (line: () => string) => void {
   if (output === undefined) return () => undefined

@@ -16,7 +16,7 @@ const SLICES = 100
 let claims = 0
 
 /**
- * Finds a slice of ports that no other test of this machine uses. Whoever has a slice listens on a port of it that it
+ * Finds a slice of ports that no other test of this machine uses. The owner of a slice listens on a port of it that it
  * does not give out.
  */
 export async function claimPorts(): Promise<ClaimedPorts> {
@@ -30,7 +30,7 @@ export async function claimPorts(): Promise<ClaimedPorts> {
       server.unref()
       return { first: lock + 1, last: lock + PORTS_PER_SLICE - 1, release: () => void server.close() }
     } catch {
-      // Somebody else has it.
+      // Another test has it.
     }
   }
   throw new Error(`all ports from ${PORT_FIRST} to ${PORT_FIRST + SLICES * PORTS_PER_SLICE - 1} are in use by tests`)

@@ -67,7 +67,7 @@ export interface StartedWaiter extends AsyncDisposable {
   processes(role: 'control' | 'router'): readonly ListedProcess[]
   /** What runs of instances of this data directory, children of theirs included. */
   instanceProcesses(): readonly ListedProcess[]
-  /** A request to the first router, or to another by `port`; given up after 60 s. */
+  /** A request to the first router, or to another by `port`; it times out after 60 s. */
   request(wanted: Omit<TestRequest, 'port'> & { readonly port?: number }): Promise<TestResponse>
   /** `GET path` of Waiter's API as JSON; throws unless 200. */
   // biome-ignore lint/suspicious/noExplicitAny: tests read answers of many shapes; a wrong guess fails the test.
@@ -106,7 +106,7 @@ export async function startWaiter(options: StartWaiterOptions = {}): Promise<Sta
   const dataDirectory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'waiter-test-'))
   mkdirSync(dataDirectory, { recursive: true })
   const configFile = join(dataDirectory, 'test-config.yaml')
-  // Started again, it keeps its configuration unless told otherwise, and its ports: they are given back with the
+  // Started again, it keeps its configuration unless it gets a new one, and its ports: they are given back with the
   // directory, or at the end of the test.
   const isConfigured = options.config === undefined && existsSync(configFile)
   const ports = isConfigured ? undefined : await claimPorts()

@@ -21,7 +21,7 @@ const MUTANT_SEEDS_MAX = 500
 const MUTANT_SIZES = [3, 10]
 /** Every so many seeds one is run twice, to prove that equal seeds give equal runs. */
 const REPEAT_EVERY = 20
-/** Failures told in full; the rest is counted. */
+/** Failures printed in full; the rest is counted. */
 const FAILURES_SHOWN_MAX = 5
 
 interface Options {

@@ -3,13 +3,13 @@ import type { KeyValueCommand, KeyValueResult, NodeId, WriteCommand } from '../.
 import { pause } from './faults.ts'
 import type { Member } from './member.ts'
 
-/** What a client did and was told. Times are of one clock, in milliseconds. */
+/** A client's operation and its result. Times are of one clock, in milliseconds. */
 export interface ClientOperation {
   /** Another one after every operation whose fate is unknown: to a checker that client does nothing any more. */
   readonly client: number
   readonly key: string
   readonly invokeMs: number
-  /** undefined: nobody ever told. */
+  /** Undefined if no response came. */
   readonly returnMs: number | undefined
   readonly action:
     | { readonly kind: 'read'; readonly version: number; readonly value: string | undefined; readonly index: number }
@@ -37,7 +37,7 @@ const READ_SHARE = 0.4
 const CONDITIONAL_SHARE = 0.6
 const DELETE_SHARE = 0.1
 
-/** A client that does one thing at a time, retries within its session, and writes down what it was told. */
+/** A client that does one thing at a time, retries within its session, and records the results. */
 export class ChaosClient {
   readonly #members: readonly Member[]
   readonly #random: Prng
@@ -60,7 +60,7 @@ export class ChaosClient {
     this.#history = history
   }
 
-  /** Works until told to stop; the last operation is finished. */
+  /** Works until it is stopped; the last operation is finished. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await pause(this.#random.below(THINK_MS_MAX), signal)

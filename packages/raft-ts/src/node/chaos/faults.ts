@@ -144,8 +144,8 @@ export const NETWORK_FAULTS: readonly Fault[] = [
 const CALM_MS_MAX = 3000
 
 /**
- * Lets faults of one kind happen, one after the other, until told to stop; each kind once before any comes again. Every
- * fault that began is ended.
+ * Lets faults of one kind happen, one after the other, until it is stopped; each kind once before any comes again.
+ * Every fault that began is ended.
  */
 export async function injectFaults(
   faults: readonly Fault[],

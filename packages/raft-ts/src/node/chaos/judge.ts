@@ -37,11 +37,11 @@ export interface Verdict {
   readonly longestHistory: number
 }
 
-/** More are not told one by one. */
+/** More are not reported one by one. */
 const VIOLATIONS_MAX = 20
 
 /**
- * Judges a run by what was written down: what the members applied, and what clients were told.
+ * Checks a run by its records: what the members applied, and what clients received.
  *
  * 1. One leader a term; every index applied the same by everybody, in every life; no index missing.
  * 2. The oracle: no write takes effect twice, none against its condition, no answer without its effect.
@@ -244,7 +244,7 @@ function toChecked(operation: ClientOperation, oracle: Oracle): Operation | unde
   if (action.kind === 'conflict') {
     return { ...times, action: { kind: 'conflict', expected: command.expected ?? 0, current: action.current } }
   }
-  // Nobody told, but it did take effect; or it never will, since all that follows stands behind it.
+  // No response came. Either it took effect, or it never will, because later operations have passed it.
   const version = action.kind === 'write' ? action.version : oracle.effectOf(writeNameOf(command))?.version
   if (version === undefined) return undefined
   const written = command.value === undefined ? 0 : version

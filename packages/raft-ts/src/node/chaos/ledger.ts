@@ -22,7 +22,7 @@ export interface LedgerWriter {
 }
 
 /**
- * Writes down what a process applies, before anybody is told of it. The kernel keeps what was written when the process is
+ * Records what a process applies, before it is acknowledged. The kernel keeps what was written when the process is
  * killed. One file for each start, so that only a last line can be torn.
  */
 export class Ledger implements LedgerWriter {
@@ -87,6 +87,6 @@ export class LedgeredMap implements StateMachine<Applied> {
 export type MemberRequest =
   | { readonly kind: 'read'; readonly key: string }
   | { readonly kind: 'command'; readonly command: KeyValueCommand }
-  /** The whole map as this member has it, whoever leads. */
+  /** The whole map as this member has it, without asking the leader. */
   | { readonly kind: 'dump' }
   | { readonly kind: 'transfer'; readonly to: number }

@@ -12,7 +12,7 @@ import { Ledger, LedgeredMap, type MemberRequest } from './ledger.ts'
 import type { Plant } from './plants.ts'
 import { createVolatileFileSystem } from './volatile-file-system.ts'
 
-/** What the process is told as its only argument, in JSON. */
+/** The only argument of the process, in JSON. */
 export interface MemberOptions {
   readonly id: NodeId
   readonly members: readonly NodeId[]
@@ -41,7 +41,7 @@ const LIMITS = { snapshotEveryEntries: 500, trailingEntries: 50, requestTimeoutM
 
 const options = JSON.parse(process.argv[2] ?? '{}') as MemberOptions
 const report = (message: MemberReport): void => void process.send?.(message)
-// Whoever started it is gone.
+// The parent process is gone.
 process.on('disconnect', () => process.exit(0))
 
 const ledger = new Ledger(join(options.directory, `life-${options.life}.ledger`))

@@ -15,7 +15,7 @@ const ANSWER_BYTES_MAX = 16 * 1024 * 1024
 /** One member: its process, which comes and goes, and what stays of it. */
 export class Member {
   readonly id: NodeId
-  /** Whom it believes to lead; 0: nobody, or it is down. */
+  /** The leader that it knows. 0 if it knows none or is down. */
   leader: NodeId = 0
   snapshotsReceived = 0
   readonly #options: Omit<MemberOptions, 'life'>
@@ -27,7 +27,7 @@ export class Member {
   #life = 0
   #isPaused = false
 
-  /** @param told of where it listens for the others, and of whatever it should not do */
+  /** @param told callbacks for its address and for unexpected behaviour */
   constructor(
     options: Omit<MemberOptions, 'life'>,
     told: { onPort(port: number | undefined): void; onFailure(why: string): void },

@@ -18,7 +18,7 @@ export interface ChaosOptions {
   readonly seed: number
   readonly clients?: number
   readonly plant?: Plant
-  /** Told once in a while how it goes. */
+  /** Gets a progress report now and then. */
   readonly onProgress?: (line: string) => void
   /** Ends the run early, in order. */
   readonly signal?: AbortSignal
@@ -155,7 +155,7 @@ class Arena implements Stage {
     return arena
   }
 
-  /** Aborted when a member ended that was not told to: there is nothing left to learn. */
+  /** Aborted when a member ended unexpectedly: there is nothing left to learn. */
   get failed(): AbortSignal {
     return this.#failed.signal
   }
@@ -182,7 +182,7 @@ class Arena implements Stage {
     } while (!areEqual(dumps) && hasTime())
     if (!areEqual(dumps) && !this.failed.aborted)
       failures.push(`the members were not equal ${HEAL_MS_MAX} ms after everything was healed`)
-    // What a run that was given up has come to says nothing.
+    // The result of an aborted run means nothing.
     if (this.failed.aborted) dumps = []
     return { dumps, failures, tookMs: performance.now() - startedMs }
   }

@@ -1,7 +1,7 @@
 import type { AppendFile, FileSystem } from '../wal/file-system.ts'
 import { nodeFileSystem } from '../wal/node-file-system.ts'
 
-/** A planted bug keeps so much in memory although it was told to sync. */
+/** A planted bug keeps so much in memory despite a sync. */
 const UNSYNCED_BYTES_MAX = 1024 * 1024
 
 /**

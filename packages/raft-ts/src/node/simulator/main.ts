@@ -24,7 +24,7 @@ const USAGE = `Simulates Raft clusters under faults, one life per seed.
 const CHUNK_SEEDS = 20
 /** A planted bug that is not found within so many seeds means that the simulator is blind. */
 const MUTANT_SEEDS_MAX = 1000
-/** Failures told in full; the rest is counted. */
+/** Failures printed in full; the rest is counted. */
 const FAILURES_SHOWN_MAX = 5
 
 interface Options {

@@ -49,7 +49,7 @@ export class FrameReader {
     this.#maxBytes = maxBytes
   }
 
-  /** From now on frames may be so long: who has said who it is may say more. */
+  /** Sets the frame limit. A peer may send longer frames after its hello. */
   allow(maxBytes: number): void {
     this.#maxBytes = maxBytes
   }

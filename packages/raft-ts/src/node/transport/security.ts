@@ -21,14 +21,16 @@ export type TransportSecurity =
       readonly kind: 'tls'
       readonly key: string | Buffer
       readonly cert: string | Buffer
-      /** Who signs members, and nobody else: not a public authority. */
+      /** A private authority that signs only members. Do not use a public one. */
       readonly ca: string | Buffer
       /** The DNS name in the certificate of a member. */
       readonly nameOf: (id: NodeId) => string
     }
   /** TLS with a key that all members share. Proves that the peer belongs to the group, not which member it is. */
   | { readonly kind: 'sharedKey'; readonly key: Uint8Array }
-  /** No encryption and no proof of anything: whoever reaches the port is a member. For tests and sealed networks. */
+  /**
+   * No encryption and no authentication: any process that reaches the port is a member. For tests and sealed networks.
+   */
   | { readonly kind: 'trustedNetwork' }
 
 /** Bytes of a shared key. Shorter ones can be guessed. */
@@ -54,7 +56,7 @@ export function checkSecurity(security: TransportSecurity | undefined): asserts 
   }
 }
 
-/** Whom a connection is to. */
+/** The target of a connection. */
 export interface ConnectTarget {
   readonly address: PeerAddress
   readonly group: string
@@ -112,7 +114,7 @@ export class SecureServer {
   readonly #options: SecureServerOptions
   readonly #pending = new Map<string, Socket>()
 
-  /** @param told of connections that have proved to belong here, and of strangers */
+  /** @param told callbacks for authenticated and for refused connections */
   constructor(
     options: SecureServerOptions,
     told: { onConnection(socket: Socket): void; onStranger(error: Error, socket: Socket): void },

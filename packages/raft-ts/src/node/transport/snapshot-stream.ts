@@ -64,7 +64,7 @@ export function receiveSnapshot(
     isBegun = true
     const answer = (type: number, payload: Uint8Array): void => {
       writeFrame(socket, type, payload)
-      // The sender closes it when it has heard this; one that is gone never will.
+      // The sender closes it when it has received this; one that is gone never will.
       socket.setTimeout(VERDICT_MS_MAX, () => socket.destroy())
     }
     handler.onSnapshot(message, pieces).then(
@@ -125,7 +125,7 @@ function awaitVerdict(socket: Socket, ready: string, limits: TcpTransportLimits)
   return promise
 }
 
-/** Pieces between the socket and whoever writes them to disk; stops the socket while the disk is behind. */
+/** Pieces between the socket and the code that writes them to disk; stops the socket while the disk is behind. */
 class PieceQueue implements AsyncIterable<SnapshotChunk> {
   readonly #socket: Socket
   readonly #pieces: SnapshotChunk[] = []

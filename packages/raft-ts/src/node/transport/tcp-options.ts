@@ -15,11 +15,11 @@ export interface TcpTransportOptions {
   readonly group: string
   /** Who may speak to this node. There is no default. */
   readonly security: TransportSecurity
-  /** Told of peers that are refused or cannot be reached, and why; at most once a second. */
+  /** Reports peers that are refused or cannot be reached, and why; at most once a second. */
   readonly log?: Logger
   /** Port 0 takes any; see `TcpTransport.port`. */
   readonly listen: PeerAddress
-  /** The others; more can be told later by `setPeer`. */
+  /** The others; more can be added later by `setPeer`. */
   readonly peers?: ReadonlyMap<NodeId, PeerAddress>
   readonly limits?: Partial<TcpTransportLimits>
 }

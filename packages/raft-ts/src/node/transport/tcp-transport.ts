@@ -16,12 +16,12 @@ import {
   type TcpTransportOptions,
 } from './tcp-options.ts'
 
-/** A hello names a group and two nodes; who has not said it may not say more. */
+/** A hello names a group and two nodes. A peer may send nothing larger before it. */
 const HELLO_BYTES_MAX = 4096
 /** What a node may say in another's name: a request that was passed on, and whom the leadership is wished for. */
 const PASSED_ON: ReadonlySet<Message['type']> = new Set(['MsgProp', 'MsgReadIndex', 'MsgTransferLeader'])
 
-/** Further complaints within this time are not told. */
+/** Further complaints within this time are not reported. */
 const COMPLAIN_EVERY_MS = 1000
 
 /** A receiver says that it is alive so many times, at most, within the sender's patience (`silentMsMax`). */
@@ -68,7 +68,7 @@ export class TcpTransport implements Transport {
       {
         onConnection: socket => this.#onConnection(socket),
         onStranger: (error, socket) => {
-          // Who only knocks, to see whether somebody is here, goes again (`GoneWatch`).
+          // A probe that only checks whether this node listens disconnects again (`GoneWatch`).
           if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET')
             this.#complain('a connection was refused', error, nameOf(socket))
         },
@@ -89,7 +89,7 @@ export class TcpTransport implements Transport {
     this.#peers.delete(id)
   }
 
-  /** Binds the port before anything is handled, so that peers can be told of it. Called by `start` otherwise. */
+  /** Binds the port before anything is handled, so that it can be announced to peers. Called by `start` otherwise. */
   async listen(): Promise<void> {
     if (this.#server.raw.listening) return
     const { host, port } = this.#options.listen
@@ -155,7 +155,7 @@ export class TcpTransport implements Transport {
     let take: ((frame: Frame) => void) | undefined
     socket.on('error', () => socket.destroy())
     socket.on('close', () => this.#inbound.delete(socket))
-    // Who connects and says nothing is cut off.
+    // A silent connection is closed.
     socket.setTimeout(this.#limits.connectTimeoutMs, () => take === undefined && socket.destroy())
     socket.on('data', chunk => {
       try {

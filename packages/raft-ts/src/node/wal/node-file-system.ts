@@ -83,7 +83,7 @@ async function lock(path: string): Promise<LockOutcome> {
     if ((error as { errcode?: number }).errcode !== SQLITE_BUSY) throw error
     return { kind: 'held', by: await readFile(owner, 'utf8').catch(() => undefined) }
   }
-  // For the message only: who cannot write it (is the disk full?) has the lock all the same.
+  // This is only for the error message. The lock holds even if the write fails, for example on a full disk.
   await writeFile(owner, `process ${process.pid} on ${hostname()}`, { mode: FILE_MODE }).catch(() => undefined)
   return { kind: 'locked', release: () => database.close() }
 }

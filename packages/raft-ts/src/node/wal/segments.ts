@@ -144,7 +144,7 @@ export class Segments {
     while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= through) {
       const [oldest] = this.#segments.splice(0, 1)
       await this.#options.fileSystem.remove(this.#path(oldest!))
-      // One by one: a hole in the middle of the row could not be told from damage.
+      // One by one: a hole in the middle of the row would look like damage.
       await this.#options.fileSystem.syncDirectory(this.#options.directory)
     }
   }

@@ -27,7 +27,7 @@ export interface WalOptions {
 /** Long enough that a new file is rare, short enough that compaction gives space back soon. */
 const SEGMENT_BYTES_MAX: number = 64 * 1024 * 1024
 
-/** Whoever has locked this file owns the directory. */
+/** The process that has locked this file owns the directory. */
 const LOCK_NAME = 'lock'
 
 type HeldLock = Extract<LockOutcome, { kind: 'locked' }>

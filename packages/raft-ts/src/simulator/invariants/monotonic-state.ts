@@ -29,7 +29,7 @@ export class MonotonicState implements Invariant {
     if (seen === undefined) return
     const { term, vote } = node.raw.status().hardState
     if (term < seen.diskTerm) throw new Violation('monotonic-state', `node ${node.id} forgot its term ${seen.diskTerm}`)
-    // What was not durable may be forgotten, as long as nobody was told (see the vote below and invariant 12).
+    // What was not durable may be forgotten, as long as no message revealed it (see the vote below and invariant 12).
     seen.term = term
     seen.vote = vote
     seen.commit = 0

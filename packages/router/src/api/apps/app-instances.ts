@@ -7,7 +7,7 @@ import { findService } from './apps.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer } from '../contract/query.ts'
 
-/** Longest that requests may go on on an instance that somebody wants stopped. */
+/** The longest drain time for an instance that a user stops. */
 const DRAIN_TIMEOUT_MS_MAX = 3_600_000
 const AWAIT_TIMEOUT_MS_MAX = 300_000
 /** A question needs a moment to get there and back. */

@@ -113,7 +113,7 @@ export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
     )
 }
 
-/** What all routers say of the service; after an answer they get a moment to hear of it. */
+/** What all routers say of the service; after an answer they get a moment to catch up. */
 async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult): Promise<Record<string, unknown>> {
   const isSettled = ping.result === 'timed-out' || ping.result === 'waiter-response'
   const timeoutMs = isSettled ? 0 : AGREE_TIMEOUT_MS

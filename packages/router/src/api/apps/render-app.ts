@@ -13,7 +13,7 @@ export interface RenderAppContext {
   readonly hasEffectiveParameters: boolean
   /** Is this the token's present version? */
   readonly isCurrentVersion: (token: string, version: string) => boolean
-  /** May whoever asks look inside this service? */
+  /** May the requester look inside this service? */
   readonly mayLookInside: (description: ServiceDescription) => boolean
   readonly routerId: string
   /** Withdrawn versions that are this service. */

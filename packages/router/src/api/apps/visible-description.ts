@@ -1,6 +1,6 @@
 import { hideEnv, type ServiceDescription } from '@waiter/services'
 
-/** A description as somebody may see it who may look inside the service, or not. */
+/** A description as a user may see it, with or without the right to inspect the service. */
 export function visibleDescription<Description extends ServiceDescription>(
   description: Description,
   isInsider: boolean,

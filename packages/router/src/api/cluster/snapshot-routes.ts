@@ -9,7 +9,7 @@ import { sendPieces } from '../send-pieces.ts'
 /** Control nodes send each other no larger state. */
 export const SNAPSHOT_BYTES_MAX: number = 4 * 1024 ** 3
 
-/** `/cluster/snapshot`, `/cluster/restore`: what people have told the cluster, as a file. */
+/** `/cluster/snapshot`, `/cluster/restore`: the users' data, as a file. */
 export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const { store, version, services, log, spoolDirectory = tmpdir() } = parts.options
   endpoints.add(

@@ -21,7 +21,7 @@ export interface EndpointSpec {
   readonly summary: string
   readonly description?: string
   readonly tag: string
-  /** What the caller needs towards the object that he names; its handler looks. */
+  /** The permission that the caller needs on the named object. The handler checks it. */
   readonly access: PermissionName
   /** A GET that changes something, as the original has them: no page of another origin may cause it. */
   readonly isChange?: true

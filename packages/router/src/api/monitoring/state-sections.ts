@@ -21,7 +21,7 @@ const COLLISIONS_MAX = 1_000
 export interface SectionRequest {
   readonly include: ReadonlySet<string>
   readonly baseUrl: string
-  /** May whoever asks look inside this service? */
+  /** May the requester look inside this service? */
   readonly mayLookInside: (description: ServiceDescription) => boolean
 }
 

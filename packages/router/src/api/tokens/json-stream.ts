@@ -10,7 +10,7 @@ export interface JsonStreamOptions {
   readonly headers: readonly (readonly [name: string, value: string])[]
   /** The stream ends when nothing was sent for so long. */
   readonly idleTimeoutMs: number
-  /** Called once, whoever ended it. */
+  /** Called once, whichever side ended it. */
   readonly onEnd: () => void
 }
 

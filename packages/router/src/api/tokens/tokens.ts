@@ -72,7 +72,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const { ifMatch, ifNoneMatch } = conditionsOf(call)
       const unmet = findUnmetCondition({ ifMatch }, { token: name, etag, isPresent: true })
       if (unmet !== undefined) throw tokenFailure(unmet)
-      // Users see different parts of a token: one who logs in after another must not get what the browser kept for him.
+      // Users see different parts of a token, so a browser must not reuse one user's response for the next.
       const headers = { etag, vary: 'authorization, cookie' }
       const isKnown = ifNoneMatch !== undefined && isNamed(ifNoneMatch, etag)
       return isKnown ? call.body(null, 304, headers) : call.json(body, 200, headers)

@@ -39,9 +39,9 @@ export type ChallengeOutcome =
   | { readonly ok: false; readonly error: RequestError }
 
 /**
- * Logins that are under way. No router remembers them: the `state`, which goes through the identity
- * provider, says where the user wanted to go; a cookie of the same id holds the secrets. Both are sealed, and both must
- * come back, in time, to the same host: a callback that somebody else began opens nothing.
+ * Logins that are under way. No router remembers them: the `state`, which goes through the identity provider, says
+ * where the user wanted to go; a cookie of the same id holds the secrets. Both are sealed, and both must come back, in
+ * time, to the same host: a callback of another browser's login is refused.
  */
 export class LoginChallenges {
   readonly #options: ChallengeOptions

@@ -16,7 +16,7 @@ import { isRedirectCapable, type OpenIdMode, type OpenIdPolicy, openIdModeOf } f
 export const CALLBACK_PATH = '/oidc/v1/callback'
 const CODE_CHARS_MAX = 2_048
 const MS_PER_S = 1_000
-/** What a provider says when it does not let somebody in (RFC 6749 §4.1.2.1). */
+/** What a provider says when it refuses a user (RFC 6749 §4.1.2.1). */
 const PROVIDER_ERROR = /^[a-z_]{1,64}$/
 const NO_STORE: readonly HeaderPair[] = [
   ['cache-control', 'no-store'],
@@ -116,7 +116,7 @@ export class OpenIdLogin {
     return redirect(this.#toProvider(exchange, page, mode, target))
   }
 
-  /** The provider sends somebody back. */
+  /** Handles the redirect back from the provider. */
   async complete(exchange: Exchange): Promise<Result<CompletedLogin, RequestError>> {
     const { head } = exchange
     const query = new URLSearchParams(head.query ?? '')

@@ -53,7 +53,7 @@ export class ProviderClient {
     return answer && { idToken: textOf(answer['id_token']), accessToken: textOf(answer['access_token']) }
   }
 
-  /** What the provider says of a user beside his ID token; undefined: nothing that is certainly about him. */
+  /** The provider's claims beside the ID token. Undefined unless they are certainly about this user. */
   async findUserInfo(accessToken: string | undefined, subject: string): Promise<Claims | undefined> {
     const { endpoints, log } = this.#options
     const url = endpoints.known.userInfoUri

@@ -7,7 +7,7 @@ export interface JsonRequest {
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
   readonly timeoutMs: number
-  /** Whoever waits for it goes away. */
+  /** Cancels the request. */
   readonly signal?: AbortSignal
 }
 

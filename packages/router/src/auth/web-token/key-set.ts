@@ -6,7 +6,7 @@ import type { FetchJson } from './fetch-json.ts'
 /** Algorithms that can be configured: all of them asymmetric, so that no public key can be taken for a secret. */
 export type TokenAlgorithm = 'EdDSA' | 'ES256' | 'RS256'
 
-/** A provider has a handful; who sends more is not one. */
+/** A real provider has only a handful. */
 const KEYS_MAX = 100
 const KEY_ID_CHARS_MAX = 256
 /** An unknown key id asks for the keys anew, at most this often: anybody can invent ids. */

@@ -10,7 +10,7 @@ export interface Endpoints {
 }
 
 export interface EndpointSettings extends Endpoints {
-  /** Whoever issues the tokens describes himself under this address: what is not configured is looked up there. */
+  /** The issuer's discovery address. Endpoints that are not configured are looked up there. */
   readonly discoveryIssuer?: string | undefined
 }
 

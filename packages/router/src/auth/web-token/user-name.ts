@@ -8,7 +8,7 @@ export interface UserNameRules {
   readonly subjectKeys: readonly string[]
   /** The pattern that the name matches as a whole. */
   readonly subjectPattern: string
-  /** An `email` names its user also where the provider does not say that it is his. */
+  /** Accept an `email` that the provider has not verified. */
   readonly isUnverifiedEmailTaken: boolean
 }
 
@@ -17,7 +17,7 @@ export type UserName =
   | {
       readonly kind: 'unnamed'
       readonly reason: string
-      /** Something was not said at all: who has more claims may try them. */
+      /** A claim is missing. The caller may retry with more claims. */
       readonly isIncomplete: boolean
     }
 

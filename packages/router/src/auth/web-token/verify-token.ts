@@ -39,7 +39,7 @@ export interface LoginOfToken {
   readonly clientId: string
   /** The token repeats it. */
   readonly nonce: string
-  /** What else the provider says of a user: asked for when the token does not name him. */
+  /** Fetches further claims, if the token does not name the user. */
   readonly findClaims: (subject: string) => Promise<Claims | undefined>
 }
 
