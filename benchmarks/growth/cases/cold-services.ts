@@ -28,7 +28,7 @@ interface Round {
   readonly cpuMs: number
 }
 
-/** Requests for services of which none runs; the control process hears of all of them at once. */
+/** Requests for services of which none runs; the control process learns of all of them at once. */
 export const growthCase: GrowthCase = {
   name: 'cold-services',
   about: `one request each to ${USUAL_SERVICES} services that do not run (10x: ${USUAL_SERVICES * 10}), all at once, beside the released Waiter`,

@@ -30,7 +30,7 @@ export interface ProxyServerOptions {
   readonly onExchange: (exchange: Exchange) => void
   readonly log: Logger
   readonly renderError?: RenderError
-  /** Told of every refusal for which there was no exchange, for whoever keeps a log. */
+  /** Called for every refusal that has no exchange, so that it can be logged. */
   readonly onRefusal?: (refusal: Refusal) => void
   readonly clock?: Clock
   /** How TLS toward backends is done. */
@@ -65,7 +65,7 @@ export interface ListenOptions {
   readonly port: number
   /**
    * The port may be shared, by other processes and by several sockets of this one, balanced by the kernel (Node >= 23.1,
-   * Linux). Whoever sets it makes sure that nobody else listens there.
+   * Linux). The caller makes sure that no other program listens there.
    */
   readonly reusePort?: boolean
   /** Over TLS only, with these certificates. */

@@ -4,7 +4,7 @@ import type { ServiceDefinition, StartFindings } from '@waiter/services'
 /**
  * Runs instances of services somewhere: as local processes, in Kubernetes, on Mesos.
  *
- * The scheduler is the database of instances: whoever leads lists it before deciding anything. It keeps the requested
+ * The scheduler is the database of instances: the leader lists it before deciding anything. It keeps the requested
  * number of instances running by itself (a failed one is replaced, with back-off) and does the health checks.
  * Every call that changes something carries a fence; a call with a lower term than one seen before is refused with
  * `WTR_FENCED`, so that a deposed leader cannot act.
@@ -61,7 +61,7 @@ export interface Scheduler {
 }
 
 /**
- * A scheduler that runs instances on its own host only. Each host has one, and whoever leads drives all of them as one
+ * A scheduler that runs instances on its own host only. Each host has one, and the leader drives all of them as one
  * (`FleetScheduler`). When the host stops, what it runs may have to end with it.
  */
 export interface HostScheduler extends Scheduler {
@@ -81,7 +81,7 @@ export interface HostScheduler extends Scheduler {
    * Stops everything that runs here, all in parallel, forgets the services and lets go.
    *
    * @param graceMs from SIGTERM to SIGKILL; services that ask for more get that
-   * @param announce hears how long that is at most
+   * @param announce receives how long that is at most
    */
   stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void>
 }

@@ -12,7 +12,7 @@ export interface BodySink {
 }
 
 /**
- * Is told how a request's body begins, before anybody reads it.
+ * Receives the start of a request body before the body is read.
  *
  * @param octet the first one; undefined: the body is empty, or its client is silent for too long
  */

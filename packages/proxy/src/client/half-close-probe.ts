@@ -7,7 +7,7 @@ const INTERVAL_MS_MAX = 8_000
 /** The first one makes a closed peer send RST, the second one meets it. A chunk size has few digits in all. */
 const ZEROS_MAX = 2
 
-/** Whoever writes the chunks of a response. */
+/** Writes the chunks of a response. */
 export interface ChunkWriter {
   /** All that was written ends with a whole chunk, so that a chunk size comes next. */
   readonly isBetweenChunks: boolean

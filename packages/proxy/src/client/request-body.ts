@@ -103,7 +103,7 @@ export class RequestBody {
     decoder.decode(bytes, start, end, (chunk, from) => {
       octet ??= chunk[from]!
     })
-    // Whoever reads a malformed body says so.
+    // The reader of the body reports that it is malformed.
     return octet === null && (decoder.isComplete || decoder.error !== '') ? undefined : octet
   }
 

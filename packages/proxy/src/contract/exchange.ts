@@ -1,7 +1,7 @@
 import type { TakePiece } from '../exchanges/body-reader.ts'
 import type { Outcome } from './outcome.ts'
 
-/** A request's head: cheap views over the scanned text. Stays valid for as long as somebody holds it. */
+/** A request's head: cheap views over the scanned text. Stays valid for as long as it is referenced. */
 export interface RequestHead {
   readonly method: string
   /** As sent: origin-form, absolute-form or `*`; HTTP/2's `:path`. */
@@ -156,12 +156,12 @@ export interface Exchange {
   readBodyInPieces(limitBytes: number, take: TakePiece): Promise<void>
   /**
    * Tells the first octet of the request body once it has come, and leaves it where it is: `forward` or `readBody` may
-   * follow. Undefined: the body is empty, or the client is silent for so long that whoever reads it will refuse it.
+   * follow. Undefined: the body is empty, or the client is silent for so long that the reader of the body will refuse it.
    */
   peekBody(callback: (octet: number | undefined) => void): void
   /**
    * Called once if the client vanishes before the exchange is over, also while it is merely queued. When a forward is
-   * in progress its `onOutcome` is told first (`client-gone`).
+   * in progress its `onOutcome` is called first (`client-gone`).
    */
   onClientGone: (() => void) | null
   /** Cuts the client's connection (over HTTP/2: its stream) without an answer. */

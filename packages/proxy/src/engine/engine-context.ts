@@ -46,7 +46,7 @@ export class EngineContext {
   readonly http2Clock: Http2Clock
   readonly http2ClientLimits: Http2Limits
   readonly http2UpstreamLimits: Http2Limits
-  /** All sockets read into this; whoever keeps bytes past the read callback copies them. */
+  /** All sockets read into this; code that keeps bytes past the read callback copies them. */
   readonly readBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES)
   /** For the connections that stream long bodies. */
   readonly bulkBuffers: BulkBuffers = new BulkBuffers()

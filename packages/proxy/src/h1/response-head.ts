@@ -94,7 +94,7 @@ export class ResponseHead {
     if (connection.nominated !== null) {
       markNominated(this.text, scanner, connection.nominated, FieldCode.EXPECT, FieldCode.DROP)
     }
-    // RFC 9112 §6.1: whoever sends chunks in HTTP/1.0 may not know where they end.
+    // RFC 9112 §6.1: a server that sends chunks in HTTP/1.0 may not know where they end.
     const isOld = scanner.minorVersion === 0
     this.keepAlive = !connection.close && (isOld ? connection.keepAlive && !this.isChunked : true)
     this.hasUpgrade = connection.upgrade && this.upgradeProtocol !== ''

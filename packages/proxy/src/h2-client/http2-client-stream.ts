@@ -76,7 +76,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
     if (this.#sink === sink && !this.#isHeld) this.stream.resume()
   }
 
-  /** Tells how the body begins; whoever opens it gets all of it. */
+  /** Tells how the body begins; a later reader still gets all of it. */
   peekBody(peek: BodyPeek): void {
     if (this.isRequestComplete) {
       peek(undefined)

@@ -16,7 +16,7 @@ import { Http2ClientStream } from './http2-client-stream.ts'
 import { Http2Exchange, type Http2Peer } from './http2-exchange.ts'
 import { renderRefusalPage } from './own-fields.ts'
 
-/** Who hears of a client's streams and of its end. */
+/** Receives the streams of a client, and its end. */
 export interface Http2ClientOwner {
   readonly context: EngineContext
   startHttp2Exchange(exchange: Http2Exchange): void
@@ -118,7 +118,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
 
   onRequest(stream: Http2Stream, isEnd: boolean): Http2StreamHandler {
     const exchange = new Http2Exchange(this.#owner.context, this, stream, isEnd)
-    // Set before the owner is told: it may answer or fail at once.
+    // Set before the owner is called: it may answer or fail at once.
     stream.handler = exchange.relayClient
     this.#owner.startHttp2Exchange(exchange)
     return exchange.relayClient

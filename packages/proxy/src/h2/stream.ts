@@ -158,7 +158,7 @@ export class Http2Stream implements SendSideOwner {
     this.#endSending(null)
   }
 
-  /** Cuts the stream; the handler hears nothing more. */
+  /** Cuts the stream; the handler gets no more calls. */
   reset(code: number): void {
     if (this.isOver) return
     this.#host.writeReset(this.id, code)
@@ -238,7 +238,7 @@ export class Http2Stream implements SendSideOwner {
     if (!isHeldBack) this.#deliverEnd()
   }
 
-  /** Ends the stream for a reason of the peer's or the connection's; the handler is told. */
+  /** Ends the stream for a reason of the peer's or the connection's; the handler is notified. */
   abort(reset: StreamReset): void {
     if (this.isOver) return
     if (reset.cause === 'malformed' || reset.cause === 'stalled') this.#host.writeReset(this.id, reset.code)

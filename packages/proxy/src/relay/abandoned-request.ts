@@ -15,7 +15,7 @@ export interface AbandonedRequestOptions {
  * A request that nobody waits for any more, while its backend may still work on it. Our side of the connection is closed,
  * which tells the backends that look. It is free when it has answered or closed its own side.
  *
- * One that streams on for ever notices nothing as long as somebody reads: soon after it was told, it is cut, so that its
+ * One that streams on for ever notices nothing while it is read: soon after the half-close, it is cut, so that its
  * next write fails.
  */
 export class AbandonedRequest implements UpstreamHandler {

@@ -32,7 +32,7 @@ function isEventStream(contentType: string | undefined): boolean {
  */
 const CONTINUE_PATIENCE_MS = 300
 
-/** How often an owner hears that a body goes on. */
+/** How often the owner is notified that a body goes on. */
 const PROGRESS_MS = 10_000
 
 const Stage = { CONNECTING: 0, WAITING: 1, STREAMING: 2, TUNNEL: 3, OVER: 4 } as const

@@ -123,10 +123,10 @@ export interface RelayUpstream {
   replay(): boolean
   /** The response is complete. */
   release(isRequestComplete: boolean): void
-  /** Cuts it; the handler hears nothing more. */
+  /** Cuts it; the handler gets no more calls. */
   destroy(): void
   /**
-   * The response is not wanted any more: says so to the backend and waits until it has heard. False: it cannot tell, or
+   * The response is not wanted any more: says so to the backend and waits until it has noticed. False: it cannot tell, or
    * has nothing to do.
    */
   abandon(isAnswering: boolean, onFree: () => void): boolean

@@ -92,7 +92,7 @@ export class Tunnel {
     else this.close('idle')
   }
 
-  /** @param end who ended it, unless somebody began to before */
+  /** @param end the cause, unless the tunnel had already begun to close */
   finish(end: TunnelEnd, isClean = false): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -59,7 +59,7 @@ export class ClientSocket {
     }
   }
 
-  /** Everything from now on is told to another, who also writes: the client speaks another protocol. */
+  /** Hands reading and writing over to another handler: the client speaks another protocol. */
   handOver(listener: SocketListener): Socket {
     this.#listener = listener
     return this.#socket

@@ -57,7 +57,7 @@ export type TlsVersion = Extract<SecureVersion, 'TLSv1.2' | 'TLSv1.3'>
 /**
  * Checks a certificate and its key, and makes them ready.
  *
- * @throws WaiterError WTR_CERTIFICATE what is wrong with them and how to mend it; never with a part of the key
+ * @throws WaiterError WTR_CERTIFICATE what is wrong with them and how to fix it; never with a part of the key
  */
 export function loadCertificate(pem: CertificatePem, minVersion: TlsVersion = 'TLSv1.2'): Certificate {
   const leaf = parseCertificate(pem.cert)

@@ -35,7 +35,7 @@ const SPEAK_TLS =
   '400: this port speaks HTTPS: use https://\n'
 
 /**
- * Shakes hands with clients and hands them on. What is spent on somebody who has not shown a handshake yet is bounded:
+ * Shakes hands with clients and hands them on. What is spent on a client before its handshake is bounded:
  * in time, and in number, where the oldest unfinished one goes first, so that honest clients, who need milliseconds, get
  * through a crowd that only holds connections open.
  */
@@ -115,7 +115,7 @@ export class TlsListener {
     raw.once('close', () => {
       if (this.#pending.get(key) === raw) this.#pending.delete(key)
     })
-    // Documented for this: the TLS server takes a connection that somebody else accepted.
+    // Documented for this: the TLS server takes a connection that another server accepted.
     this.#tls.emit('connection', raw)
   }
 

@@ -48,7 +48,7 @@ export class Http2UpstreamPool {
     backend.take(taker)
   }
 
-  /** The taker has given up waiting. */
+  /** The taker has stopped waiting. */
   cancel(host: string, port: number, tls: UpstreamTls | undefined, taker: StreamTaker): void {
     this.#portsByHost
       .get(host)

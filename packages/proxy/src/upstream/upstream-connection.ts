@@ -8,7 +8,7 @@ import { TextWriter } from '../sockets/text-writer.ts'
 import { connectEventOf, openUpstreamSocket, type UpstreamTls } from '../sockets/upstream-socket.ts'
 import { WheelTimer } from '../time/timer-wheel.ts'
 
-/** What happens on an upstream connection in use, told to whoever uses it. */
+/** Receives the events of an upstream connection that is in use. */
 export interface UpstreamHandler {
   onConnected(): void
   /** A 1xx response other than 101. */
@@ -236,7 +236,7 @@ export class UpstreamConnection {
     this.#restedAtTick = this.#context.wheel.currentTick
   }
 
-  /** Cuts the connection; the handler hears nothing more. */
+  /** Cuts the connection; the handler gets no more calls. */
   destroy(): void {
     this.handler = null
     this.#close()

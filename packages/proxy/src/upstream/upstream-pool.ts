@@ -50,7 +50,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     return connection
   }
 
-  /** Opens a new one; `handler` hears whether it connects. */
+  /** Opens a new one; `handler` learns whether it connects. */
   connect(host: string, port: number, timeoutMs: number, handler: UpstreamHandler): UpstreamConnection {
     const connection = new UpstreamConnection(this.#context, this, host, port)
     connection.handler = handler

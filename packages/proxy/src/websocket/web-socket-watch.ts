@@ -26,7 +26,7 @@ class Direction {
     this.#write = write
   }
 
-  /** Whoever reads this direction has got a close frame, or is about to. */
+  /** The receiver of this direction has got a close frame, or is about to. */
   get hasClosed(): boolean {
     return this.#isCut || this.#tracker.hasClosed
   }
@@ -64,7 +64,7 @@ export interface WebSocketWatchOptions {
  * Follows a WebSocket through a tunnel, so that it can be ended as its protocol wants. Frames pass as they are, also
  * their bits, codes and sizes; only a close frame is ever added, and only between two frames.
  *
- * To end it the client is told. Its answer passes to the backend, whose own end then ends the tunnel; what the backend
+ * To end it the client gets a close frame. Its answer passes to the backend, whose own end then ends the tunnel; what the backend
  * sends meanwhile goes nowhere. A client that does not answer in time leaves it to us to tell the backend.
  */
 export class WebSocketWatch {
@@ -101,7 +101,7 @@ export class WebSocketWatch {
     this.#toClient.close(renderCloseFrame(code, reason, false))
   }
 
-  /** The tunnel ends now: the last moment to tell a backend that has not heard from the client. */
+  /** The tunnel ends now: the last moment to send the backend a close frame, if the client has not. */
   finish(): void {
     this.#ageTimer.release()
     if (this.#closing === null) return

@@ -17,12 +17,12 @@ import type {
 import { systemTimers, type Timer, type Timers } from '../timers.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { FleetView } from './fleet-view.ts'
-import { Hearing } from './hearing.ts'
+import { AwaitedReports } from './awaited-reports.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS, type HostContact } from './host-contact.ts'
 import { type FleetHost, HostFollower } from './host-follower.ts'
 import { Placement } from './placement.ts'
 
-/** A new leader waits so long for the first word of every host before it decides with what it has heard. */
+/** A new leader waits so long for the listing of every host. Then it decides without the missing ones. */
 const FIRST_WORD_MS_MAX = 1_000
 /** A service that failed so often in a row on a host, and never came up there, is moved to another one. */
 const FAILURES_BEFORE_MOVE = 2
@@ -35,7 +35,7 @@ export interface FleetSchedulerOptions {
   readonly log?: Logger
 }
 
-/** A host, as whoever leads sees it. */
+/** A host, as the leader sees it. */
 export interface HostReport {
   readonly hostId: string
   readonly contact: HostContact
@@ -50,9 +50,9 @@ export interface HostReport {
  * Runs instances on several hosts, each by the scheduler of that host, and shows them as one.
  *
  * It keeps nothing of its own that matters: every host keeps what it runs, how many are requested there, and the
- * highest term that has ordered anything. Whoever leads next lists the hosts. What a service requests is the sum over
+ * highest term that has ordered anything. The next leader lists the hosts. What a service requests is the sum over
  * its hosts; new ones go where {@link chooseHosts} says; the leader chooses which ones end. A call to change something
- * resolves when its effect has been heard.
+ * resolves when the host has reported its effect.
  */
 export class FleetScheduler implements Scheduler {
   readonly name: string
@@ -61,7 +61,7 @@ export class FleetScheduler implements Scheduler {
   readonly #log: Logger
   readonly #followers = new Map<string, HostFollower>()
   readonly #view: FleetView
-  readonly #hearing: Hearing
+  readonly #reports: AwaitedReports
   readonly #failedStarts = new FailedStarts()
   readonly #placement: Placement
   /** Calls that change a service's count, one after the other. */
@@ -81,11 +81,11 @@ export class FleetScheduler implements Scheduler {
     this.#limits = options.limits ?? DEFAULT_CONTACT_LIMITS
     this.#log = options.log ?? silentLogger
     this.#view = new FleetView(this.#followers)
-    this.#hearing = new Hearing(this.#timers)
+    this.#reports = new AwaitedReports(this.#timers)
     this.#placement = new Placement({
       followers: this.#followers,
       failedStarts: this.#failedStarts,
-      hearing: this.#hearing,
+      reports: this.#reports,
       timers: this.#timers,
       log: this.#log,
     })
@@ -103,8 +103,8 @@ export class FleetScheduler implements Scheduler {
   }
 
   /**
-   * Which hosts are to be left. What they run is told to be replaced ({@link InstanceRecord.hostDrains}) as long as another
-   * host is heard that stays; that is started first, and requests finish. Hosts that all stop leave everything as it is.
+   * Sets the hosts that drain. Their instances are marked for replacement ({@link InstanceRecord.hostDrains}) as long as another
+   * reachable host stays. Replacements start first, and requests finish. If all hosts drain, nothing moves.
    */
   setDraining(hostIds: ReadonlySet<string>): void {
     this.#draining = hostIds
@@ -114,9 +114,9 @@ export class FleetScheduler implements Scheduler {
   /** How each host is. */
   describeHosts(): readonly HostReport[] {
     return [...this.#followers.values()].map(
-      ({ host: { hostId }, contact, isHeard, drains, isEvacuating, mirror }) => ({
+      ({ host: { hostId }, contact, isReachable, drains, isEvacuating, mirror }) => ({
         hostId,
-        contact: isHeard ? 'up' : contact,
+        contact: isReachable ? 'up' : contact,
         drains,
         isEvacuating,
         instances: mirror.runningCount,
@@ -156,7 +156,7 @@ export class FleetScheduler implements Scheduler {
       let surplus = (this.#view.describe(id)?.requested ?? 0) - to
       for (const follower of this.#holdersOf(id)) {
         const count = Math.min(surplus, countMissing(follower, id))
-        const lowered = count > 0 && follower.isHeard ? await this.#lowerAt(follower, id, count, fence) : 0
+        const lowered = count > 0 && follower.isReachable ? await this.#lowerAt(follower, id, count, fence) : 0
         surplus -= lowered
         isLowered ||= lowered > 0
       }
@@ -170,7 +170,7 @@ export class FleetScheduler implements Scheduler {
     if (owner === undefined) return { kind: 'no-such-instance' }
     await this.#requireHeard(owner)
     const result = await owner.host.scheduler.kill(request, fence)
-    await this.#hearing.until(() => !owner.isHeard || owner.mirror.instance(request)?.endedAtMs !== null)
+    await this.#reports.until(() => !owner.isReachable || owner.mirror.instance(request)?.endedAtMs !== null)
     return result
   }
 
@@ -186,9 +186,9 @@ export class FleetScheduler implements Scheduler {
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     this.#note(fence)
-    // Whoever is away hears of it when it is back.
+    // Unreachable hosts are updated when they return.
     if (this.#view.describe(definition.id) !== undefined) this.#view.define(definition)
-    const holders = this.#holdersOf(definition.id).filter(follower => follower.isHeard)
+    const holders = this.#holdersOf(definition.id).filter(follower => follower.isReachable)
     const outcomes = await Promise.allSettled(
       holders.map(async ({ host }) => await host.scheduler.update(definition, fence)),
     )
@@ -200,12 +200,12 @@ export class FleetScheduler implements Scheduler {
   }
 
   noteUse(id: ServiceId): void {
-    for (const { host, isHeard } of this.#holdersOf(id)) if (isHeard) host.scheduler.noteUse?.(id)
+    for (const { host, isReachable } of this.#holdersOf(id)) if (isReachable) host.scheduler.noteUse?.(id)
   }
 
   noteBusy(instance: InstanceRef, forMs: number): void {
     const owner = this.#ownerOf(instance)
-    if (owner?.isHeard) owner.host.scheduler.noteBusy?.(instance, forMs)
+    if (owner?.isReachable) owner.host.scheduler.noteBusy?.(instance, forMs)
   }
 
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
@@ -221,7 +221,7 @@ export class FleetScheduler implements Scheduler {
     this.#isStopped = true
     this.#firstWordTimer?.cancel()
     for (const follower of this.#followers.values()) follower.stop()
-    this.#hearing.close()
+    this.#reports.close()
     this.#view.close()
     this.#ready.resolve()
   }
@@ -248,7 +248,7 @@ export class FleetScheduler implements Scheduler {
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
     if (this.#isReady) this.#view.hostLeft(follower, this.#timers.wallMs())
-    this.#hearing.wake()
+    this.#reports.wake()
   }
 
   #onEvent(follower: HostFollower, event: SchedulerEvent): void {
@@ -266,10 +266,10 @@ export class FleetScheduler implements Scheduler {
         this.#view.publishInstance(follower, event.instance)
         this.#learn(follower, event.instance)
     }
-    this.#hearing.wake()
+    this.#reports.wake()
   }
 
-  /** It is heard (again): it catches up with what it missed. */
+  /** The host is reachable (again) and catches up with what it missed. */
   #onListing(follower: HostFollower): void {
     const { host, mirror } = follower
     const toForget = this.#forgotten.get(host.hostId) ?? new Set<ServiceId>()
@@ -292,7 +292,7 @@ export class FleetScheduler implements Scheduler {
   #judgeDraining(): void {
     const followers = [...this.#followers.values()]
     for (const follower of followers) follower.drains = this.#draining.has(follower.host.hostId)
-    const isTaken = followers.some(({ isHeard, drains }) => isHeard && !drains)
+    const isTaken = followers.some(({ isReachable, drains }) => isReachable && !drains)
     for (const follower of followers) {
       const isEvacuating = follower.drains && isTaken
       if (isEvacuating === follower.isEvacuating) continue
@@ -315,12 +315,12 @@ export class FleetScheduler implements Scheduler {
   #onContact(follower: HostFollower): void {
     if (this.#isReady && follower.contact !== 'up') this.#view.publishHost(follower)
     this.#judgeDraining()
-    this.#hearing.wake()
+    this.#reports.wake()
   }
 
   #beginIfComplete(): void {
     const hosts = [...this.#followers.values()]
-    if (hosts.length > 0 && hosts.every(follower => follower.isHeard)) this.#begin()
+    if (hosts.length > 0 && hosts.every(follower => follower.isReachable)) this.#begin()
   }
 
   #begin(): void {
@@ -348,7 +348,7 @@ export class FleetScheduler implements Scheduler {
     try {
       await this.#inTurn(id, fence, async () => {
         const service = from.mirror.find(id)
-        if (service === undefined || !from.isHeard || !this.#placement.hasOther(from, id)) return
+        if (service === undefined || !from.isReachable || !this.#placement.hasOther(from, id)) return
         const isUp = from.mirror.running(id).some(record => record.healthyAtMs !== null)
         if (isUp && countMissing(from, id) === 0) return
         this.#log.info(
@@ -370,7 +370,7 @@ export class FleetScheduler implements Scheduler {
   /** @returns how many were requested there */
   async #clear(from: HostFollower, { definition: { id }, requested }: ServiceRecord, fence: Fence): Promise<number> {
     await from.host.scheduler.delete(id, fence)
-    await this.#hearing.until(() => !from.isHeard || !from.mirror.has(id))
+    await this.#reports.until(() => !from.isReachable || !from.mirror.has(id))
     return requested
   }
 
@@ -378,7 +378,7 @@ export class FleetScheduler implements Scheduler {
   async #lowerAt({ host, mirror }: HostFollower, id: ServiceId, count: number, fence: Fence): Promise<number> {
     const before = mirror.requested(id)
     if (!(await host.scheduler.lower?.(id, before - count, fence))) return 0
-    await this.#hearing.until(() => mirror.requested(id) < before)
+    await this.#reports.until(() => mirror.requested(id) < before)
     return Math.max(0, before - mirror.requested(id))
   }
 
@@ -392,7 +392,7 @@ export class FleetScheduler implements Scheduler {
     }
     await this.#requireHeard(follower)
     await host.scheduler.delete(id, fence)
-    await this.#hearing.until(() => !follower.isHeard || !mirror.has(id))
+    await this.#reports.until(() => !follower.isReachable || !mirror.has(id))
   }
 
   #holdersOf(id: ServiceId): readonly HostFollower[] {
@@ -414,11 +414,11 @@ export class FleetScheduler implements Scheduler {
     return owner
   }
 
-  /** A host that has only just fallen silent is often heard again at once: another process serves it. */
+  /** A host that has only just fallen silent is often reachable again at once: another process serves it. */
   async #requireHeard(follower: HostFollower): Promise<void> {
-    if (!follower.isHeard && follower.contact === 'up')
-      await this.#hearing.until(() => follower.isHeard || follower.contact !== 'up')
-    if (follower.isHeard) return
+    if (!follower.isReachable && follower.contact === 'up')
+      await this.#reports.until(() => follower.isReachable || follower.contact !== 'up')
+    if (follower.isReachable) return
     throw schedulerError(
       'WTR_HOST_UNREACHABLE',
       `The host ${follower.host.hostId} does not answer at present; what runs there cannot be reached by Waiter.`,

@@ -4,13 +4,13 @@ import { EventHub } from '../event-hub.ts'
 import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import type { HostFollower } from './host-follower.ts'
 
-/** All hosts as one: what is told to whoever watches. */
+/** All hosts as one: the view that watchers get. */
 export class FleetView {
   readonly #followers: ReadonlyMap<string, HostFollower>
   readonly #hub = new EventHub(() => this.#list())
   /** As the leader told them last: a host that was away may know an older one. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
-  /** Services whose only host has left: nothing of them runs, but whoever leads shall decide what follows. */
+  /** Services whose only host has left: nothing of them runs, but the leader decides what follows. */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
   /** Services on their way from host to host count as they did before. */
   readonly #counts = new Map<ServiceId, number>()
@@ -27,7 +27,7 @@ export class FleetView {
     this.#hub.close()
   }
 
-  /** Somebody runs it, or is asked to; a host that is given up does not count. */
+  /** A host runs it, or is asked to; a host that was declared dead does not count. */
   counts(id: ServiceId): boolean {
     if (this.#orphans.has(id) || this.#counts.has(id)) return true
     return [...this.#followers.values()].some(({ mirror, contact }) => contact !== 'given-up' && mirror.has(id))

@@ -18,7 +18,7 @@ export interface ContactLimits {
 
 export const DEFAULT_CONTACT_LIMITS: ContactLimits = { lostAfterMs: 2_000, givenUpAfterMs: 10_000 }
 
-/** What a host that was heard last at `silentSinceMs` is; undefined: it is being heard. */
+/** The state of a host that has been silent since `silentSinceMs`, which is undefined while it is reachable. */
 export function judgeContact(
   silentSinceMs: Millis | undefined,
   nowMs: Millis,

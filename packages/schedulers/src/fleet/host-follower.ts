@@ -13,7 +13,7 @@ const RETRY_MS_MAX = 500
 export interface FleetHost {
   /** For ever. */
   readonly hostId: string
-  /** The scheduler of that host. Its watch ends or throws when the host is not heard any more. */
+  /** The scheduler of that host. Its watch ends or throws when the host becomes unreachable. */
   readonly scheduler: Scheduler
   /** What the host can carry, as far as it has said. */
   capacity(): HostCapacity
@@ -26,7 +26,7 @@ export interface HostFollowerOptions {
   readonly log: Logger
   /** The mirror has it already. */
   readonly onEvent: (follower: HostFollower, event: SchedulerEvent) => void
-  /** It is heard, or not any more, or has been silent for long. */
+  /** The host became reachable or unreachable, or was declared dead. */
   readonly onContact: (follower: HostFollower) => void
 }
 
@@ -34,11 +34,11 @@ export interface HostFollowerOptions {
 export class HostFollower {
   readonly host: FleetHost
   readonly mirror: HostMirror = new HostMirror()
-  /** What is being placed there and has not been heard of yet. */
+  /** What is being placed there and has not been reported yet. */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
   /** It is to be left: nothing is started there while another host can take it. */
   drains = false
-  /** And what it runs is to be started elsewhere: somebody is there to take it. */
+  /** And what it runs is to be started elsewhere: another host can take it. */
   isEvacuating = false
   readonly #options: HostFollowerOptions
   readonly #abort = new AbortController()
@@ -53,8 +53,8 @@ export class HostFollower {
     this.#silentSinceMs = options.timers.nowMs()
   }
 
-  /** It is heard now: what the mirror says is how it is. */
-  get isHeard(): boolean {
+  /** The host is reachable, so the mirror is up to date. */
+  get isReachable(): boolean {
     return this.#silentSinceMs === undefined
   }
 
@@ -91,7 +91,7 @@ export class HostFollower {
   #hear(event: SchedulerEvent): void {
     const { host, log, onEvent } = this.#options
     if (this.#abort.signal.aborted) return
-    if (!this.isHeard && event.kind === 'listing') {
+    if (!this.isReachable && event.kind === 'listing') {
       if (this.#contact !== 'up') log.info({ hostId: host.hostId }, 'a host is heard again')
       this.#silentSinceMs = undefined
       this.#retryMs = RETRY_MS_FIRST
@@ -103,7 +103,7 @@ export class HostFollower {
   }
 
   #fallSilent(): void {
-    if (!this.isHeard) return
+    if (!this.isReachable) return
     this.#silentSinceMs = this.#options.timers.nowMs()
     this.#options.onContact(this)
     this.#judge()

@@ -5,13 +5,13 @@ import type { Fence } from '../scheduler.ts'
 import type { Timers } from '../timers.ts'
 import { chooseHosts, type HostLoad } from './choose-hosts.ts'
 import type { FailedStarts } from './failed-starts.ts'
-import type { Hearing } from './hearing.ts'
+import type { AwaitedReports } from './awaited-reports.ts'
 import type { HostFollower } from './host-follower.ts'
 
 export interface PlacementOptions {
   readonly followers: ReadonlyMap<string, HostFollower>
   readonly failedStarts: FailedStarts
-  readonly hearing: Hearing
+  readonly reports: AwaitedReports
   readonly timers: Timers
   readonly log: Logger
 }
@@ -63,9 +63,9 @@ export class Placement {
 
   /** A host that is to be left is better than none. */
   #candidates(): readonly HostFollower[] {
-    const heard = [...this.#options.followers.values()].filter(follower => follower.isHeard)
-    const staying = heard.filter(follower => !follower.drains)
-    return staying.length > 0 ? staying : heard
+    const reachable = [...this.#options.followers.values()].filter(follower => follower.isReachable)
+    const staying = reachable.filter(follower => !follower.drains)
+    return staying.length > 0 ? staying : reachable
   }
 
   #choose(
@@ -85,7 +85,7 @@ export class Placement {
         isAvoided: this.#isAvoided(definition.id, follower),
       }
     })
-    // A service that is to have none yet is known by somebody all the same.
+    // One host must know the service even if it has no instances yet.
     const chosen = chooseHosts(loads, Math.max(1, count), { cpus, memMb })
     return followers.flatMap(follower => {
       const share = chosen.get(follower.host.hostId)
@@ -113,7 +113,7 @@ export class Placement {
     try {
       if (mirror.has(id)) await host.scheduler.scale(id, to, fence)
       else await host.scheduler.create(definition, share, fence)
-      await this.#options.hearing.until(() => mirror.has(id) && mirror.requested(id) >= to)
+      await this.#options.reports.until(() => mirror.has(id) && mirror.requested(id) >= to)
     } finally {
       pending.cpus -= cpus
       pending.memMb -= memMb

@@ -21,7 +21,7 @@ const EXIT_UNKNOWN = 2
 /** What timeout says. A directory service (LDAP) out of reach can hold the system up for minutes. */
 const EXIT_LATE = 124
 const OUTPUT_BYTES_MAX = 1024 * 1024
-/** The system would take a number for the id of somebody who has another name. */
+/** The system would take a number for the id of another user. */
 const ACCOUNT_NAME = /^(?![+-]?\d+$)[^-:\s][^:\s]*$/
 
 /**

@@ -69,7 +69,7 @@ const REMOVAL_TRIES_MAX = 20
 /**
  * Removes the cgroup of an instance that has ended. What cannot be removed now, the next start removes.
  *
- * @returns undefined when it is gone at once, else when it is, or was given up
+ * @returns undefined when it is gone at once, else a promise that resolves after the last try
  */
 export function removeWhenEmpty(cgroup: Cgroup, log: Logger): Promise<void> | undefined {
   return cgroup.remove() ? undefined : retryRemoval(cgroup, log)

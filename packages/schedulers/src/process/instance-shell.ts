@@ -8,7 +8,7 @@ import { findBarrier } from './sandboxes.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 import type { Spawner } from './spawn/spawner.ts'
 
-/** Everybody may read it, whoever an instance runs as: Waiter opens it for them, they need not reach its folder. */
+/** All users may read it: Waiter opens it for them, they need not reach its folder. */
 const PRELUDE_MODE = 0o644
 
 export interface InstanceShellOptions {

@@ -352,7 +352,7 @@ export class Instance {
       isClosed: () => this.#context.isClosed(),
     })
       .then(isStopped => {
-        if (!isStopped) return this.#finished.resolve() // closed: whoever opens the directory next goes on
+        if (!isStopped) return this.#finished.resolve() // closed: the next scheduler continues
         // Dead already, but the exit code of a child comes with its event.
         return this.setup.child === null ? this.#finish() : exited.then(() => this.#finish())
       })
@@ -430,7 +430,7 @@ function describeExit(exit: Exit, wasHealthy: boolean): Ending {
   if (exit.code === null)
     return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter', flag: null }
   // An orderly end of what had served is no error: not counted among the failed ones.
-  // One that never served is: whoever waits for it must learn that its command ends instead of listening.
+  // One that never served is: waiting clients must learn that its command ends instead of listening.
   return {
     state: exit.code === 0 && wasHealthy ? 'killed' : 'failed',
     message: `Exited with code ${exit.code}`,

@@ -170,7 +170,7 @@ export async function readLogPiece(sandbox: string, path: string, { offset, leng
     const stats = await file.stat()
     const opened = await realpath(`/proc/self/fd/${file.fd}`).catch(() => null)
     const { root } = await confine(sandbox, '')
-    // A hard link may name a file of somebody else, which Waiter may be able to read where the instance is not.
+    // A hard link may name another user's file, which Waiter may be able to read where the instance is not.
     if (!stats.isFile() || stats.nlink > 1 || opened === null || !isWithin(root, opened)) throw badPath(path, 'file')
     const wanted = Math.max(0, Math.min(length, LOG_PIECE_BYTES_MAX, stats.size - offset))
     const buffer = Buffer.alloc(wanted)

@@ -20,7 +20,7 @@ export interface PortPoolOptions {
 /**
  * Hands out local ports, each to one instance at a time.
  *
- * A port is verified by binding it on all addresses right before it is given, so that a port that somebody else took
+ * A port is verified by binding it on all addresses right before it is given, so that a port that another program took
  * is skipped. The search starts at a random place, so that several Waiters on one machine seldom meet.
  */
 export class PortPool {
@@ -48,7 +48,7 @@ export class PortPool {
     // A rest is a precaution; starting nothing for two minutes would be the greater harm. Longest rested first.
     for (const port of reserved.length < count ? [...this.#restsUntilMs.keys()] : []) {
       if (reserved.length === count) break
-      if (!this.#restsUntilMs.delete(port)) continue // somebody else took it meanwhile
+      if (!this.#restsUntilMs.delete(port)) continue // another launch took it meanwhile
       if (await this.#tryPort(port)) reserved.push(port)
     }
     if (reserved.length === count) return reserved

@@ -191,7 +191,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#publishService(service)
   }
 
-  /** Whoever had the directory before does not read it again: it knows what was adopted from it, and nothing newer. */
+  /** The previous owner of the directory does not read it again: it knows what was adopted from it, and nothing newer. */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return !this.#adoptedIds.has(instanceId)
   }

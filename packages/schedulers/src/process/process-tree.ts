@@ -114,7 +114,7 @@ function ownerBySession(index: TreeIndex, entry: ProcessEntry): ProcessTree | un
 }
 
 function ownerByWorkplace(index: TreeIndex, entry: ProcessEntry): ProcessTree | undefined {
-  // A shell that somebody opened there, and what runs in it, has a terminal or a parent.
+  // A shell that a user opened there, and what runs in it, has a terminal or a parent.
   if (entry.terminal !== 0 || entry.startTicks < index.firstTicks || !index.reapers.has(entry.parentPid))
     return undefined
   const tree = index.bySandbox.get(index.readWorkplace(entry) ?? '')

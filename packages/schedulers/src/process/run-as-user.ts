@@ -13,7 +13,7 @@ const LANES = 8
 export type FindIdentity = (user: string) => Promise<UserIdentity | null>
 
 export interface RunAsUserOptions {
-  /** Only root can become somebody else. */
+  /** Only root can become another user. */
   readonly isRoot: boolean
   /** What users are who have no account on this machine; undefined: their services are refused. */
   readonly guestAccount: string | undefined

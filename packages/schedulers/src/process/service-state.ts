@@ -23,7 +23,7 @@ export interface ServiceState {
   retryTimer: Timer | undefined
   /** Why the last start did not come about, for people; null when it did. */
   problem: string | null
-  /** When somebody used it last; at first, when it became known here. */
+  /** When it was last used; at first, when it became known here. */
   usedAtMs: Millis
   /** Set while the service is being deleted. */
   deletion: Promise<void> | undefined
@@ -50,7 +50,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
 const VAIN_STREAK = 5
 
 /**
- * Whether a service that fails again and again stays down until somebody asks for it. One that is to run without requests
+ * Whether a service that fails again and again stays down until a request comes. One that is to run without requests
  * (`idle-timeout-mins: 0`) is always tried again.
  */
 export function staysDown(service: ServiceState, nowMs: Millis): boolean {

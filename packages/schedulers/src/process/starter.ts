@@ -72,7 +72,7 @@ function readAncestor(pid: number): Ancestor | null {
   }
 }
 
-/** Not ours to see: the program of somebody else's process, above all of the first one. */
+/** Not ours to see: the program of another user's process, above all of the first one. */
 function readProgram(pid: number): string {
   try {
     return basename(readlinkSync(`/proc/${pid}/exe`))

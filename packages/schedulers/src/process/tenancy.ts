@@ -37,7 +37,7 @@ export class Tenancy {
   isOwner(): boolean {
     const owner = readFields(this.#ownerPath)
     if (owner === undefined || owner.nonce === this.#nonce) return true
-    // Somebody of an older term was held up between looking at the fence and taking the directory.
+    // A scheduler of an older term was held up between looking at the fence and taking the directory.
     const isOlder = typeof owner.term === 'number' && owner.term < this.#term
     if (isOlder) this.#take()
     return isOlder

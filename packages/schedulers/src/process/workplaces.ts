@@ -46,7 +46,7 @@ export class Workplaces {
       const uid = REAL_USER.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]
       return Number(uid) === statSync(sandbox).uid ? sandbox : null
     } catch {
-      return null // gone, or somebody else's
+      return null // gone, or another user's
     }
   }
 

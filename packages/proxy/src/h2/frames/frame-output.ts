@@ -151,7 +151,7 @@ export class FrameOutput {
     return this.#full
   }
 
-  /** The pooled memory that holds it, for whoever learns when it is free again. */
+  /** The pooled memory that holds it. The writer frees it when the write has completed. */
   get slabs(): readonly Buffer[] {
     return this.#slabs
   }

@@ -2,7 +2,7 @@ import { ErrorCode } from '../error-code.ts'
 import { type FrameFault, type FrameHeader, findFrameFault } from './frame-rules.ts'
 import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE } from './frame-type.ts'
 
-/** Who is told of frames. Ranges are valid only during the call. */
+/** Receives frames. Ranges are valid only during the call. */
 export interface FrameHandler {
   /** A frame begins; false ends the reading for good. Comes before all other calls for the frame. */
   onFrameHeader(header: FrameHeader): boolean

@@ -1,10 +1,10 @@
 import type { Timer, Timers } from '../timers.ts'
 
-/** News follow an order within milliseconds; after this, whoever gave it goes on without. */
+/** A host reports the effect of a command within milliseconds. After this time the caller stops waiting. */
 const HEARD_MS_MAX = 2_000
 
-/** Lets callers wait until something has been heard. */
-export class Hearing {
+/** Lets callers wait until a host has reported a change. */
+export class AwaitedReports {
   readonly #timers: Timers
   readonly #waiting = new Set<() => void>()
   #isClosed = false
