@@ -12,6 +12,7 @@ export type {
   KeyValueStore,
   OnceOutcome,
   Outcome,
+  SharedStore,
   Version,
   Versioned,
   Write,
@@ -22,5 +23,6 @@ export { checkKey, checkValue, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './limits.t
 export { createMemoryStore, type MemoryStoreOptions } from './memory-store.ts'
 export type { ProposeOutcome } from './raft/propose.ts'
 export { openRaftStore, type RaftStore, type RaftStoreOptions } from './raft/raft-store.ts'
+export { createSplitStore } from './split-store.ts'
 export { createStoreState, type StateChange, type StoreState, type StoreStateOptions } from './store-state.ts'
 export type { WatchLimits } from './watch-hub.ts'

@@ -83,3 +83,9 @@ export type OnceOutcome =
   | Outcome
   /** The session is not known any more. Nothing was changed now; an attempt that was made for this call before may have been. */
   | { readonly kind: 'refused'; readonly mayHaveHappened: boolean }
+
+/** A store outside the cluster, which several clusters may use at once. */
+export interface SharedStore extends KeyValueStore {
+  /** @param name unique among all writers; the same write under the same name is applied once, whoever repeats it */
+  compareAndSetAll(writes: readonly Write[], name?: string): Promise<Outcome>
+}

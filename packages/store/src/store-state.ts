@@ -12,6 +12,7 @@ export type StateChange = Exclude<Change, { readonly kind: 'synced' }>
  */
 export interface StoreState {
   version(): Version
+  size(): number
   get(key: Key): Versioned | undefined
   list(prefix: Key): readonly Versioned[]
   /** @throws {AssertionFailed} unless the version is higher than all before */
@@ -54,6 +55,7 @@ export function createStoreState(options: StoreStateOptions = {}): StoreState {
   }
   return {
     version: () => version,
+    size: () => entryByKey.size,
     get: key => entryByKey.get(key),
     list,
     apply: change => {

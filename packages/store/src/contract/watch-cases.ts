@@ -51,7 +51,7 @@ async function noGap(store: KeyValueStore): Promise<undefined> {
       if (count % 4 === 0) await new Promise(setImmediate)
     }
   }
-  const total = 2 * WRITES
+  const final = (await put(store, 'before', '')) + 2 * WRITES
   const watcher = async (): Promise<void> => {
     const seen = new Map<string, string>()
     let last: Version = 0
@@ -65,8 +65,8 @@ async function noGap(store: KeyValueStore): Promise<undefined> {
       } else if (change.kind === 'synced') {
         isSynced = true
         last = change.version
-      } else assert.ok(versionOf(change) <= total)
-      if (last === total) controller.abort()
+      } else assert.ok(versionOf(change) <= final)
+      if (last === final) controller.abort()
     }
     assert.deepEqual([...seen.values()], [String(WRITES - 1), String(WRITES - 1)])
   }
@@ -86,8 +86,8 @@ async function prefixOnly(store: KeyValueStore): Promise<undefined> {
   await watch.next()
   await put(store, 'a', '1')
   await put(store, 'b/', '2')
-  await put(store, 'a/1', '3')
-  assert.equal(versionOf(await watch.next()), 3)
+  const version = await put(store, 'a/1', '3')
+  assert.equal(versionOf(await watch.next()), version)
   watch.abort()
 }
 

@@ -1,0 +1,106 @@
+import { hash } from 'node:crypto'
+import type { Key, Outcome, Version, Versioned, Write } from '../key-value-store.ts'
+import type { StateChange } from '../store-state.ts'
+import type { RedisTarget } from './client-options.ts'
+import { Connection } from './connection.ts'
+import { READ_CHANGES, READ_ENTRIES, WRITE } from './scripts.ts'
+
+/** A wait for changes ends after this time, so that a lost server or a new epoch is noticed without any write. */
+const BLOCK_MS = 1_000
+
+/** A moment in the history of the store. */
+export interface Position {
+  /** The version at which the epoch began. Within an epoch Redis has lost nothing. */
+  readonly epoch: Version
+  readonly version: Version
+}
+
+/** What the caller has seen. The scripts compare it with what Redis has. */
+export interface Seen extends Position {
+  readonly hasEntries: boolean
+}
+
+export interface ChangesPage extends Position {
+  readonly changes: readonly StateChange[]
+}
+
+export interface EntriesPage extends Position {
+  readonly entries: readonly Versioned[]
+  /** Undefined on the last page. */
+  readonly cursor: string | undefined
+}
+
+type Reply<Content> = [epoch: string, version: string, content: Content]
+type WriteReply = ['written', version: string] | ['conflict', epoch: string, key: Key, field: string | null]
+
+/** The keys of one store in Redis: calls the scripts, and decodes their replies. Each call is one attempt. */
+export class RedisData {
+  readonly #commands: Connection
+  /** A blocking read occupies its connection. */
+  readonly #blocking: Connection
+  readonly #prefix: string
+  readonly #stream: string
+
+  constructor(target: RedisTarget, keyPrefix: string) {
+    this.#commands = new Connection(target)
+    this.#blocking = new Connection(target)
+    // The hash tag keeps all keys in one slot, which sharded servers require of a script.
+    this.#prefix = `${keyPrefix}:{store}:`
+    this.#stream = `${this.#prefix}changes`
+  }
+
+  async readChanges(seen: Seen, after: Version): Promise<ChangesPage> {
+    const [epoch, version, page] = await this.#run<Reply<[Key, string?][]>>(READ_CHANGES, seen, [after])
+    const changes = page.map(([key, value], at): StateChange => {
+      const change = { key, version: after + at + 1 }
+      return value === undefined ? { kind: 'delete', ...change } : { kind: 'put', entry: { ...change, value } }
+    })
+    return { epoch: Number(epoch), version: Number(version), changes }
+  }
+
+  async readEntries(seen: Seen, cursor = '0'): Promise<EntriesPage> {
+    const [epoch, version, [next, fields]] = await this.#run<Reply<[string, string[]]>>(READ_ENTRIES, seen, [cursor])
+    const entries: Versioned[] = []
+    for (let at = 0; at < fields.length; at += 2)
+      entries.push(toEntry((fields[at] as string).slice(1), fields[at + 1] as string, epoch))
+    return { epoch: Number(epoch), version: Number(version), entries, cursor: next === '0' ? undefined : next }
+  }
+
+  /** A repetition with the same name and content changes nothing, and has the outcome of the first attempt. */
+  async write(seen: Seen, writes: readonly Write[], name: string): Promise<Outcome> {
+    const args = writes.flatMap(({ key, expected, value }) =>
+      value === undefined ? [key, expected, 'delete', ''] : [key, expected, 'put', value],
+    )
+    // The content counts too: a cluster whose data directory was restored uses its names again.
+    const receipt = `${this.#prefix}receipt:${hash('sha256', JSON.stringify([name, args]), 'base64url')}`
+    const reply = await this.#run<WriteReply>(WRITE, seen, args, [receipt])
+    if (reply[0] === 'written') return { kind: 'written', version: Number(reply[1]) }
+    const [, epoch, key, field] = reply
+    return { kind: 'conflict', current: field === null ? undefined : toEntry(key, field, epoch) }
+  }
+
+  /** Resolves when there is a later change, or after a second. */
+  async waitForChange(after: Version): Promise<void> {
+    await this.#blocking.call('xread', ['COUNT', 1, 'BLOCK', BLOCK_MS, 'STREAMS', this.#stream, `${after}-0`])
+  }
+
+  close(): void {
+    this.#commands.close()
+    this.#blocking.close()
+  }
+
+  async #run<T>(script: string, seen: Seen, args: (string | number)[], moreKeys: string[] = []): Promise<T> {
+    const keys = [`${this.#prefix}data`, this.#stream, ...moreKeys]
+    return (await this.#commands.evaluate(script, keys, [
+      seen.epoch,
+      seen.version,
+      Number(seen.hasEntries),
+      ...args,
+    ])) as T
+  }
+}
+
+function toEntry(key: Key, field: string, epoch: string): Versioned {
+  const space = field.indexOf(' ')
+  return { key, value: field.slice(space + 1), version: Math.max(Number(field.slice(0, space)), Number(epoch)) }
+}

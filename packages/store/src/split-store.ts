@@ -1,0 +1,53 @@
+import { compareKeys } from './compare-keys.ts'
+import { storeLimit, storeSplit } from './errors.ts'
+import type { Key, KeyValueStore, SharedStore, Versioned, WriteSessions } from './key-value-store.ts'
+
+export interface SplitStoreOptions {
+  /** The store of this cluster. */
+  readonly own: KeyValueStore & WriteSessions
+  readonly shared: SharedStore
+  /** Keys below these prefixes are in the shared store. What the own store has there is hidden, and stays. */
+  readonly sharedPrefixes: readonly Key[]
+  /** Tells the sessions of this cluster from those of other clusters. */
+  readonly clusterId: string
+}
+
+/**
+ * Two stores behind one port. Each counts its own versions, so a watch or an atomic write must stay within one of them
+ * (`WTR_STORE_SPLIT`). A list of both is of one moment for each store.
+ */
+export function createSplitStore(options: SplitStoreOptions): KeyValueStore & WriteSessions {
+  const { own, shared, sharedPrefixes, clusterId } = options
+  const isShared = (key: Key): boolean => sharedPrefixes.some(prefix => key.startsWith(prefix))
+  const storeOf = (key: Key): KeyValueStore => (isShared(key) ? shared : own)
+  const spansBoth = (prefix: Key): boolean => !isShared(prefix) && sharedPrefixes.some(one => one.startsWith(prefix))
+  return {
+    get: key => storeOf(key).get(key),
+    compareAndSet: (key, expected, value) => storeOf(key).compareAndSet(key, expected, value),
+    compareAndSetAll: async writes => {
+      const [store = own, other] = new Set(writes.map(({ key }) => storeOf(key)))
+      if (other !== undefined) throw storeSplit()
+      if (store.compareAndSetAll === undefined) throw storeLimit('This store writes one key at a time.')
+      return await store.compareAndSetAll(writes)
+    },
+    openSession: () => own.openSession(),
+    compareAndSetOnce: (write, id) =>
+      isShared(write.key)
+        ? shared.compareAndSetAll([write], `${clusterId}/${id.session}/${id.sequence}`)
+        : own.compareAndSetOnce(write, id),
+    list: async function* (prefix) {
+      if (!spansBoth(prefix)) return yield* storeOf(prefix).list(prefix)
+      const entries: Versioned[] = []
+      for (const store of [shared, own])
+        for await (const entry of store.list(prefix)) if (storeOf(entry.key) === store) entries.push(entry)
+      yield* entries.sort((a, b) => compareKeys(a.key, b.key))
+    },
+    watch: async function* (prefix, signal) {
+      if (spansBoth(prefix)) throw storeSplit()
+      yield* storeOf(prefix).watch(prefix, signal)
+    },
+    close: async () => {
+      await Promise.all([shared.close(), own.close()])
+    },
+  }
+}

@@ -1,0 +1,182 @@
+import { isDeepStrictEqual } from 'node:util'
+import { createTestLogger, eventually } from '@waiter/testkit'
+import { missingRedis, RedisServer, startSentinelGroup } from '@waiter/testkit/redis'
+import t, { type Test } from 'tap'
+import { listAll, put, readWatch } from '../../src/contract/helpers.ts'
+import { createStoreState, VALUE_BYTES_MAX } from '../../src/index.ts'
+import { LocalCopy } from '../../src/redis/local-copy.ts'
+import { RedisData } from '../../src/redis/redis-data.ts'
+import { CHANGES_BYTES_MAX } from '../../src/redis/scripts.ts'
+import { follow, openStore, startLossyRelay } from '../support/redis.ts'
+
+const needsRedis = { skip: missingRedis() }
+const unavailable = (message: RegExp) => ({ code: 'WTR_STORE_UNAVAILABLE', status: 503, message })
+
+async function start(t: Test) {
+  const redis = await RedisServer.start()
+  t.teardown(() => redis.stop())
+  const target = { server: redis.address }
+  const log = createTestLogger()
+  return { redis, target, log, store: await openStore(t, target, { log }) }
+}
+
+t.test('a watch has no gap when another client writes and connections break', needsRedis, async t => {
+  const { redis, target, store } = await start(t)
+  const watch = readWatch(await openStore(t, target))
+  await watch.next()
+  const changes = []
+  for (let count = 0, version = 0; count < 9; count++) {
+    if (count % 3 === 0) await redis.call('CLIENT', 'KILL', 'TYPE', 'normal')
+    version = await put(store, 'a', String(count), version)
+    changes.push({ kind: 'put', entry: { key: 'a', value: String(count), version } })
+  }
+  for (const change of changes) t.same(await watch.next(), change)
+})
+
+t.test('a write whose reply is lost is acknowledged, and applied once', needsRedis, async t => {
+  const { redis, store } = await start(t)
+  const before = await put(store, 'before', '')
+  const relay = await startLossyRelay(t, redis.address, 'written')
+  t.equal(await put(await openStore(t, { server: relay.address }), 'a', 'one'), before + 1)
+  t.ok(relay.hasLost())
+  t.equal(await put(store, 'after', ''), before + 2)
+})
+
+t.test('a late repetition through another client has the first outcome', needsRedis, async t => {
+  const { target, store } = await start(t)
+  const other = await openStore(t, target)
+  const writes = [{ key: 'a', expected: 0, value: 'one' }]
+  const first = await store.compareAndSetAll(writes, 'winner')
+  t.match(await store.compareAndSetAll(writes, 'loser'), { kind: 'conflict' })
+  await put(store, 'a', undefined, (await store.get('a'))?.version)
+  t.same(await other.compareAndSetAll(writes, 'winner'), first)
+  t.match(await other.compareAndSetAll(writes, 'loser'), { kind: 'conflict' })
+  t.equal(await store.get('a'), undefined)
+})
+
+t.test('Redis loses its last writes', needsRedis, async t => {
+  const { redis, store, log } = await start(t)
+  const untilMirrored = follow(t, store)
+  const changed = await put(store, 'changed', 'old')
+  const deleted = await put(store, 'deleted', 'old')
+  await redis.call('SAVE')
+  await put(store, 'changed', 'lost', changed)
+  await put(store, 'deleted', undefined, deleted)
+  await put(store, 'created', 'lost')
+  await untilMirrored({ changed: 'lost', created: 'lost' })
+  await redis.restart()
+  await t.resolves(untilMirrored({ changed: 'old', deleted: 'old' }), 'watchers go back with it')
+  const { fields } = await log.records.waitFor(({ level }) => level === 'warn')
+  t.same((fields.keys as string[]).sort(), ['changed', 'created', 'deleted'], 'the log names the keys')
+})
+
+t.test('a lost version is not used again, even if no client remembers it', needsRedis, async t => {
+  const { redis, target, store } = await start(t)
+  await redis.call('SAVE')
+  const lost = await put(store, 'a', 'lost')
+  await store.close()
+  await redis.restart()
+  const other = await openStore(t, target)
+  t.ok((await put(other, 'a', 'new')) > lost)
+  t.match(await other.compareAndSet('a', lost, 'based on the lost value'), { kind: 'conflict' })
+})
+
+t.test('an older copy of the data is restored while Redis runs', needsRedis, async t => {
+  const { redis, store } = await start(t)
+  const first = await put(store, 'a', 'old')
+  await redis.call('COPY', 'test:{store}:data', 'backup')
+  const second = await put(store, 'a', 'new', first)
+  await redis.call('RENAME', 'backup', 'test:{store}:data')
+  const entry = await store.get('a')
+  t.equal(entry?.value, 'old')
+  t.ok((entry?.version ?? 0) > second)
+})
+
+t.test('an empty Redis counts as an outage until somebody fills it', needsRedis, async t => {
+  const { redis, target, store } = await start(t)
+  await put(store, 'a', 'one')
+  await redis.restart()
+  const restorer = await openStore(t, target)
+  await t.rejects(store.get('a'), unavailable(/lost all data\. Restore a backup/))
+  await t.rejects(put(store, 'b', 'two'), unavailable(/lost all data/))
+  const untilMirrored = follow(t, store)
+  await t.resolves(untilMirrored({ a: 'one' }), 'a new watch gets the last known state')
+  await put(restorer, 'a', 'restored')
+  await t.resolves(untilMirrored({ a: 'restored' }))
+})
+
+t.test('Redis hangs', needsRedis, async t => {
+  const { redis, target, store } = await start(t)
+  await put(store, 'a', 'one')
+  const hasty = await openStore(t, target, { timeoutMs: 300 })
+  redis.pause()
+  await t.rejects(hasty.get('a'), unavailable(/Redis is unavailable/))
+  await t.rejects(put(hasty, 'b', 'two'), unavailable(/Redis is unavailable/))
+  redis.resume()
+  t.match(await eventually(() => hasty.get('a').catch(() => undefined), 'a read'), { value: 'one' })
+})
+
+t.test('a write that Redis refuses changes nothing', needsRedis, async t => {
+  const { redis, target, store } = await start(t)
+  await redis.call('CONFIG', 'SET', 'maxmemory', 1)
+  await t.rejects(put(store, 'a', 'one'), unavailable(/OOM.*maxmemory/))
+  await redis.call('CONFIG', 'SET', 'maxmemory', 0)
+  await redis.call('ACL', 'SETUSER', 'default', '-xadd')
+  await t.rejects(put(store, 'a', 'one'), unavailable(/may not run XADD/))
+  t.same(await listAll(await openStore(t, target)), [])
+})
+
+t.test('a copy is loaded while others write, and again when the stream has moved on', needsRedis, async t => {
+  const { redis, target, store, log } = await start(t)
+  await store.compareAndSetAll(Array.from({ length: 1_100 }, (_, at) => ({ key: `${at}`, expected: 0, value: 'old' })))
+  const entries = await listAll(store)
+  const data = new RedisData(target, 'test')
+  t.teardown(() => data.close())
+  let pages = 0
+  const readEntries: RedisData['readEntries'] = async (seen, cursor) => {
+    const page = await data.readEntries(seen, cursor)
+    if (++pages === 2)
+      await store.compareAndSetAll(
+        entries.map(({ key, version }, at) => ({ key, expected: version, value: at % 2 ? 'new' : undefined })),
+      )
+    return page
+  }
+  const state = createStoreState()
+  const copy = new LocalCopy({ readEntries, readChanges: data.readChanges.bind(data) }, state, log)
+  const catchUp = () =>
+    eventually(
+      () =>
+        copy.catchUp().then(
+          () => true,
+          () => undefined,
+        ),
+      'a connection',
+    )
+  const isEqual = async () => isDeepStrictEqual(state.list(''), await listAll(store))
+  await catchUp()
+  t.same([state.size(), await isEqual()], [550, true])
+
+  const fitting = CHANGES_BYTES_MAX / VALUE_BYTES_MAX - 1
+  await put(store, 'missed', 'one')
+  for (let count = 0, version = 0; count <= fitting; count++)
+    version = await put(store, 'large', 'v'.repeat(VALUE_BYTES_MAX), version)
+  t.equal(await redis.call('XLEN', 'test:{store}:changes'), String(fitting), 'the stream is bounded')
+  await catchUp()
+  t.ok(await isEqual())
+})
+
+t.test('Sentinel promotes the replica', needsRedis, async t => {
+  const group = await startSentinelGroup({ downAfterMs: 600_000, sentinelPassword: 'watchword' })
+  t.teardown(() => group.stop())
+  const { masterName, sentinel } = group
+  const store = await openStore(t, { server: { masterName, addresses: [sentinel.address], password: 'watchword' } })
+  const untilMirrored = follow(t, store)
+  await put(store, 'before', 'one')
+  const { primary, replica } = await group.settled()
+  await primary.kill()
+  // Only now: on a busy machine a short time would cause failovers of its own.
+  await sentinel.call('SENTINEL', 'set', masterName, 'down-after-milliseconds', 1_000)
+  await put(store, 'during', 'two')
+  await t.resolves(untilMirrored({ before: 'one', during: 'two' }))
+  t.match(await replica.call('HGET', 'test:{store}:data', '/during'), /^\d+ two$/)
+})
