@@ -79,6 +79,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_CONFIG: 'The configuration is wrong. The message names the file, the line and the key.',
     WTR_MACHINE: 'The machine lacks something that Waiter needs ([requirements.md](requirements.md)).',
     WTR_DATA_DIR: 'The data directory is in use, damaged or not writable.',
+    WTR_NEWER_FORMAT: 'A newer release wrote the data. Run that release ([upgrading.md](upgrading.md)).',
     WTR_LISTEN_FAILED:
       'A port is in use (`--port`, `--cluster-port`), or the machine does not have the address (`--host`, `--advertise`).',
     WTR_CERTIFICATE: 'A certificate cannot be used. The message names the file.',
@@ -90,14 +91,15 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     RAFT_LOG_IN_USE: 'Another process uses the log of this control node.',
   },
   Clusters: {
-    WTR_STORE_UNAVAILABLE: '503. Most control nodes do not answer. See `waiter cluster members` and their logs.',
+    WTR_STORE_UNAVAILABLE:
+      '503. Most control nodes do not answer (see `waiter cluster members`), or [Redis](redis.md#when-redis-fails) is unavailable.',
     WTR_CONTROL_UNREACHABLE: '503. No control process answers. They restart by themselves.',
     WTR_NOT_LEADER: '503. Another control node is about to lead. Try again.',
     WTR_NODE_REFUSED:
       'The secret or the clock of a host is wrong. Copy `cluster-secret` again, or synchronise the clocks.',
     WTR_NO_SECRET: 'A host that joins needs `--secret-file`.',
     WTR_SEED_UNREACHABLE: 'No address of `--join` accepted the host. The message has the reason for each.',
-    WTR_WRONG_CLUSTER: 'The data directory or `cluster-config.name` belongs to another cluster.',
+    WTR_WRONG_CLUSTER: 'The data directory, `cluster-config.name` or `kv-config` belongs to another cluster.',
     WTR_WRONG_VERSION: 'The releases of the hosts cannot form one cluster.',
     WTR_NAME_TAKEN:
       'Another host has nodes of that name. Choose another `--name`, or remove the old node with `--force`.',
@@ -125,7 +127,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
 /** Processes of Waiter tell each other these; users see them in logs at most. */
 const INTERNAL = [
   ...['WTR_BAD_HEADER', 'WTR_FENCED', 'WTR_INTERNAL', 'WTR_NOT_HOST_KEEPER', 'WTR_OTHER_ROUTER', 'WTR_PROTOCOL'],
-  ...['WTR_ROUTER_GIVEN_UP', 'WTR_STORE_LIMIT', 'WTR_WATCH_LAGGED'],
+  ...['WTR_ROUTER_GIVEN_UP', 'WTR_STORE_LIMIT', 'WTR_STORE_SPLIT', 'WTR_WATCH_LAGGED'],
 ]
 
 export function renderErrors(): string {

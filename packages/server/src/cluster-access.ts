@@ -5,7 +5,12 @@ import { CLUSTER_PROTOCOL, VERSION } from './version.ts'
 
 /** What a node of this host says of itself to control nodes. */
 export function callerOf({ settings }: Pick<ChildContext, 'settings'>): Caller {
-  return { protocol: CLUSTER_PROTOCOL, release: VERSION, cluster: settings['cluster-config'].name }
+  return {
+    protocol: CLUSTER_PROTOCOL,
+    release: VERSION,
+    cluster: settings['cluster-config'].name,
+    tokenStore: settings['kv-config'].kind,
+  }
 }
 
 /** How the launcher calls control nodes. */

@@ -163,7 +163,7 @@ export {
   type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
-export { STORE_PREFIXES } from './store-keys.ts'
+export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
 export type { SuspensionRecord } from './description/suspension.ts'
 export type {
   CorsRule,

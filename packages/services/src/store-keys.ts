@@ -11,3 +11,9 @@ export const STORE_PREFIXES = {
   /** Token name → `StatusPageRecord`. */
   statusPages: 'status-pages/',
 } as const
+
+/** Host name → the tokens that were created last for it. It is written together with a token, and is in no snapshot. */
+export const TOKEN_GATE_PREFIX = 'token-gates/'
+
+/** What clusters share if they keep their tokens in Redis. All other keys belong to one cluster. */
+export const SHARED_PREFIXES: readonly string[] = [STORE_PREFIXES.tokens, TOKEN_GATE_PREFIX]

@@ -42,6 +42,8 @@ export class MembershipRequests {
   async join({ caller, hostId, nodes }: JoinRequest): Promise<JoinResponse> {
     const { member, group, log } = this.#options
     this.#checkCaller(caller)
+    const mismatch = nodes.length > 0 ? this.#findStoreMismatch(caller) : undefined
+    if (mismatch !== undefined) throw refusal(400, 'WTR_WRONG_CLUSTER', mismatch)
     if (nodes.length > JOINING_MAX || nodes.some(({ nodeId }) => !NODE_ID.test(nodeId)))
       throw refusal(400, 'WTR_BAD_REQUEST', `at most ${JOINING_MAX} nodes can join at once, with names like node-1`)
     const ids: number[] = []
@@ -55,6 +57,9 @@ export class MembershipRequests {
     const { member } = this.#options
     this.#checkCaller(caller)
     if (group !== this.#options.group || self === undefined) throw wrongGroup()
+    // A refusal would not keep a member out of Raft.
+    const mismatch = this.#findStoreMismatch(caller)
+    if (mismatch !== undefined) this.#options.log.error({ member: self.nodeId }, mismatch)
     const { node } = member.store
     const isRemoved = node.role === 'leader' && (await this.#isRemoved(self.id))
     const isMember = member.records.get(self.id) !== undefined || isIn(node.conf, self.id)
@@ -112,6 +117,12 @@ export class MembershipRequests {
         `${namesOf(leaving)} cannot leave now: of the ${voters.length} voters that would be left only ${active.length} ` +
           'are heard of, and nothing could be decided. Start the others, or let those leave first that never come back.',
       )
+  }
+
+  #findStoreMismatch(caller: Caller | undefined): string | undefined {
+    const [own, other] = [this.#options.self, caller].map(one => one?.tokenStore ?? 'raft')
+    if (own === other) return undefined
+    return `this host keeps tokens in ${own}, not in ${other}: use the same kv-config on all hosts`
   }
 
   #checkCaller(caller: Caller | undefined): void {

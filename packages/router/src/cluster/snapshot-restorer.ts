@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { WaiterError } from '@waiter/base'
+import { SHARED_PREFIXES } from '@waiter/services'
 import {
   bytesOf,
   type KeyValueStore,
@@ -105,10 +106,21 @@ export class SnapshotRestorer {
     const pieces = divide(this.#waiting, this.#waitingBytesMax)
     this.#waiting = []
     this.#waitingBytes = 0
-    for (const piece of pieces) {
+    for (const piece of pieces) await this.#apply(piece)
+  }
+
+  async #apply(piece: readonly Write[]): Promise<void> {
+    try {
       const outcome = await this.#write(piece)
       if (outcome.kind === 'conflict') throw disturbed(outcome.current?.key ?? piece[0]?.key ?? '', this.#pieces > 0)
       this.#pieces += 1
+    } catch (error) {
+      if (!(error instanceof WaiterError && error.code === 'WTR_STORE_SPLIT')) throw error
+      // The tokens are in Redis. They go first, because the other entries refer to them.
+      const isShared = ({ key }: Write): boolean => SHARED_PREFIXES.some(prefix => key.startsWith(prefix))
+      const parts = [piece.filter(isShared), piece.filter(write => !isShared(write))]
+      if (parts.some(part => part.length === 0)) throw error
+      for (const part of parts) await this.#apply(part)
     }
   }
 
@@ -156,7 +168,7 @@ function digestOf(value: string): string {
 function notEmpty(count: number): WaiterError {
   return new WaiterError(
     `The cluster is not empty: it has ${count} entries. With --force (force=true) the snapshot takes their place, and what it ` +
-      'does not have is deleted.',
+      'does not have is deleted. Tokens in Redis are replaced for all clusters that share them.',
     { code: 'WTR_NOT_EMPTY', status: 409 },
   )
 }

@@ -1,8 +1,6 @@
-import { hostKey } from '@waiter/services'
+import { hostKey, TOKEN_GATE_PREFIX } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 
-/** Beside the tokens, for each host name: which tokens for it were created last. No part of snapshots. */
-const GATE_PREFIX = 'token-gates/'
 /** Routers learn of a new token within milliseconds: older ones they know without this. */
 const NAMES_MAX = 8
 
@@ -18,7 +16,7 @@ export interface NameGate {
 }
 
 export async function readNameGate(store: KeyValueStore, token: string): Promise<NameGate> {
-  const key = GATE_PREFIX + hostKey(token)
+  const key = TOKEN_GATE_PREFIX + hostKey(token)
   const entry = await store.get(key)
   const names = entry === undefined ? [] : entry.value.split(',')
   return {

@@ -3,6 +3,7 @@ import { HISTORY_LENGTH_MAX } from '@waiter/services'
 import { z } from 'zod'
 import { AUTO_WORKERS_MAX, WORKERS_MAX } from '../count-workers.ts'
 import { identityProvider } from './identity-provider-schema.ts'
+import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
 import { ms, positive, section } from './schema-parts.ts'
 
@@ -432,6 +433,7 @@ export const settingsSchema = z.strictObject({
     .describe(
       'Pairs of a pattern and a metric group. A service belongs to the group of the first pattern that matches its whole name.',
     ),
+  'kv-config': kvConfig,
   'token-config': section('Tokens.', {
     'history-length': z
       .int()

@@ -47,11 +47,13 @@ import {
   STOP_GRACE_MS_MIN,
 } from '@waiter/schedulers'
 import { DEFAULT_JUDGE } from '@waiter/services'
+import type { KeyValueStore } from '@waiter/store'
 import type { Settings } from '../config/schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { asClusterNode, followMembers, selfOf } from '../control/group-node.ts'
 import { openHostScheduler } from '../control/open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from '../control/open-leader-scheduler.ts'
+import { openTokenStore, withTokenStore } from '../control/open-token-store.ts'
 import { instanceNetworkOf } from '../host.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { VERSION } from '../version.ts'
@@ -78,6 +80,7 @@ interface LeaderReign extends Reign {
 runChild<ControlStart>('start-control', async (message, log, parent) => {
   const { nodeId } = message
   await checkLeaderScheduler(message.settings)
+  const tokenStore = await openTokenStore(message.settings, log)
   const auth = openNodeAuth(message)
   const calls = createClusterCalls(auth)
   const [secret] = message.clusterSecrets
@@ -92,6 +95,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     calls,
     log,
   })
+  const store = withTokenStore(member.store, tokenStore, message.raft.group)
   const { hostId } = message.host
   const departure = new HostDeparture({
     hostId,
@@ -107,7 +111,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     open: fence => openHostScheduler(message, log, fence),
   })
   const leadership: Leadership<LeaderReign> = new Leadership<LeaderReign>({
-    begin: (term, signal) => beginReign({ message, member, keeper, capacity, auth, drains, log }, term, signal),
+    begin: (term, signal) => beginReign({ message, member, store, keeper, capacity, auth, drains, log }, term, signal),
     onChange: reign => parent.tell({ kind: 'leadership', leads: reign !== undefined }),
     log,
   })
@@ -124,7 +128,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     { ...message.bind, advertise },
     [
       { definition: CoordinatorServiceService, handlers: { ...createCoordinatorHandlers(currentLeader, log) } },
-      { definition: KeyValueServiceService, handlers: { ...createKeyValueHandlers(member.store, log) } },
+      { definition: KeyValueServiceService, handlers: { ...createKeyValueHandlers(store, log) } },
       {
         definition: ClusterServiceService,
         handlers: { ...createClusterHandlers(asClusterNode(message, member, { calls, view, log }), log) },
@@ -162,6 +166,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       reign?.halt()
       await reign?.ended()
       await member.close()
+      await tokenStore?.close()
       calls.close()
     },
   }
@@ -197,6 +202,7 @@ async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<reado
 interface ReignParts {
   readonly message: ControlStart
   readonly member: RaftMember
+  readonly store: KeyValueStore
   readonly keeper: HostKeeper
   /** Of this host. */
   readonly capacity: HostCapacity
@@ -245,7 +251,7 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     term,
     host: message.host,
     scheduler,
-    store: member.store,
+    store: parts.store,
     ownStore,
     services: toServicesConfig(settings),
     policy: waiterPolicy as ScalingPolicy,

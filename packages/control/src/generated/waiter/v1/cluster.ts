@@ -148,6 +148,8 @@ export interface Caller {
   release: string;
   /** Name of the cluster. */
   cluster: string;
+  /** `kv-config.kind`. Earlier releases send none, which means `raft`. */
+  tokenStore?: string | undefined;
 }
 
 export interface JoinRequest {
@@ -1178,7 +1180,7 @@ export const TransferLeaderResponse: MessageFns<TransferLeaderResponse> = {
 };
 
 function createBaseCaller(): Caller {
-  return { protocol: 0, release: "", cluster: "" };
+  return { protocol: 0, release: "", cluster: "", tokenStore: undefined };
 }
 
 export const Caller: MessageFns<Caller> = {
@@ -1191,6 +1193,9 @@ export const Caller: MessageFns<Caller> = {
     }
     if (message.cluster !== "") {
       writer.uint32(26).string(message.cluster);
+    }
+    if (message.tokenStore !== undefined) {
+      writer.uint32(34).string(message.tokenStore);
     }
     return writer;
   },
@@ -1230,6 +1235,14 @@ export const Caller: MessageFns<Caller> = {
             }
 
             message.cluster = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.tokenStore = reader.string();
             continue;
           }
         }
