@@ -1,5 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -145,15 +145,21 @@ t.test('a certificate that is not there is named, and nothing else is printed', 
   t.match(stderr, /^waiter: [^\n]*\/no\/such\.pem[^\n]*\n$/)
 })
 
-t.test('a Waiter that others reach and that asks nobody to log in warns of it, and starts', async t => {
+t.test('a public address without logins is refused at first, unless it is allowed; later starts warn', async t => {
   // Only this machine reaches that address, but Waiter cannot know it.
   const host = '127.1'
-  const waiter = await startWaiter({ args: ['--host', host] })
+  const dataDirectory = join(scratch, 'open-access')
+  const refused = await runWaiter(['--port', '0', '--host', host, '--data-dir', dataDirectory])
+  t.match(refused, { code: 1, stderr: /^waiter: refusing to start: anyone .*allow-remote-access/s })
+  t.notOk(existsSync(dataDirectory), 'a second attempt does not count as an existing installation')
+
+  const environment = { WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_REMOTE_ACCESS: 'true' }
+  const waiter = await startWaiter({ args: ['--host', host], dataDirectory, environment })
   t.teardown(() => waiter.stop())
   t.equal((await waiter.request({ path: '/status' })).status, 200)
   t.match(waiter.log(), /"level":40.*anyone who can reach this Waiter \(host: 127\.1\) can run commands/)
+  await waiter.stop()
 
-  const dataDirectory = join(scratch, 'open-access')
   const guard = startGuard(dataDirectory, false)
   t.teardown(() => guard.dismiss())
   const args = ['scripts/start.mjs', '--nodes', '1', '--workers', '1', '--port', '0', '--host', host]

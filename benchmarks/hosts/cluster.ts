@@ -38,7 +38,9 @@ export class Cluster {
             ...['--secret-file', `${this.#dataOf(seed)}/cluster-secret`],
           ]
     const [command, words] = this.#hosts.command(host, [process.execPath, START, '--json', ...where, ...own, ...join])
-    const child = spawn(command, words, { detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
+    // Only the namespaces of the benchmark reach this address.
+    const env = { ...process.env, WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_REMOTE_ACCESS: 'true' }
+    const child = spawn(command, words, { env, detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
     const exited = new Promise<void>(resolve => child.once('close', () => resolve()))
     this.#running.set(host, { child, exited })
     const ready = new Promise<void>(resolve => child.stdout?.once('data', () => resolve()))

@@ -6,9 +6,9 @@ import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
 import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { findIdleAdministrators } from './config/administrators.ts'
 import { loadSettings } from './config/load-settings.ts'
-import { openDataDirectory } from './launcher/data-directory.ts'
+import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory.ts'
 import { createLogger, type LogTarget } from './logging.ts'
-import { findOpenAccess } from './launcher/open-access.ts'
+import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
 
 /** A signal that comes again this soon is the same Ctrl-C, passed on by npm or the shell. */
@@ -47,6 +47,7 @@ async function run(args: readonly string[], command: string): Promise<void> {
     return
   }
   const settings = loadSettings(options.configFile, process.env, overridesOf(options))
+  if (isNewDataDirectory(options.dataDirectory)) refuseOpenAccess(settings)
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
   if (options.roles !== 'router') requireMachine()
   const data = openDataDirectory(options.dataDirectory, {

@@ -90,6 +90,10 @@ const authenticator = section('How Waiter recognises users ([security.md](securi
     ),
   'one-user': section('Everybody is the same user.', {
     'run-as-user': userName.optional().describe('This user. Default: the user who started Waiter.'),
+    'allow-remote-access': z
+      .boolean()
+      .default(false)
+      .describe('Start although other machines can reach `host`. Anyone who reaches it can run commands.'),
   }),
   'api-keys': section('Users send a random key, as `Bearer KEY` or as the password of `Basic`.', {
     keys: z

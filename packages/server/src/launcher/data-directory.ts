@@ -33,6 +33,11 @@ const DIRECTORY_MODE = 0o700
 /** Others may pass through, but not list: what is secret below has its own rights. */
 const PASSABLE_MODE = 0o711
 
+/** No Waiter has used this directory yet. It may exist all the same, for example as an empty volume. */
+export function isNewDataDirectory(path: string): boolean {
+  return !['host.json', 'members.json'].some(name => existsSync(join(path, name)))
+}
+
 /**
  * Makes the directory ready and takes it for this process.
  *

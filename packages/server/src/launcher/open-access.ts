@@ -1,3 +1,4 @@
+import { WaiterError } from '@waiter/base'
 import type { Settings } from '../config/schema.ts'
 import { isLoopback } from '../host.ts'
 import { ownUserName } from '../own-user.ts'
@@ -21,7 +22,21 @@ export function findOpenAccess(settings: Settings): OpenAccess | undefined {
     mends: [
       'have users log in: set authenticator-config.kind to api-keys, trusted-header or jwt (docs/security.md)',
       'listen on this machine only: --host 127.0.0.1',
-      'let only trusted machines through with a firewall',
+      'let only trusted machines through with a firewall, and set authenticator-config.one-user.allow-remote-access to ' +
+        'true (WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_REMOTE_ACCESS=true)',
     ],
   }
+}
+
+/**
+ * Refuses open access unless the configuration allows it. This is for new installations: existing ones must start after an
+ * upgrade, so they only get the warning.
+ *
+ * @throws WaiterError WTR_CONFIG
+ */
+export function refuseOpenAccess(settings: Settings): void {
+  const access = findOpenAccess(settings)
+  if (access === undefined || settings['authenticator-config']['one-user']['allow-remote-access']) return
+  const lines = [`refusing to start: ${access.problem}`, 'Do one of these:', ...access.mends.map(mend => `  - ${mend}`)]
+  throw new WaiterError(lines.join('\n'), { code: 'WTR_CONFIG' })
 }
