@@ -3,6 +3,11 @@ import type { HeadScanner } from './head-scanner.ts'
 
 /** Joined value of a field in a scanned head, or undefined. Cookies are joined as RFC 6265 wants them. */
 export function findField(text: string, scanner: HeadScanner, lowerName: string): string | undefined {
+  // Most fields that are asked for are absent.
+  return (scanner.nameLengths & (1 << lowerName.length)) === 0 ? undefined : joinFields(text, scanner, lowerName)
+}
+
+function joinFields(text: string, scanner: HeadScanner, lowerName: string): string | undefined {
   const { fields, fieldCount } = scanner
   let value: string | undefined
   for (let i = 0; i < fieldCount; i++) {

@@ -63,6 +63,8 @@ export class HeadScanner {
   /** `FieldCode` of each field. */
   codes: Uint8Array
   fieldCount = 0
+  /** Bit N is set when a field name has a length of N modulo 32. */
+  nameLengths = 0
   /** Offset behind the blank line. */
   headEnd = 0
   /** Offset of the first byte of the start line, behind empty lines. */
@@ -102,6 +104,7 @@ export class HeadScanner {
     this.#pos = 0
     this.#mark = 0
     this.fieldCount = 0
+    this.nameLengths = 0
     this.startOffset = 0
     this.isTargetRaw = false
     this.hasOuterTabs = false
@@ -316,6 +319,7 @@ export class HeadScanner {
       fields[at + 2] = valueStart - base
       fields[at + 3] = pos - base
       codes[count] = this.#table.codeOf(bytes, lineStart, nameEnd)
+      this.nameLengths |= 1 << (nameEnd - lineStart)
       count += 1
       lineStart = pos + 2
     }
@@ -333,6 +337,7 @@ export class HeadScanner {
     const at = this.fieldCount * 4
     this.fields[at] = this.#mark
     this.fields[at + 1] = pos
+    this.nameLengths |= 1 << (pos - this.#mark)
     this.codes[this.fieldCount] = this.#table.codeOf(bytes, base + this.#mark, base + pos)
     return this.#go(BLANKS)
   }

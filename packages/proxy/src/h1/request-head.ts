@@ -12,6 +12,7 @@ import {
 } from './field-values.ts'
 import { type ConnectionOptions, findField, markNominated, readConnectionOptions } from './head-fields.ts'
 import type { HeadScanner } from './head-scanner.ts'
+import { parseHost } from './host-cache.ts'
 
 /** A head that is well-formed as text but may not be served. */
 export interface HeadRefusal {
@@ -181,12 +182,10 @@ function readFields(head: H1RequestHead, scanner: HeadScanner, connection: Conne
 
 function readHost(head: H1RequestHead, start: number, end: number): HeadRefusal | null {
   if (head.authority !== '') return refuse('more than one Host field')
-  head.authority = head.text.slice(start, end)
-  const hostLength = hostLengthOf(head.authority)
-  if (hostLength < 0) return refuse('the Host field is not a valid host and port')
-  head.host = (
-    hostLength === head.authority.length ? head.authority : head.authority.slice(0, hostLength)
-  ).toLowerCase()
+  const parsed = parseHost(head.text, start, end)
+  if (parsed === null) return refuse('the Host field is not a valid host and port')
+  head.authority = parsed.authority
+  head.host = parsed.host
   return null
 }
 

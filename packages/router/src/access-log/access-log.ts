@@ -13,7 +13,8 @@ const SECRET_HEADERS: ReadonlySet<string> = new Set([
 ])
 const NS_PER_MS = 1_000_000
 const INSTANCES_REMEMBERED_MAX = 1_000
-const DIGITS = /^\d{1,15}$/
+const LENGTH_DIGITS_MAX = 15
+const DIGIT_ZERO = 0x30
 const NOTHING: Uint8Array = new Uint8Array(0)
 const PROTOCOLS: Readonly<Record<string, string>> = { '1.0': 'HTTP/1.0', '1.1': 'HTTP/1.1', '2.0': 'HTTP/2.0' }
 
@@ -177,7 +178,7 @@ export class AccessLog {
     let rest = wireField('response-location', get('location'))
     for (const name of this.#responseHeaders) rest += wireField(`response-header-${name}`, get(name))
     const json = rest === '' ? kind : Buffer.concat([kind, ready(rest)])
-    return { json, contentLength: length !== undefined && DIGITS.test(length) ? Number(length) : -1 }
+    return { json, contentLength: parseLength(length) }
   }
 
   /** A request to a service is over. */
@@ -418,6 +419,18 @@ function field(name: string, value: string | undefined): string {
 /** A field that came from the wire; bounded like all of them. */
 function wireField(name: string, value: string | undefined): string {
   return value === undefined ? '' : `,${toAsciiJson(name)}:${wireToAsciiJson(value)}`
+}
+
+/** -1 unless it is a plain decimal number. A loop is cheaper than a regular expression and `Number`. */
+function parseLength(text = ''): number {
+  if (text === '' || text.length > LENGTH_DIGITS_MAX) return -1
+  let length = 0
+  for (let at = 0; at < text.length; at++) {
+    const digit = text.charCodeAt(at) - DIGIT_ZERO
+    if (digit < 0 || digit > 9) return -1
+    length = length * 10 + digit
+  }
+  return length
 }
 
 function toNs(ms: number): number {
