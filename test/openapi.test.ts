@@ -91,6 +91,7 @@ t.test('pages, operations, who is asking', async t => {
   await check(t, { path: '/waiter-interstitial/x' })
   await check(t, { path: '/drain' })
   await check(t, { path: '/cluster/members' })
+  await check(t, { path: '/cluster/platforms' })
   await check(t, { path: '/waiter-interstitial/x' })
   await check(t, { path: '/waiter-consent-cookie' })
   await check(t, { path: '/waiter-consent/x', status: 400 })

@@ -100,17 +100,7 @@ function addGlobals(command: Command): void {
 
 function addCluster(program: Command, add: AddCommand): void {
   const cluster = program.command('cluster').description('manage the nodes of a cluster').enablePositionalOptions()
-  withFormats(
-    add(
-      'members',
-      'list the control nodes with their role, state and release',
-      async (context, options) => {
-        const { showMembers } = await import('./commands/cluster.ts')
-        return await showMembers(context, options)
-      },
-      cluster,
-    ),
-  )
+  addClusterLists(cluster, add)
   add(
     'transfer-leader <node>',
     'make another control node the leader',
@@ -164,6 +154,31 @@ function addCluster(program: Command, add: AddCommand): void {
       const { launch } = await import('@waiter/server')
       await launch(['--join', seed, ...args], { command: 'waiter up' })
     })
+}
+
+function addClusterLists(cluster: Command, add: AddCommand): void {
+  withFormats(
+    add(
+      'members',
+      'list the control nodes with their role, state and release',
+      async (context, options) => {
+        const { showMembers } = await import('./commands/cluster.ts')
+        return await showMembers(context, options)
+      },
+      cluster,
+    ),
+  )
+  withFormats(
+    add(
+      'platforms',
+      'list the platforms that run instances; fails if one is unreachable',
+      async (context, options) => {
+        const { showPlatforms } = await import('./commands/platforms.ts')
+        return await showPlatforms(context, options)
+      },
+      cluster,
+    ),
+  )
 }
 
 /** Taking a node out for a while, and back. */

@@ -13,6 +13,7 @@ const ERRORS = {
   WTR_STATE_NOT_WRITTEN: { status: 503, retryable: true },
   WTR_SCHEDULER_STOPPED: { status: 503, retryable: true },
   WTR_HOST_UNREACHABLE: { status: 503, retryable: true },
+  WTR_PLATFORM_UNREACHABLE: { status: 503, retryable: true },
   WTR_NO_HOST: { status: 503, retryable: true },
   WTR_TOO_MANY_WATCHERS: { status: 503, retryable: true },
 } as const

@@ -15,8 +15,6 @@ export type { HostCapacity } from './fleet/choose-hosts.ts'
 export { FleetScheduler, type FleetSchedulerOptions, type HostReport } from './fleet/fleet-scheduler.ts'
 export { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './fleet/host-contact.ts'
 export type { FleetHost } from './fleet/host-follower.ts'
-export { openConnection as openKubernetesConnection } from './kubernetes/connection.ts'
-export { openKubernetesScheduler } from './kubernetes/open-kubernetes.ts'
 export { findAccount } from './process/accounts.ts'
 export { requireMachine } from './process/machine-needs.ts'
 export { readMachineSize } from './process/machine-size.ts'
@@ -38,6 +36,7 @@ export type {
   LogEntry,
   LogPiece,
   LogRange,
+  PlatformStatus,
   Scheduler,
   SchedulerEvent,
   ServiceRecord,

@@ -54,6 +54,8 @@ export interface Scheduler {
   isUnheard?(instance: InstanceRef): boolean
   /** Why the platform is unreachable at present; null while it answers. Absent: the scheduler depends on no remote API. */
   outage?(): PlatformOutage | null
+  /** Reports the state of all platforms to one listener: now, and after each change. Absent: instances are local processes. */
+  watchPlatforms?(listener: (platforms: readonly PlatformStatus[]) => void): void
   /** Lists files of an instance's working directory; `path` is relative to it and cannot leave it. */
   logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]>
   /** Reads at most `LOG_PIECE_BYTES_MAX` bytes of a file there; fewer at its end. */
@@ -92,6 +94,13 @@ export interface PlatformOutage {
   readonly sinceMs: Millis
   /** The latest error, for people. */
   readonly reason: string
+}
+
+export interface PlatformStatus {
+  readonly name: string
+  readonly kind: string
+  /** Null: it is reachable. */
+  readonly outage: PlatformOutage | null
 }
 
 /** The largest piece of a log file that travels at once. */
@@ -197,6 +206,8 @@ export interface InstanceRecord extends InstanceRef {
    * cannot be stopped. `given-up`: it has not for so long that the instance does not count as one of those requested.
    */
   readonly hostContact?: 'lost' | 'given-up'
+  /** Its platform is unreachable, so it cannot be stopped. Its health is still checked. */
+  readonly isPlatformDown?: true
   /** Its host is about to stop, and others could run it: it is to be replaced there, then stopped. */
   readonly hostDrains?: true
   /** Scheduler-specific facts shown as they are, for example `shell-scheduler/pid`. */

@@ -27,6 +27,8 @@ export interface ServicesConfig {
   readonly unsupportedHeaders: readonly string[]
   /** Services may name a `namespace` that is not their user's; the scheduler says which ones they may use. */
   readonly hasSharedNamespaces?: boolean
+  /** The names that the parameter `scheduler` can select. Default: `process`. */
+  readonly platforms?: readonly string[]
 }
 
 export interface Profile {

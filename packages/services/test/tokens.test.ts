@@ -160,8 +160,9 @@ t.test('W16 parameters without effect are named', async t => {
   const { body } = posted({ body: { ...complete, scheduler: 'kubernetes', 'liveness-check-url': '/live' } })
   t.same(body.warnings, [
     'liveness-check-url has no effect. Health checks do its work: see health-check-url.',
-    'scheduler has no effect. There is one scheduler.',
+    'scheduler has no effect. No platform has this name; use one of: process.',
   ])
+  t.notOk('warnings' in posted({ body: { ...complete, scheduler: 'process' } }).body)
   t.notOk('warnings' in posted({ body: complete }).body)
 })
 

@@ -160,6 +160,11 @@ export class WaiterApi {
     return this.#json(request, await this.#client.send(request))
   }
 
+  async readPlatforms(): Promise<Json> {
+    const request: ApiRequest = { method: 'GET', path: '/cluster/platforms' }
+    return this.#json(request, await this.#client.send(request))
+  }
+
   /** @param take gets a snapshot file piece by piece */
   async takeSnapshot(take: (piece: Buffer) => Promise<void>): Promise<void> {
     await this.#expect({ method: 'GET', path: '/cluster/snapshot', readTimeoutMs: SNAPSHOT_MS, download: take })

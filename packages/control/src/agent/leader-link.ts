@@ -1,5 +1,5 @@
 import type { InstanceId, Millis, RouterId, ServiceId, Term } from '@waiter/base'
-import type { InstanceRecord, LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
+import type { InstanceRecord, LogEntry, LogPiece, LogRange, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { PeerChange } from '../peers/slot-exchange.ts'
 
@@ -242,6 +242,8 @@ export interface InstancesChange {
 export interface LeaderLink {
   /** Who leads, as far as this router knows; `isConnected` says whether it is reachable now. */
   readonly leader: { readonly isConnected: boolean; readonly leaderId: string | null; readonly term: Term }
+  /** What the leader last reported about its platforms. Empty or absent: all instances are local processes. */
+  readonly platforms?: readonly PlatformStatus[]
   /** A request waits for this service and no instance is assigned: tells the leader at once. */
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
   /** A newer version is to take over: have it started as large as it must be, and say in its summary when it is. */

@@ -1,6 +1,6 @@
 import type { CallOptions, ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type RouterId, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import type { LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
+import type { LogEntry, LogPiece, LogRange, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { type MonotonicClock, systemClock } from '../clock.ts'
 import type {
@@ -110,6 +110,7 @@ export class RouterAgent implements LeaderLink {
   #leaderId: string | null = null
   #term: Term = 0
   #version = 0
+  #platforms: readonly PlatformStatus[] = []
   /** The definitions of services. The leader sends each only once. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /** Pieces of an assignment whose last one has not come yet. */
@@ -134,6 +135,10 @@ export class RouterAgent implements LeaderLink {
 
   get leader(): LeaderLink['leader'] {
     return { isConnected: this.#isWelcome, leaderId: this.#leaderId, term: this.#term }
+  }
+
+  get platforms(): readonly PlatformStatus[] {
+    return this.#platforms
   }
 
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
@@ -364,6 +369,9 @@ export class RouterAgent implements LeaderLink {
       case 'question':
         void this.#answer(stream, response.message.value)
         return
+      case 'platforms':
+        this.#platforms = JSON.parse(response.message.value.platformsJson) as PlatformStatus[]
+        return
       default:
     }
   }
@@ -378,6 +386,7 @@ export class RouterAgent implements LeaderLink {
     this.#version = 0
     this.#definitions.clear()
     this.#pieces = undefined
+    this.#platforms = []
     this.#leaderId = leaderId
     this.#isWelcome = true
     this.#options.log.info({ term, leaderId }, 'attached to the leader')

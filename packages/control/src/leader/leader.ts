@@ -68,6 +68,7 @@ export class Leader {
   /** Watches the store and the scheduler until `stop`. */
   async run(): Promise<void> {
     const watching = this.#lifecycle.run()
+    this.#state.options.scheduler.watchPlatforms?.(platforms => this.#routers.reportPlatforms(platforms))
     await this.#routers.expectEarlier(this.#stopped.signal)
     await this.#feed.run(this.#stopped.signal)
     await watching

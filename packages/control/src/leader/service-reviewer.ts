@@ -11,7 +11,7 @@ import {
   scaleSpecOf,
 } from '@waiter/scaling'
 import type { Subscriptions } from '../routers/subscriptions.ts'
-import { isEnded } from '../services/tracked-instance.ts'
+import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
@@ -293,8 +293,7 @@ export class ServiceReviewer {
       service.definition.effective['termination-grace-period-secs'] * MS_PER_SECOND,
     )
     for (const [instanceId, removal] of service.removals) {
-      // Nobody can stop it while its host does not answer.
-      if (removal.isStopping || service.instances.get(instanceId)?.hostContact !== undefined) continue
+      if (removal.isStopping || isOutOfReach(service.instances.get(instanceId))) continue
       const overdueAtMs = removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs
       if (nowMs >= overdueAtMs - GOODBYE_MS) this.#sayGoodbye(service, removal)
       const isOverdue = nowMs >= overdueAtMs
@@ -430,7 +429,7 @@ function nextDrainOf(service: ManagedService, nowMs: number): number {
   let nextMs = Number.POSITIVE_INFINITY
   for (const [instanceId, { isStopping, drainUntilMs }] of service.removals) {
     // When the host is reachable again, the events of its instances cause a review.
-    if (service.instances.get(instanceId)?.hostContact !== undefined) continue
+    if (isOutOfReach(service.instances.get(instanceId))) continue
     nextMs = Math.min(
       nextMs,
       nowMs + MS_PER_SECOND,

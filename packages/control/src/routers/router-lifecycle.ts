@@ -1,4 +1,5 @@
 import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
+import type { PlatformStatus } from '@waiter/schedulers'
 import { notLeader } from '../rpc/call-unary.ts'
 import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -20,6 +21,7 @@ export class RouterLifecycle implements SessionSource {
   readonly #registry: RouterRegistry
   /** Lost ones that had drained: nobody need worry. */
   readonly #departed = new Set<RouterId>()
+  #platforms: readonly PlatformStatus[] = []
 
   constructor(state: LeaderState, subscriptions: Subscriptions, questions: RouterQuestions) {
     this.#state = state
@@ -123,6 +125,7 @@ export class RouterLifecycle implements SessionSource {
     for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
     this.#subscriptions.attached(session, beliefs)
     session.begin(leaderId)
+    session.reportPlatforms(this.#platforms)
     // It may hold slots only when a later leader would know that.
     this.#registry.register(router, () => session.allow())
     this.#state.log.info({ routerId, httpUrl }, 'a router attached')
@@ -162,6 +165,12 @@ export class RouterLifecycle implements SessionSource {
     }
     for (const deadId of session.acknowledgedDeaths(streamVersion))
       if (this.#deaths.acknowledge(deadId, session.routerId)) this.#freeSlots(deadId)
+  }
+
+  /** Sends the state of the platforms to all routers, including those that attach later. */
+  reportPlatforms(platforms: readonly PlatformStatus[]): void {
+    this.#platforms = platforms
+    for (const session of this.#state.sessions.values()) session.reportPlatforms(platforms)
   }
 
   stop(): void {

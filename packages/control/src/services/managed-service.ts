@@ -16,7 +16,7 @@ import {
 } from '@waiter/services'
 import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import type { ExternalMetricsRow, ServiceProblem, ServiceSummary } from '../agent/leader-link.ts'
-import { type TrackedInstance, trackInstance, isEnded } from './tracked-instance.ts'
+import { type TrackedInstance, trackInstance, isEnded, isOutOfReach } from './tracked-instance.ts'
 import { Subscribers } from './subscribers.ts'
 import { LenderLists } from './lender-lists.ts'
 import { ServiceReferences } from './service-references.ts'
@@ -281,7 +281,7 @@ export class ManagedService {
       const isStaying = (it: TrackedInstance): boolean => !isEnded(it) && !this.#removals.has(it.instanceId)
       this.#stayingNow = [...this.#instances.values()].filter(isStaying)
       this.#healthyNow = this.#stayingNow.filter(record => record.state === 'healthy').length
-      this.#isAnyAway = this.#stayingNow.some(record => record.hostContact !== undefined)
+      this.#isAnyAway = this.#stayingNow.some(isOutOfReach)
     }
     return this.#stayingNow
   }
@@ -289,7 +289,7 @@ export class ManagedService {
   /** Those whose host answers: only they can be stopped. */
   reachable(): readonly TrackedInstance[] {
     const staying = this.staying()
-    return this.#isAnyAway ? staying.filter(record => record.hostContact === undefined) : staying
+    return this.#isAnyAway ? staying.filter(record => !isOutOfReach(record)) : staying
   }
 
   /** Some instance's host is about to stop. */

@@ -37,3 +37,8 @@ export function recordOf({ reported, ...instance }: TrackedInstance): InstanceRe
 export function isEnded(record: InstanceRecord): boolean {
   return record.state === 'failed' || record.state === 'killed'
 }
+
+/** An instance cannot be stopped while its host or its platform is unreachable. */
+export function isOutOfReach(record: InstanceRecord | undefined): boolean {
+  return record?.hostContact !== undefined || record?.isPlatformDown === true
+}

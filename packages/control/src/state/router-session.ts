@@ -1,4 +1,5 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
+import type { PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceLeases } from '../agent/leader-link.ts'
 import { fromServiceLeases } from '../agent/wire.ts'
@@ -200,6 +201,11 @@ export class RouterSession {
 
   ask(question: RouterQuestion): void {
     if (!this.#isClosed) this.#stream.write({ message: { $case: 'question', value: question } })
+  }
+
+  reportPlatforms(platforms: readonly PlatformStatus[]): void {
+    if (this.#isClosed || platforms.length === 0) return
+    this.#stream.write({ message: { $case: 'platforms', value: { platformsJson: JSON.stringify(platforms) } } })
   }
 
   close(): void {

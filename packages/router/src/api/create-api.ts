@@ -16,6 +16,7 @@ import { addAsyncRoutes } from './apps/async-routes.ts'
 import { addAuthRoutes } from './users/auth.ts'
 import { addBasicRoutes } from './general/basic.ts'
 import { addClusterRoutes } from './cluster/cluster-routes.ts'
+import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addConsentRoutes } from './users/consent.ts'
 import { Endpoints } from './contract/endpoint.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
@@ -138,6 +139,7 @@ function addEndpoints(app: Hono<ApiEnvironment>, parts: ApiParts, watch: Instanc
   addEjectRoutes(endpoints, parts)
   addDrainRoutes(endpoints, parts)
   addClusterRoutes(endpoints, parts)
+  addPlatformRoutes(endpoints, parts)
   addSnapshotRoutes(endpoints, parts)
   addStaticRoutes(endpoints)
   addOpenApiRoutes(endpoints, parts.options.version)

@@ -76,6 +76,8 @@ function addRouterFigures(
 ): void {
   page.add('waiter_info', 1, { router: options.routerId, version: options.version })
   page.add('waiter_leader_connected', leader()?.leader.isConnected ? 1 : 0)
+  for (const { name, outage } of leader()?.platforms ?? [])
+    page.add('waiter_platform_up', outage === null ? 1 : 0, { platform: name })
   page.add('waiter_services', table.size)
   page.add('waiter_tokens', tokens.size)
   page.add('waiter_process_uptime_seconds', nowMs / 1_000)

@@ -3,7 +3,7 @@ import type { Scheduler, SchedulerEvent } from '../scheduler.ts'
 import { pause, type Timer, type Timers } from '../timers.ts'
 import type { HostCapacity } from './choose-hosts.ts'
 import { type ContactLimits, type HostContact, judgeContact } from './host-contact.ts'
-import { HostMirror } from './host-mirror.ts'
+import { SchedulerMirror } from '../scheduler-mirror.ts'
 
 /** A lost watch is opened anew after this, doubling up to the maximum. */
 const RETRY_MS_FIRST = 20
@@ -33,7 +33,7 @@ export interface HostFollowerOptions {
 /** Follows one host's scheduler for as long as the host belongs to the cluster, however often it is lost. */
 export class HostFollower {
   readonly host: FleetHost
-  readonly mirror: HostMirror = new HostMirror()
+  readonly mirror: SchedulerMirror = new SchedulerMirror()
   /** What is being placed there and has not been reported yet. */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
   /** It is to be left: nothing is started there while another host can take it. */

@@ -1,17 +1,8 @@
 import t from 'tap'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/contract.ts'
 import { systemTimers } from '../../src/index.ts'
-import { createCheckedProgram, MemoryMachine, MemoryScheduler, type Script } from '../../src/memory/index.ts'
-
-const SCRIPTS: Readonly<Record<Behaviour, Script>> = {
-  healthy: { answer: () => 200 },
-  fails: { exitCode: 3 },
-  silent: {},
-  stubborn: { answer: () => 200, ignoresSigterm: true },
-  hiccups: { answer: check => (check === 2 ? 503 : 200) },
-  sickens: { answer: check => (check === 1 ? 200 : 503) },
-  pageless: { answer: () => 404 },
-}
+import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '../../src/memory/index.ts'
+import { SCRIPTS } from '../support/scripts.ts'
 
 const cases = schedulerContract({
   open: async () => {

@@ -3,6 +3,7 @@ import { nearestWord, WaiterError } from '@waiter/base'
 import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml'
 import type { z } from 'zod'
 import { applyOverrides, nameOfOverride, type Override, readOverrides } from './environment.ts'
+import { findPlatformProblems } from './platforms.ts'
 import { type Settings, settingsSchema } from './schema.ts'
 import { findServicesProblems } from './services-config.ts'
 import { SETTINGS_SHAPE, type SettingShape, shapeOfKey } from './settings-shape.ts'
@@ -47,7 +48,9 @@ export function loadSettings(
   const source = file === undefined ? noFile(overrides) : readSource(file, overrides)
   const result = settingsSchema.safeParse(applyOverrides(source.plain, overrides))
   const mistakes = result.success
-    ? findServicesProblems(result.data).map(({ key, message }) => locate(source, key, message))
+    ? [...findServicesProblems(result.data), ...findPlatformProblems(result.data)].map(({ key, message }) =>
+        locate(source, key, message),
+      )
     : result.error.issues.flatMap(issue => explain(source, issue))
   if (result.success && mistakes.length === 0) return result.data
   throw configError(mistakes.toSorted((a, b) => a.line - b.line))

@@ -32,12 +32,36 @@ const kubernetes = section('Instances as pods.', {
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root.'),
 })
 
-export const scheduler = section('The scheduler, which runs the instances.', {
+/** Which driver runs a platform, and the settings of each driver. */
+const platformKeys = {
   kind: z
     .enum(['process', 'kubernetes'])
     .default('process')
-    .describe('Services run as processes of the hosts, or as pods of [Kubernetes](kubernetes.md).'),
+    .describe('The kind of [platform](platforms.md) that runs services. `process`: the hosts of Waiter.'),
   kubernetes,
+}
+
+const platformName = z
+  .string()
+  .regex(/^[a-z][a-z0-9-]{0,62}$/, 'a name: a lower-case letter, then letters, digits and dashes')
+const platform = z.strictObject({ ...platformKeys, kind: platformKeys.kind.unwrap() })
+
+export type PlatformSettings = z.infer<typeof platform>
+
+export const scheduler = section('The scheduler, which runs the instances.', {
+  ...platformKeys,
+  platforms: z
+    .record(platformName, platform)
+    .default({})
+    .describe(
+      '[Several platforms](platforms.md) by name, instead of `kind`. Each has a `kind` and the section of that kind.',
+    ),
+  'default-platform': platformName.optional().describe('The platform of services that name none. Default: the first.'),
+  'image-platform': platformName
+    .optional()
+    .describe(
+      'The same for services with an `image`. Default: the default platform if it runs images, else the first that does.',
+    ),
   process: section('Instances as processes of this machine.', {
     'port-range': portRange.default([10_000, 10_999]).describe('First and last port that instances may get.'),
     'port-grace-period-ms': ms(120_000, 'How long a port stays unused after its instance has ended.'),

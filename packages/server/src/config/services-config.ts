@@ -2,6 +2,7 @@ import { hostname as machineHostname } from 'node:os'
 import { WaiterError } from '@waiter/base'
 import type { AuthenticationSettings, AuthenticatorSpec, CorsSettings } from '@waiter/router'
 import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
+import { listPlatforms } from './platforms.ts'
 import type { Settings } from './schema.ts'
 import { ownUserName } from '../own-user.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
@@ -133,7 +134,8 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
       exclusivePromotionStartTimeMs: Date.parse(settings['token-config']['exclusive-promotion-start-time']),
       clusterByHost: lowerCaseKeys(settings['token-config']['host->cluster']),
     },
-    hasSharedNamespaces: settings['scheduler-config'].kind === 'kubernetes',
+    platforms: listPlatforms(settings).map(([name]) => name),
+    hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
     unsupportedHeaders: properties['unsupported-headers'].map(name => name.toLowerCase().replace(/^x-waiter-/, '')),
   })
 }

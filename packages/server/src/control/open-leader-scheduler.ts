@@ -1,7 +1,9 @@
-import type { Logger, Term } from '@waiter/base'
-import { openKubernetesConnection, openKubernetesScheduler, type Scheduler } from '@waiter/schedulers'
+import { type Logger, type Term, WaiterError } from '@waiter/base'
+import type { Scheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
+import { listPlatforms } from '../config/platforms.ts'
+import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { createPasswordFor } from '../service-password.ts'
 
@@ -23,31 +25,75 @@ export interface LeaderSchedulerOptions {
   readonly log: Logger
 }
 
-type Open = (options: LeaderSchedulerOptions) => Scheduler | Promise<Scheduler>
+/** What a driver gets. In `settings`, `scheduler-config` has the kind and the section of this platform. */
+export interface DriverOptions extends LeaderSchedulerOptions {
+  /** The name of the platform. */
+  readonly platform: string
+}
 
-/**
- * What a leader commands, by `scheduler-config.kind`. A platform with an API of its own is reached from here; processes are
- * run by the hosts.
- */
-const SCHEDULERS: Readonly<Record<Settings['scheduler-config']['kind'], Open>> = {
-  process: ({ hosts }) => hosts,
-  kubernetes: openKubernetes,
+interface Driver {
+  readonly runsImages: boolean
+  /** Loads the driver and checks its settings, without calling the platform. */
+  check?(platform: PlatformSettings): Promise<unknown>
+  open(options: DriverOptions): Scheduler | Promise<Scheduler>
+}
+
+/** The driver of each kind of platform. Only configured ones are loaded. */
+const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
+  process: { runsImages: false, open: ({ hosts }) => hosts },
+  kubernetes: {
+    runsImages: true,
+    check: async ({ kubernetes }) =>
+      (await import('@waiter/schedulers/kubernetes')).openKubernetesConnection(kubernetes),
+    open: openKubernetes,
+  },
 }
 
 /**
- * Says at the start what would keep every leader from its work. It also loads what a leader needs, which takes a second.
+ * Fails at start-up if no leader could use a platform. It also loads the drivers, so that an election does not wait for that.
  *
  * @throws WaiterError `WTR_CONFIG`
  */
-export async function checkLeaderScheduler({ 'scheduler-config': { kind, kubernetes } }: Settings): Promise<void> {
-  if (kind === 'kubernetes') await openKubernetesConnection(kubernetes)
+export async function checkLeaderScheduler(settings: Settings): Promise<void> {
+  if (runsOnlyProcesses(settings)) return
+  await import('@waiter/schedulers/composite')
+  for (const [name, platform] of listPlatforms(settings))
+    await DRIVERS[platform.kind].check?.(platform).catch(cause => {
+      throw new WaiterError(`Platform ${name}: ${cause.message}`, { code: 'WTR_CONFIG', cause })
+    })
 }
 
+/** Even a single remote platform goes behind the composite scheduler, which handles its outages. */
 export async function openLeaderScheduler(options: LeaderSchedulerOptions): Promise<Scheduler> {
-  return await SCHEDULERS[options.settings['scheduler-config'].kind](options)
+  const { settings, hosts, clusterSecret } = options
+  if (runsOnlyProcesses(settings)) return hosts
+  const { CompositeScheduler } = await import('@waiter/schedulers/composite')
+  const config = settings['scheduler-config']
+  const platforms = listPlatforms(settings).map(([name, platform]) => {
+    const { kind } = platform
+    const { open, runsImages } = DRIVERS[kind]
+    const own = {
+      ...options,
+      platform: name,
+      settings: { ...settings, 'scheduler-config': { ...config, ...platform } },
+    }
+    return { name, kind, runsImages, isRemote: kind !== 'process', open: () => open(own) }
+  })
+  return new CompositeScheduler({
+    ...options,
+    platforms,
+    defaultPlatform: config['default-platform'],
+    imagePlatform: config['image-platform'],
+    passwordFor: createPasswordFor(clusterSecret),
+  })
 }
 
-function openKubernetes({ settings, clusterSecret, ...options }: LeaderSchedulerOptions): Promise<Scheduler> {
+function runsOnlyProcesses(settings: Settings): boolean {
+  return listPlatforms(settings).every(([, { kind }]) => kind === 'process')
+}
+
+async function openKubernetes({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
+  const { openKubernetesScheduler } = await import('@waiter/schedulers/kubernetes')
   const { kubernetes } = settings['scheduler-config']
   const { name: clusterName, 'service-prefix': servicePrefix } = settings['cluster-config']
   const passwordFor = createPasswordFor(clusterSecret)

@@ -336,7 +336,11 @@ const DECLARATIONS: Declarations = {
     default: 0.1,
     about: 'When scaling up, the fraction of the gap to the wanted number that is closed each second.',
   },
-  scheduler: { ...TEXT, ...NO_EFFECT, check: checkName, about: 'There is one scheduler.' },
+  scheduler: {
+    ...TEXT,
+    check: checkName,
+    about: 'The [platform](platforms.md) that runs the service. An unknown name is ignored.',
+  },
   'termination-grace-period-secs': {
     ...OVERRIDABLE,
     check: integerBetween(0, 300),

@@ -88,7 +88,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   if (conflict !== undefined) return err(conflict)
   const cluster = chooseCluster(input)
   if (!isAdminMode && live !== undefined && live.cluster === cluster && isSame(live, edited)) {
-    return ok(describe('no-op', live, input.token))
+    return ok(describe('no-op', live, input.token, config))
   }
   const previous =
     system.value.previous ?? (isAdminMode && Object.hasOwn(input.body, 'previous') ? undefined : input.existing)
@@ -104,7 +104,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  return ok(describe(live === undefined ? 'created' : 'updated', record, input.token))
+  return ok(describe(live === undefined ? 'created' : 'updated', record, input.token, config))
 }
 
 function isCopy(body: JsonObject, isAdminMode: boolean): boolean {
@@ -165,12 +165,19 @@ function isSame(live: TokenRecord, edited: JsonObject): boolean {
   return canonicalJson(pickEditable(live as unknown as JsonObject)) === canonicalJson(edited)
 }
 
-function describe(kind: TokenPostDecision['kind'], record: TokenRecord, token: string): TokenPostDecision {
+function describe(
+  kind: TokenPostDecision['kind'],
+  record: TokenRecord,
+  token: string,
+  { platforms = ['process'] }: ServicesConfig,
+): TokenPostDecision {
   const message = kind === 'no-op' ? `No changes detected for ${token}` : `Successfully ${kind} ${token}`
   const description = pickParameters(record)
   const warnings = PARAMETERS.filter(({ name, hasNoEffect }) => hasNoEffect && description[name] !== undefined).map(
     ({ name, about }) => `${name} has no effect. ${about.replaceAll('`', '')}`,
   )
+  if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
+    warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
   return {
     kind,
     record,

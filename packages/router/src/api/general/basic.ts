@@ -4,6 +4,7 @@ import { chooseFormat, escapeHtml } from '../../errors/error-response.ts'
 import { supportLinksFor } from '../../errors/support-info.ts'
 import { schemeOf } from '../../http/scheme.ts'
 import { type ApiParts, answer } from '../api-context.ts'
+import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
 
@@ -123,7 +124,7 @@ function addWelcome(endpoints: Endpoints, { options }: ApiParts): void {
   )
 }
 
-function addStatus(endpoints: Endpoints, { options, drain, pipeline }: ApiParts): void {
+function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: ApiParts): void {
   endpoints.add(
     {
       method: 'get',
@@ -161,7 +162,7 @@ function addStatus(endpoints: Endpoints, { options, drain, pipeline }: ApiParts)
         scheme: clientFacts.isHttps(exchange) ? 'https' : 'http',
         uri: head.path,
       }
-      const warnings = options.warnings()
+      const warnings = [...options.warnings(), ...describeOutages(leader())]
       return call.json({
         status: 'ok',
         ...(warnings.length === 0 ? {} : { warnings }),

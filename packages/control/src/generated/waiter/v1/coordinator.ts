@@ -51,10 +51,18 @@ export interface RouterDraining {
 }
 
 export interface AttachResponse {
-  message: { $case: "welcome"; value: Welcome } | { $case: "assignment"; value: Assignment } | {
-    $case: "question";
-    value: RouterQuestion;
-  } | undefined;
+  message:
+    | { $case: "welcome"; value: Welcome }
+    | { $case: "assignment"; value: Assignment }
+    | { $case: "question"; value: RouterQuestion }
+    | { $case: "platforms"; value: PlatformReport }
+    | undefined;
+}
+
+/** The state of all platforms. It is sent after `welcome` and after each change, unless all instances are local processes. */
+export interface PlatformReport {
+  /** JSON of PlatformStatus[] (packages/schedulers). */
+  platformsJson: string;
 }
 
 /**
@@ -720,6 +728,9 @@ export const AttachResponse: MessageFns<AttachResponse> = {
       case "question":
         RouterQuestion.encode(message.message.value, writer.uint32(26).fork()).join();
         break;
+      case "platforms":
+        PlatformReport.encode(message.message.value, writer.uint32(34).fork()).join();
+        break;
     }
     return writer;
   },
@@ -759,6 +770,60 @@ export const AttachResponse: MessageFns<AttachResponse> = {
             }
 
             message.message = { $case: "question", value: RouterQuestion.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.message = { $case: "platforms", value: PlatformReport.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePlatformReport(): PlatformReport {
+  return { platformsJson: "" };
+}
+
+export const PlatformReport: MessageFns<PlatformReport> = {
+  encode(message: PlatformReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.platformsJson !== "") {
+      writer.uint32(10).string(message.platformsJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlatformReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlatformReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.platformsJson = reader.string();
             continue;
           }
         }

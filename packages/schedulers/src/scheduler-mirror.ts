@@ -1,21 +1,16 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
-import { keepNewestEnded } from '../ended-records.ts'
-import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
+import { keepNewestEnded } from './ended-records.ts'
+import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
-/** One service on one host. */
-interface MirroredService {
-  readonly definition: ServiceDefinition
-  readonly requested: number
-  readonly startTrouble: string | null
+interface MirroredService extends Omit<ServiceRecord, 'instances'> {
   /** Running ones. */
   readonly running: Map<InstanceId, InstanceRecord>
   /** In the order of their end. */
   ended: readonly InstanceRecord[]
 }
 
-/** What the scheduler of one host has told. Holds state, decides nothing. */
-export class HostMirror {
+/** The services and instances that the watch of one scheduler has reported. */
+export class SchedulerMirror {
   readonly #services = new Map<ServiceId, MirroredService>()
   #cpus = 0
   #memMb = 0
@@ -37,12 +32,12 @@ export class HostMirror {
     return this.#services.get(id)?.requested ?? 0
   }
 
-  /** The service as the host tells it; undefined: it does not know it. */
+  /** Undefined: the scheduler does not have the service. */
   find(id: ServiceId): ServiceRecord | undefined {
     const service = this.#services.get(id)
     if (service === undefined) return undefined
-    const { definition, requested, startTrouble, running, ended } = service
-    return { definition, requested, startTrouble, instances: [...running.values(), ...ended] }
+    const { running, ended, ...state } = service
+    return { ...state, instances: [...running.values(), ...ended] }
   }
 
   instance({ serviceId, instanceId }: InstanceRef): InstanceRecord | undefined {
@@ -61,20 +56,28 @@ export class HostMirror {
     return [...(this.#services.get(id)?.running.values() ?? [])]
   }
 
+  /** The services that applying this event may change. */
+  affectedBy(event: SchedulerEvent): readonly ServiceId[] {
+    if (event.kind !== 'listing') return [serviceIdOf(event)]
+    return [...this.serviceIds, ...event.services.map(({ definition }) => definition.id)]
+  }
+
   apply(event: SchedulerEvent): void {
     switch (event.kind) {
       case 'listing':
         this.#services.clear()
         this.#cpus = 0
         this.#memMb = 0
-        for (const service of event.services) {
+        for (const { instances, ...service } of event.services) {
           this.#setService(service)
-          for (const instance of service.instances) this.#setInstance(instance)
+          for (const instance of instances) this.#setInstance(instance)
         }
         return
-      case 'service':
-        this.#setService(event)
+      case 'service': {
+        const { kind: _, ...service } = event
+        this.#setService(service)
         return
+      }
       case 'service-removed':
         this.forget(event.serviceId)
         return
@@ -90,12 +93,12 @@ export class HostMirror {
     this.#services.delete(id)
   }
 
-  #setService({ definition, requested, startTrouble }: Omit<ServiceRecord, 'instances'>): void {
+  #setService({ definition, startTrouble, ...state }: Omit<ServiceRecord, 'instances'>): void {
     const former = this.#services.get(definition.id)
     if (former !== undefined) this.#reserve(former, -1)
     const service: MirroredService = {
+      ...state,
       definition,
-      requested,
       startTrouble: startTrouble ?? null,
       running: former?.running ?? new Map(),
       ended: former?.ended ?? [],
@@ -120,4 +123,9 @@ export class HostMirror {
     this.#cpus += sign * requested * effective.cpus
     this.#memMb += sign * requested * effective.mem
   }
+}
+
+export function serviceIdOf(event: Exclude<SchedulerEvent, { kind: 'listing' }>): ServiceId {
+  if (event.kind === 'service') return event.definition.id
+  return event.kind === 'instance' ? event.instance.serviceId : event.serviceId
 }

@@ -1,0 +1,33 @@
+import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { EXIT } from '../errors.ts'
+import { type Json, listOf, textOf } from '../http/waiter-api.ts'
+import { renderTable } from '../output/table.ts'
+
+const HEADINGS = ['Cluster', 'Platform', 'Kind', 'State', 'Since', 'Reason']
+
+/** `waiter cluster platforms`: where instances run, and whether the leader reaches each platform. */
+export async function showPlatforms(context: CommandContext, options: FormatOptions): Promise<number> {
+  const format = formatOf(options)
+  const { answers, hasFailed } = await askAll(context, api => api.readPlatforms())
+  if (format === 'text') {
+    const rows = answers.flatMap(({ api, value }) =>
+      listOf(value, 'platforms').map(one => toRow(api.cluster.name, one)),
+    )
+    context.io.out(renderTable(HEADINGS, rows, { columns: context.io.columns, spare: ['Cluster', 'Kind', 'Since'] }))
+  } else {
+    const clusters = Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value]))
+    await print(context.io, { clusters }, format)
+  }
+  const areUp = answers.every(({ value }) => listOf(value, 'platforms').every(isReachable))
+  return areUp && !hasFailed ? EXIT.ok : EXIT.failed
+}
+
+function isReachable(platform: Json): boolean {
+  return platform['reachable?'] === true
+}
+
+function toRow(cluster: string, platform: Json): readonly string[] {
+  const text = (key: string): string => textOf(platform, key)
+  const state = isReachable(platform) ? 'up' : 'unreachable'
+  return [cluster, text('name'), text('kind'), state, text('unreachable-since'), text('reason')]
+}

@@ -1,0 +1,143 @@
+import type { Logger, ServiceId } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import type { InstanceFacts } from '../platform/instance-records.ts'
+import type { ServiceRecord } from '../scheduler.ts'
+import { pause, type Timers } from '../timers.ts'
+
+/** Changes are collected for this long, so that a burst of starts costs one write per service. */
+const SAVE_EVERY_MS = 500
+/** The leader confirms this often that the checkpoint is current. */
+const CONFIRM_EVERY_MS = 60_000
+/** An older checkpoint is not used: its addresses may belong to other services by now. */
+const AGE_MS_MAX = 5 * CONFIRM_EVERY_MS
+const CONFIRMED_KEY = 'confirmed-at'
+const SERVICE_PREFIX = 'services/'
+
+interface Entry {
+  readonly value: string
+  readonly version: number
+}
+
+/** The cluster's store. It refuses the writes of a deposed leader. */
+export interface CheckpointStore {
+  list(prefix: string): AsyncIterable<Entry & { readonly key: string }>
+  compareAndSet(
+    key: string,
+    expected: number,
+    value: string | undefined,
+  ): Promise<{ kind: 'written'; version: number } | { kind: 'conflict'; current: Entry | undefined }>
+}
+
+export interface SavedService {
+  readonly definition: ServiceDefinition
+  readonly requested: number
+  readonly instances: readonly InstanceFacts[]
+}
+
+export interface CheckpointOptions {
+  readonly platform: string
+  readonly store: CheckpointStore
+  readonly timers: Timers
+  readonly log: Logger
+  /** The present state of a service. Undefined: it is gone. */
+  find(id: ServiceId): ServiceRecord | undefined
+}
+
+/**
+ * A copy of what serves on one platform, in the cluster's store. A leader that is elected while the platform is unreachable
+ * routes by it. It is written in the background, so no start waits for it.
+ */
+export class Checkpoint {
+  readonly #options: CheckpointOptions
+  readonly #prefix: string
+  /** What the store has, by key without the prefix. */
+  readonly #stored = new Map<string, Entry>()
+  readonly #changed = new Set<ServiceId>()
+
+  constructor(options: CheckpointOptions) {
+    this.#options = options
+    this.#prefix = `platforms/${options.platform}/`
+  }
+
+  /** Reads what the previous leader saved. An unreadable or old checkpoint counts as empty. */
+  async load(): Promise<readonly SavedService[]> {
+    const { store, platform, log } = this.#options
+    try {
+      const texts: string[] = []
+      for await (const entry of store.list(this.#prefix)) {
+        const key = entry.key.slice(this.#prefix.length)
+        this.#stored.set(key, entry)
+        if (!key.startsWith(SERVICE_PREFIX)) continue
+        this.markChanged(key.slice(SERVICE_PREFIX.length))
+        texts.push(entry.value)
+      }
+      return this.#ageMs() <= AGE_MS_MAX ? texts.map(text => JSON.parse(text) as SavedService) : []
+    } catch (error) {
+      log.warn({ err: error, platform }, 'cannot read the checkpoint of the platform')
+      return []
+    }
+  }
+
+  markChanged(id: ServiceId): void {
+    this.#changed.add(id)
+  }
+
+  /** Saves changes until the signal. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { timers, platform, log } = this.#options
+    let isFailing = false
+    while (!signal.aborted) {
+      try {
+        await this.#save(signal)
+        isFailing = false
+      } catch (error) {
+        if (!isFailing && !signal.aborted) log.warn({ err: error, platform }, 'cannot save the checkpoint; retrying')
+        isFailing = true
+      }
+      await pause(timers, SAVE_EVERY_MS, signal)
+    }
+  }
+
+  async #save(signal: AbortSignal): Promise<void> {
+    const { find, timers } = this.#options
+    for (const id of [...this.#changed]) {
+      if (signal.aborted) return
+      this.#changed.delete(id)
+      await this.#write(SERVICE_PREFIX + id, renderService(find(id))).catch(error => {
+        this.markChanged(id)
+        throw error
+      })
+    }
+    const hasServices = this.#stored.size > (this.#stored.has(CONFIRMED_KEY) ? 1 : 0)
+    if (!hasServices) await this.#write(CONFIRMED_KEY, undefined)
+    else if (this.#ageMs() >= CONFIRM_EVERY_MS) await this.#write(CONFIRMED_KEY, String(Math.floor(timers.wallMs())))
+  }
+
+  #ageMs(): number {
+    return Math.abs(this.#options.timers.wallMs() - Number(this.#stored.get(CONFIRMED_KEY)?.value ?? 0))
+  }
+
+  async #write(key: string, value: string | undefined): Promise<void> {
+    const known = this.#stored.get(key)
+    if (known?.value === value) return
+    const outcome = await this.#options.store.compareAndSet(this.#prefix + key, known?.version ?? 0, value)
+    this.#stored.delete(key)
+    if (outcome.kind === 'conflict') {
+      if (outcome.current !== undefined) this.#stored.set(key, outcome.current)
+      throw new Error(`${this.#prefix}${key} has changed in the store`)
+    }
+    if (value !== undefined) this.#stored.set(key, { value, version: outcome.version })
+  }
+}
+
+/** Keeps the instances that have served and still run. Undefined: there are none. */
+function renderService(service: ServiceRecord | undefined): string | undefined {
+  const serving = service?.instances.filter(record => record.healthyAtMs !== null && record.endedAtMs === null) ?? []
+  if (service === undefined || serving.length === 0) return undefined
+  const instances = serving.map(record => {
+    const { serviceId, instanceId, host, port, extraPorts, startedAtMs, healthyAtMs, extra } = record
+    return { serviceId, instanceId, host, port, extraPorts, startedAtMs, healthyAtMs, extra }
+  })
+  const saved: SavedService = { definition: service.definition, requested: service.requested, instances }
+  return JSON.stringify(saved)
+}

@@ -1,0 +1,22 @@
+import type { EffectiveDescription } from '@waiter/services'
+
+export interface PlatformChoices {
+  /** In the order of the configuration. */
+  readonly platforms: readonly { readonly name: string; readonly runsImages: boolean }[]
+  readonly defaultPlatform?: string | undefined
+  readonly imagePlatform?: string | undefined
+}
+
+/**
+ * The name of the platform on which a service starts. A `scheduler` that names no platform is ignored, because earlier releases
+ * accepted any value there.
+ */
+export function choosePlatform(
+  { scheduler, image }: Pick<EffectiveDescription, 'scheduler' | 'image'>,
+  { platforms, defaultPlatform, imagePlatform }: PlatformChoices,
+): string | undefined {
+  const named = (wanted: string | undefined) => platforms.find(({ name }) => name === wanted)
+  const fallback = named(defaultPlatform) ?? platforms[0]
+  const forImages = named(imagePlatform) ?? [fallback, ...platforms].find(platform => platform?.runsImages)
+  return (named(scheduler) ?? (image === undefined ? undefined : forImages) ?? fallback)?.name
+}

@@ -1,0 +1,184 @@
+import type { Logger, ServiceId, Term } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import { schedulerError } from '../errors.ts'
+import type {
+  Fence,
+  InstanceRef,
+  KillRequest,
+  KillResult,
+  LogEntry,
+  LogPiece,
+  LogRange,
+  PlatformStatus,
+  Scheduler,
+  SchedulerEvent,
+} from '../scheduler.ts'
+import { systemTimers, type Timers } from '../timers.ts'
+import type { CheckpointStore } from './checkpoint.ts'
+import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
+import { CompositeView } from './composite-view.ts'
+import { type Platform, PlatformLink } from './platform-link.ts'
+
+export interface CompositeSchedulerOptions extends PlatformChoices {
+  readonly platforms: readonly Platform[]
+  readonly store: CheckpointStore
+  /** Aborts when this node stops leading. The instances keep running. */
+  readonly signal: AbortSignal
+  readonly log: Logger
+  readonly timers?: Timers
+  passwordFor(id: ServiceId): string
+}
+
+/** Shows several platforms as one scheduler. Each service runs on one of them, and an outage affects only that one. */
+export class CompositeScheduler implements Scheduler {
+  readonly name = 'composite'
+  readonly #options: CompositeSchedulerOptions
+  readonly #links: ReadonlyMap<string, PlatformLink>
+  readonly #view: CompositeView
+  /** Updates that their platform has not accepted yet. The leader does not repeat them. */
+  readonly #updates = new Map<ServiceId, ServiceDefinition>()
+  #onPlatforms: ((platforms: readonly PlatformStatus[]) => void) | undefined
+  #term: Term = 0
+
+  constructor(options: CompositeSchedulerOptions) {
+    const { platforms, signal, log } = options
+    this.#options = options
+    const links = platforms.map(platform => this.#createLink(platform))
+    this.#links = new Map(links.map(link => [link.platform.name, link]))
+    this.#view = new CompositeView({ links, log, choose: definition => this.#choose(definition) })
+    signal.addEventListener('abort', () => this.#view.close(), { once: true })
+    for (const link of links) void link.run()
+  }
+
+  watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    return this.#view.watch(signal)
+  }
+
+  watchPlatforms(listener: (platforms: readonly PlatformStatus[]) => void): void {
+    this.#onPlatforms = listener
+    this.#reportPlatforms()
+  }
+
+  async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    const link = this.#admit(definition.id, fence) ?? this.#place(definition)
+    this.#view.expect(link, { definition, requested: count })
+    await (await link.reach()).create(definition, count, fence)
+  }
+
+  async scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
+    const link = this.#admit(id, fence)
+    if (link === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No platform knows the service ${id}.`)
+    await (await link.reach()).scale(id, to, fence)
+  }
+
+  async lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
+    const driver = await this.#admit(id, fence)?.reach()
+    return (await driver?.lower?.(id, to, fence)) ?? false
+  }
+
+  async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
+    const driver = await this.#admit(request.serviceId, fence)?.reach()
+    return (await driver?.kill(request, fence)) ?? { kind: 'no-such-instance' }
+  }
+
+  async delete(id: ServiceId, fence: Fence): Promise<void> {
+    const owner = this.#admit(id, fence)
+    const links = new Set(this.#view.holdersOf(id))
+    // A service that an outage kept from starting can be deleted during the outage.
+    if (owner?.outage === null) links.add(owner)
+    this.#view.stopExpecting(id)
+    this.#updates.delete(id)
+    await Promise.all([...links].map(async link => await (await link.reach()).delete(id, fence)))
+  }
+
+  async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    const link = this.#admit(definition.id, fence)
+    if (link === undefined) return
+    this.#updates.set(definition.id, definition)
+    if (link.outage !== null) return
+    await (await link.reach()).update(definition, fence)
+    if (this.#updates.get(definition.id) === definition) this.#updates.delete(definition.id)
+  }
+
+  noteUse(id: ServiceId): void {
+    this.#view.ownerOf(id)?.supervisor?.noteUse?.(id)
+  }
+
+  noteBusy(instance: InstanceRef, forMs: number): void {
+    this.#view.ownerOf(instance.serviceId)?.supervisor?.noteBusy?.(instance, forMs)
+  }
+
+  isUnheard(instance: InstanceRef): boolean {
+    return this.#view.ownerOf(instance.serviceId)?.supervisor?.isUnheard?.(instance) === true
+  }
+
+  async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
+    return await (await this.#driverOf(instance)).logs(instance, path)
+  }
+
+  async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
+    return await (await this.#driverOf(instance)).readLog(instance, path, range)
+  }
+
+  /** Fails at once during an outage, because a person waits for the answer. */
+  async #driverOf({ serviceId, instanceId }: InstanceRef): Promise<Scheduler> {
+    const link = this.#view.ownerOf(serviceId)
+    if (link === undefined)
+      throw schedulerError('WTR_NO_SUCH_INSTANCE', `No platform knows the instance ${instanceId}.`)
+    return await link.reach(0)
+  }
+
+  /** Checks the fence across platforms, and finds the platform of the service. Each driver keeps its own durable fence. */
+  #admit(id: ServiceId, { term }: Fence): PlatformLink | undefined {
+    if (term < this.#term)
+      throw schedulerError('WTR_FENCED', `A leader of term ${this.#term} has acted already; this one has term ${term}.`)
+    this.#term = term
+    return this.#view.ownerOf(id)
+  }
+
+  #place(definition: ServiceDefinition): PlatformLink {
+    const link = this.#choose(definition)
+    const { scheduler } = definition.effective
+    if (scheduler !== undefined && !this.#links.has(scheduler)) {
+      const fields = { serviceId: definition.id, scheduler, platform: link.platform.name }
+      this.#options.log.warn(fields, 'the scheduler parameter names no platform; using the default')
+    }
+    return link
+  }
+
+  #choose({ effective }: ServiceDefinition): PlatformLink {
+    const link = this.#links.get(choosePlatform(effective, this.#options) ?? '')
+    if (link === undefined) throw new RangeError('no platform is configured')
+    return link
+  }
+
+  #createLink(platform: Platform): PlatformLink {
+    const link: PlatformLink = new PlatformLink({
+      timers: systemTimers,
+      ...this.#options,
+      platform,
+      onEvent: (event, isNew) => this.#view.onEvent(link, event, isNew),
+      onOutageChange: () => {
+        this.#view.refresh(link)
+        this.#reportPlatforms()
+        if (link.outage === null) this.#repeatUpdates()
+      },
+    })
+    return link
+  }
+
+  #repeatUpdates(): void {
+    const definitions = [...this.#updates.values()]
+    this.#updates.clear()
+    for (const definition of definitions)
+      this.update(definition, { term: this.#term }).catch(error =>
+        this.#options.log.warn({ err: error, serviceId: definition.id }, 'cannot update a service after an outage'),
+      )
+  }
+
+  #reportPlatforms(): void {
+    this.#onPlatforms?.(
+      Array.from(this.#links.values(), ({ platform: { name, kind }, outage }) => ({ name, kind, outage })),
+    )
+  }
+}

@@ -1,0 +1,132 @@
+import type { Logger, ServiceId } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import { EventHub } from '../event-hub.ts'
+import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
+import { serviceIdOf } from '../scheduler-mirror.ts'
+import type { PlatformLink } from './platform-link.ts'
+
+type ServiceState = Omit<ServiceRecord, 'instances'>
+
+export interface CompositeViewOptions {
+  readonly links: readonly PlatformLink[]
+  readonly log: Logger
+  /** The platform on which this service would start now. */
+  choose(definition: ServiceDefinition): PlatformLink
+}
+
+/** Merges the watches of all platforms into one, and knows on which platform each service runs. */
+export class CompositeView {
+  readonly #options: CompositeViewOptions
+  readonly #hub = new EventHub(() => this.#list(), { isReady: false })
+  /** Services that the leader has asked for, and that their platform has not announced yet. */
+  readonly #expected = new Map<ServiceId, { readonly link: PlatformLink; readonly state: ServiceState }>()
+
+  constructor(options: CompositeViewOptions) {
+    this.#options = options
+  }
+
+  watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    return this.#hub.watch(signal)
+  }
+
+  close(): void {
+    this.#hub.close()
+  }
+
+  /** The platforms that have a service. There are several only after a change of the configuration. */
+  holdersOf(id: ServiceId): readonly PlatformLink[] {
+    return this.#options.links.filter(link => link.mirror.has(id))
+  }
+
+  /** A service stays where it runs. If several platforms have it, the one that would be chosen now counts. */
+  ownerOf(id: ServiceId): PlatformLink | undefined {
+    const holders = this.holdersOf(id)
+    const service = holders.length > 1 ? holders[0]?.mirror.find(id) : undefined
+    const chosen = service && this.#options.choose(service.definition)
+    return holders.find(link => link === chosen) ?? holders[0] ?? this.#expected.get(id)?.link
+  }
+
+  /** A service is being created. During an outage, watchers learn at once why it does not start. */
+  expect(link: PlatformLink, state: ServiceState): void {
+    if (link.mirror.has(state.definition.id)) return
+    this.#expected.set(state.definition.id, { link, state })
+    if (link.outage !== null) this.#publishService(link, state)
+  }
+
+  stopExpecting(id: ServiceId): void {
+    this.#expected.delete(id)
+  }
+
+  onEvent(link: PlatformLink, event: SchedulerEvent, isNew: boolean): void {
+    if (event.kind === 'listing') {
+      for (const { definition } of event.services) this.stopExpecting(definition.id)
+      this.#relist()
+      return
+    }
+    const id = serviceIdOf(event)
+    const owner = this.ownerOf(id)
+    if (event.kind === 'service-removed') {
+      if (this.holdersOf(id).length === 0) this.#hub.publish(event)
+      else this.#relist()
+    } else if (isNew && !this.#expected.delete(id)) {
+      // The call of an earlier leader has arrived late. The leader adopts services only from listings.
+      this.#relist()
+    } else if (owner === link) {
+      if (event.kind === 'service') this.#publishService(link, event)
+      else this.#publishInstance(link, event.instance)
+    }
+  }
+
+  /** Publishes the services of one platform again, after an outage has begun or ended. */
+  refresh(link: PlatformLink): void {
+    for (const { instances, ...state } of this.#servicesOf(link)) {
+      this.#publishService(link, state)
+      for (const instance of instances) if (instance.endedAtMs === null) this.#publishInstance(link, instance)
+    }
+    for (const expected of this.#expected.values())
+      if (expected.link === link) this.#publishService(link, expected.state)
+  }
+
+  #relist(): void {
+    const { links, log } = this.#options
+    if (!links.every(link => link.isReady)) return
+    for (const link of links) {
+      const unused = [...link.mirror.serviceIds].filter(id => this.ownerOf(id) !== link)
+      if (unused.length === 0) continue
+      const fields = { platform: link.platform.name, count: unused.length, serviceId: unused[0] }
+      log.warn(fields, 'services also run on another platform; the copies on this one are unused')
+    }
+    this.#hub.relist()
+  }
+
+  #list(): readonly ServiceRecord[] {
+    return this.#options.links.flatMap(link =>
+      this.#servicesOf(link).map(service => ({
+        ...showService(link, service),
+        instances: service.instances.map(instance => showInstance(link, instance)),
+      })),
+    )
+  }
+
+  #servicesOf(link: PlatformLink): readonly ServiceRecord[] {
+    const owned = [...link.mirror.serviceIds].filter(id => this.ownerOf(id) === link)
+    return owned.flatMap(id => link.mirror.find(id) ?? [])
+  }
+
+  #publishService(link: PlatformLink, state: ServiceState): void {
+    this.#hub.publish({ kind: 'service', ...showService(link, state) })
+  }
+
+  #publishInstance(link: PlatformLink, instance: InstanceRecord): void {
+    this.#hub.publish({ kind: 'instance', instance: showInstance(link, instance) })
+  }
+}
+
+function showService({ trouble }: PlatformLink, state: ServiceState): ServiceState {
+  return trouble === null ? state : { ...state, startTrouble: trouble }
+}
+
+function showInstance({ platform, outage }: PlatformLink, instance: InstanceRecord): InstanceRecord {
+  const extra = { ...instance.extra, platform: platform.name }
+  return { ...instance, extra, ...(outage !== null && { isPlatformDown: true }) }
+}

@@ -1,0 +1,183 @@
+import type { Logger, ServiceId } from '@waiter/base'
+import { schedulerError } from '../errors.ts'
+import { Conditions } from '../platform/conditions.ts'
+import { Inventory } from '../platform/inventory.ts'
+import { Reachability } from '../platform/reachability.ts'
+import { computeRetryDelayMs } from '../platform/retry-delay.ts'
+import type { PlatformOutage, Scheduler, SchedulerEvent } from '../scheduler.ts'
+import { SchedulerMirror } from '../scheduler-mirror.ts'
+import { pause, type Timers } from '../timers.ts'
+import { Checkpoint, type CheckpointStore, type SavedService } from './checkpoint.ts'
+
+/** A new leader waits this long for a platform's first listing. Nothing scales on any platform meanwhile. */
+const FIRST_LISTING_MS_MAX = 2_000
+const OUTAGE_CHECK_EVERY_MS = 250
+/** A call waits this long for an outage to end. Then it fails, and the leader decides whether it is still needed. */
+const RECOVERY_WAIT_MS = 5_000
+
+/** A platform, as the configuration names it. */
+export interface Platform {
+  readonly name: string
+  readonly kind: string
+  readonly runsImages: boolean
+  /** It has an API that can be unreachable. False for Waiter's own hosts, which always deliver a listing. */
+  readonly isRemote: boolean
+  /** Opens its driver. A failure is retried. */
+  open(): Scheduler | Promise<Scheduler>
+}
+
+export interface PlatformLinkOptions {
+  readonly platform: Platform
+  readonly store: CheckpointStore
+  readonly timers: Timers
+  readonly signal: AbortSignal
+  readonly log: Logger
+  passwordFor(id: ServiceId): string
+  /** The mirror has applied this event. `isNew`: it announces a service that the mirror did not have. */
+  onEvent(event: SchedulerEvent, isNew: boolean): void
+  onOutageChange(): void
+}
+
+/**
+ * The composite scheduler's connection to one platform. It opens the driver, mirrors its watch and tracks outages. If the first
+ * listing is late, it shows the checkpoint of the previous leader and checks the health of those instances itself.
+ */
+export class PlatformLink {
+  readonly platform: Platform
+  readonly mirror: SchedulerMirror = new SchedulerMirror()
+  readonly #options: PlatformLinkOptions
+  readonly #checkpoint: Checkpoint | undefined
+  readonly #conditions: Conditions
+  /** Failures to open the driver, or to watch it. */
+  readonly #reachability: Reachability
+  /** Aborts with the driver's first listing. */
+  readonly #listed = new AbortController()
+  #driver: Scheduler | undefined
+  /** Stands in for the driver while its first listing is late. */
+  #fallback: { readonly inventory: Inventory; readonly outage: PlatformOutage } | undefined
+  #outage: PlatformOutage | null = null
+  #isReady = false
+
+  constructor(options: PlatformLinkOptions) {
+    const { platform, store, timers, signal, log } = options
+    this.platform = platform
+    this.#options = options
+    this.#conditions = new Conditions(timers, signal)
+    this.#reachability = new Reachability({ platform: platform.name, timers, log })
+    if (platform.isRemote)
+      this.#checkpoint = new Checkpoint({
+        platform: platform.name,
+        store,
+        timers,
+        log,
+        find: id => this.mirror.find(id),
+      })
+  }
+
+  /** The mirror has a listing, from the driver or from the checkpoint. */
+  get isReady(): boolean {
+    return this.#isReady
+  }
+
+  get outage(): PlatformOutage | null {
+    return this.#outage
+  }
+
+  /** The outage as a sentence for users. Null: there is none. */
+  get trouble(): string | null {
+    return this.#outage && `Platform ${this.platform.name} is unreachable: ${this.#outage.reason}`
+  }
+
+  /** What checks the health of the instances at present. */
+  get supervisor(): Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard'> | undefined {
+    return this.#fallback?.inventory ?? this.#driver
+  }
+
+  /** Runs until the signal. */
+  async run(): Promise<void> {
+    const remote = this.#checkpoint ? [this.#keepCheckpoint(this.#checkpoint), this.#pollOutage()] : []
+    await Promise.all([this.#follow(), ...remote])
+  }
+
+  /**
+   * The driver, as soon as its platform is reachable. Calls pass in the order in which they came.
+   *
+   * @throws WaiterError `WTR_PLATFORM_UNREACHABLE`
+   */
+  async reach(waitMs: number = RECOVERY_WAIT_MS): Promise<Scheduler> {
+    const isReachable = await this.#conditions.until(() => this.#listed.signal.aborted && this.#outage === null, waitMs)
+    if (isReachable && this.#driver !== undefined) return this.#driver
+    throw schedulerError(
+      'WTR_PLATFORM_UNREACHABLE',
+      this.trouble ?? `Platform ${this.platform.name} has not answered yet.`,
+    )
+  }
+
+  async #follow(): Promise<void> {
+    const { timers, signal } = this.#options
+    for (let failures = 0; !signal.aborted; failures++) {
+      try {
+        this.#driver ??= await this.platform.open()
+        this.#reachability.succeeded()
+        for await (const event of this.#driver.watch(signal)) {
+          failures = 0
+          this.#listed.abort()
+          this.#fallback = undefined
+          this.#apply(event)
+        }
+      } catch (error) {
+        if (!signal.aborted) this.#reachability.failed(error instanceof Error ? error.message : String(error))
+      }
+      await pause(timers, computeRetryDelayMs(failures), signal)
+    }
+  }
+
+  async #keepCheckpoint(checkpoint: Checkpoint): Promise<void> {
+    const { timers, signal } = this.#options
+    const late = AbortSignal.any([signal, this.#listed.signal])
+    const outage = { sinceMs: timers.wallMs(), reason: 'It has not answered the new leader yet.' }
+    const [saved] = await Promise.all([checkpoint.load(), pause(timers, FIRST_LISTING_MS_MAX, late)])
+    if (!late.aborted) void this.#fallBack(saved, outage, late)
+    await checkpoint.run(signal)
+  }
+
+  /** Fills the mirror from the checkpoint at once, then follows the health of its instances until the signal. */
+  async #fallBack(saved: readonly SavedService[], outage: PlatformOutage, signal: AbortSignal): Promise<void> {
+    const { timers, passwordFor, log } = this.#options
+    log.warn({ platform: this.platform.name, services: saved.length }, 'the platform is late; using its checkpoint')
+    const inventory = new Inventory({ timers, passwordFor, signal })
+    for (const { instances, ...service } of saved) {
+      inventory.setService(service)
+      // The driver replaces failed instances when the platform is back.
+      for (const facts of instances) inventory.addRunning(facts, { onGivenUp: () => undefined })
+    }
+    inventory.endListing()
+    this.#fallback = { inventory, outage }
+    this.mirror.apply({ kind: 'listing', services: inventory.list() })
+    for await (const event of inventory.watch(signal)) if (!signal.aborted) this.#apply(event)
+  }
+
+  #apply(event: SchedulerEvent): void {
+    const isNew = event.kind === 'service' && !this.mirror.has(event.definition.id)
+    for (const id of this.mirror.affectedBy(event)) this.#checkpoint?.markChanged(id)
+    this.mirror.apply(event)
+    this.#isReady = true
+    this.#options.onEvent(event, isNew)
+    if (event.kind === 'listing') this.#checkOutage()
+  }
+
+  async #pollOutage(): Promise<void> {
+    const { timers, signal } = this.#options
+    while (!signal.aborted) {
+      this.#checkOutage()
+      await pause(timers, OUTAGE_CHECK_EVERY_MS, signal)
+    }
+  }
+
+  #checkOutage(): void {
+    const before = this.#outage
+    this.#outage = this.#driver?.outage?.() ?? this.#reachability.outage ?? this.#fallback?.outage ?? null
+    if (before?.reason !== this.#outage?.reason) this.#options.onOutageChange()
+    this.#conditions.wake()
+  }
+}

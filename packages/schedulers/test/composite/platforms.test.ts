@@ -1,0 +1,172 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t, { type Test } from 'tap'
+import { choosePlatform } from '../../src/composite/choose-platform.ts'
+import { createExampleDefinition, SchedulerView } from '../../src/contract.ts'
+import { MemoryScheduler } from '../../src/memory/index.ts'
+import type { PlatformOutage, PlatformStatus } from '../../src/scheduler.ts'
+import { MapStore } from '../support/map-store.ts'
+import { WarpTimers } from '../support/warp-timers.ts'
+import { openComposite } from './open-composite.ts'
+
+const FENCE = { term: 1 }
+const TROUBLE = 'Platform west is unreachable: connection refused'
+const define = (id: string, scheduler?: string) => createExampleDefinition(id, 'true', scheduler ? { scheduler } : {})
+
+/** A platform that can be down. Its instances listen on `port`. */
+class Driver extends MemoryScheduler {
+  isDown = false
+  port = 0
+
+  outage(): PlatformOutage | null {
+    return this.isDown ? { sinceMs: 1, reason: 'connection refused' } : null
+  }
+
+  override async *watch(signal: AbortSignal) {
+    if (this.isDown) throw new Error('no listing')
+    for await (const event of super.watch(signal))
+      yield event.kind === 'instance' ? { ...event, instance: { ...event.instance, port: this.port } } : event
+  }
+}
+
+function createWorld(t: Test) {
+  const world = { east: new Driver(), west: new Driver(), store: new MapStore(), timers: new WarpTimers() }
+  world.timers.fastForward(t, 100)
+  const elect = async () => {
+    const { store, timers } = world
+    const { scheduler, stop } = openComposite({ east: () => world.east, west: () => world.west }, { store, timers })
+    t.teardown(stop)
+    const view = new SchedulerView(scheduler)
+    await view.until('a listing', () => view.listings > 0)
+    return { scheduler, view, stop }
+  }
+  return { ...world, elect }
+}
+
+/** A leader has started the service `w` on `west` and saved its checkpoint. Then both have gone down. */
+async function loseLeaderAndPlatform(t: Test) {
+  const world = createWorld(t)
+  const backend = { status: 200 }
+  const server = createServer((_, response) => response.writeHead(backend.status).end()).listen(0, '127.0.0.1')
+  t.teardown(() => void server.close())
+  await once(server, 'listening')
+  world.west.port = (server.address() as AddressInfo).port
+  const first = await world.elect()
+  await first.scheduler.create(define('w', 'west'), 1, FENCE)
+  await world.store.untilSize(2)
+  first.stop()
+  world.west.isDown = true
+  return { ...world, backend }
+}
+
+t.test('the parameter wins over the image, and the image over the default', async t => {
+  const platforms = ['local', 'east', 'west'].map(name => ({ name, runsImages: name !== 'local' }))
+  for (const [description, settings, expected] of [
+    [{}, {}, 'local'],
+    [{}, { defaultPlatform: 'west', imagePlatform: 'east' }, 'west'],
+    [{ image: 'a' }, {}, 'east'],
+    [{ image: 'a' }, { defaultPlatform: 'west' }, 'west'],
+    [{ image: 'a' }, { imagePlatform: 'west' }, 'west'],
+    [{ image: 'a' }, { platforms: platforms.slice(0, 1) }, 'local'],
+    [{ image: 'a', scheduler: 'west' }, {}, 'west'],
+    [{ scheduler: 'shell' }, {}, 'local'],
+    [{ image: 'a', scheduler: 'constructor' }, {}, 'east'],
+  ] as const)
+    t.equal(choosePlatform(description, { platforms, ...settings }), expected, JSON.stringify([description, settings]))
+})
+
+t.test('an outage holds back the services of one platform, and says why', async t => {
+  const { west, elect } = createWorld(t)
+  const { scheduler, view } = await elect()
+  let platforms: readonly PlatformStatus[] = []
+  scheduler.watchPlatforms(report => {
+    platforms = report
+  })
+  await scheduler.create(define('w', 'west'), 1, FENCE)
+  west.isDown = true
+  const instance = await view.until('the outage', () => view.instances('w').find(one => one.isPlatformDown))
+  t.match(instance, { state: 'healthy', extra: { platform: 'west' } })
+  t.same(
+    platforms.map(({ outage }) => outage?.reason),
+    [undefined, 'connection refused'],
+  )
+  await t.rejects(scheduler.logs(instance, ''), { code: 'WTR_PLATFORM_UNREACHABLE' })
+  await t.rejects(scheduler.create(define('new', 'west'), 1, FENCE), { message: TROUBLE, retryable: true })
+  await scheduler.create(define('e'), 1, FENCE)
+  await view.untilHealthy('e', 1)
+  t.same(
+    ['w', 'new', 'e'].map(id => view.services.get(id)?.startTrouble ?? null),
+    [TROUBLE, TROUBLE, null],
+  )
+  await scheduler.delete('new', FENCE)
+  await scheduler.update({ ...define('w', 'west'), statusPage: 'missing' }, FENCE)
+
+  west.isDown = false
+  await view.until('the postponed update', () => view.services.get('w')?.definition.statusPage === 'missing')
+  t.notOk(view.services.get('w')?.startTrouble)
+  t.notOk(view.instances('w')[0]?.isPlatformDown)
+  t.equal(platforms[1]?.outage, null)
+  t.equal(view.listings, 1, 'the other platform was not listed again')
+})
+
+t.test('a leader that is elected during an outage keeps the instances of its predecessor', async t => {
+  const { west, backend, elect } = await loseLeaderAndPlatform(t)
+  const { scheduler, view } = await elect()
+  t.match(view.history[0], { services: [{ requested: 1, instances: [{ state: 'healthy', port: west.port }] }] })
+  await scheduler.create(define('e'), 1, FENCE)
+  await view.untilHealthy('e', 1)
+  backend.status = 503
+  await view.until('a failed health check', () => view.inState('w', 'healthy').length === 0)
+
+  west.machine.delete('w')
+  west.isDown = false
+  await view.until('the real listing', () => !view.services.has('w'))
+  t.same([...view.services.keys()], ['e'])
+})
+
+t.test('an old checkpoint is not used', async t => {
+  const { west, timers, elect } = await loseLeaderAndPlatform(t)
+  timers.advance(6 * 60_000)
+  const { view } = await elect()
+  t.equal(view.services.size, 0)
+  west.isDown = false
+  await view.untilHealthy('w', 1)
+})
+
+t.test('the checkpoint survives a lost answer of the store, and goes with the last service', async t => {
+  const { store, elect } = createWorld(t)
+  const { scheduler } = await elect()
+  store.lostAnswers = 1
+  await scheduler.create(define('e'), 1, FENCE)
+  await store.untilSize(2)
+  await scheduler.delete('e', FENCE)
+  await t.resolves(store.untilSize(0))
+})
+
+t.test('a service stays where it runs, and is deleted everywhere', async t => {
+  const { east, west, elect } = createWorld(t)
+  await west.create(define('moved'), 1, FENCE)
+  for (const driver of [east, west]) await driver.create(define('twice', 'west'), 1, FENCE)
+  const { scheduler, view } = await elect()
+  await scheduler.create(define('moved'), 1, FENCE)
+  await scheduler.scale('moved', 2, FENCE)
+  t.equal(west.machine.services.get('moved')?.requested, 2)
+  t.same(
+    view.instances('twice').map(({ extra }) => extra),
+    [{ platform: 'west' }],
+  )
+  await scheduler.delete('twice', FENCE)
+  t.same(
+    [east, west].map(({ machine }) => [...machine.services.keys()]),
+    [[], ['moved']],
+  )
+})
+
+t.test('a service that an earlier leader creates late appears in a listing', async t => {
+  const { west, elect } = createWorld(t)
+  const { view } = await elect()
+  await west.create(define('late'), 1, FENCE)
+  await view.untilHealthy('late', 1)
+  t.equal(view.listings, 2)
+})

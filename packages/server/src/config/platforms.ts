@@ -1,0 +1,40 @@
+import type { PlatformSettings } from './scheduler-schema.ts'
+import type { Settings } from './schema.ts'
+
+interface Problem {
+  readonly key: readonly string[]
+  readonly message: string
+}
+
+/** The configured platforms by name. Without `platforms` there is one, named after its kind. */
+export function listPlatforms({ 'scheduler-config': config }: Settings): readonly [string, PlatformSettings][] {
+  const named = Object.entries(config.platforms)
+  return named.length > 0 ? named : [[config.kind, config]]
+}
+
+/** Finds the mistakes that involve several keys, which the schema cannot see. */
+export function findPlatformProblems(settings: Settings): readonly Problem[] {
+  const config = settings['scheduler-config']
+  const platforms = listPlatforms(settings)
+  const names = platforms.map(([name]) => name)
+  const problems: Problem[] = []
+  const report = (path: readonly string[], message: string): void => {
+    problems.push({ key: ['scheduler-config', ...path], message })
+  }
+  if (config.kind !== 'process' && Object.keys(config.platforms).length > 0)
+    report(['kind'], 'cannot be combined with platforms; move it and its section into an entry of platforms')
+  for (const key of ['default-platform', 'image-platform'] as const) {
+    const name = config[key]
+    if (name !== undefined && !names.includes(name))
+      report([key], `no platform has this name; use one of: ${names.join(', ')}`)
+  }
+  const nameByTarget = new Map<string, string>()
+  for (const [name, platform] of platforms) {
+    const { kind } = platform
+    const target = JSON.stringify([kind, kind === 'process' ? null : platform[kind]])
+    const twin = nameByTarget.get(target)
+    if (twin !== undefined) report(['platforms', name], `has the same settings as ${twin}; remove one of them`)
+    nameByTarget.set(target, name)
+  }
+  return problems
+}

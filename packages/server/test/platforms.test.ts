@@ -1,0 +1,30 @@
+import t from 'tap'
+import { loadSettings } from '../src/config/load-settings.ts'
+import { listPlatforms } from '../src/config/platforms.ts'
+
+function load(keys: Record<string, string>) {
+  const variables = Object.entries(keys).map(([key, value]) => [`WAITER_SCHEDULER_CONFIG__${key}`, value])
+  return listPlatforms(loadSettings(undefined, Object.fromEntries(variables)))
+}
+
+t.test('a single platform is named after its kind', async t => {
+  t.match(load({}), [['process', { kind: 'process' }]])
+  t.match(load({ KIND: 'kubernetes' }), [['kubernetes', { kind: 'kubernetes' }]])
+})
+
+t.test('two platforms can have the same kind', async t => {
+  const PLATFORMS = '{ b: { kind: kubernetes, kubernetes: { context: east } }, a: { kind: kubernetes } }'
+  t.match(load({ PLATFORMS }), [
+    ['b', { kubernetes: { context: 'east' } }],
+    ['a', { kind: 'kubernetes' }],
+  ])
+})
+
+t.test('mistakes name their key', async t => {
+  const PLATFORMS = '{ local: { kind: process } }'
+  t.throws(() => load({ PLATFORMS, DEFAULT_PLATFORM: 'east' }), /default-platform: no platform .* one of: local/)
+  t.throws(() => load({ PLATFORMS, KIND: 'kubernetes' }), /kind: cannot be combined with platforms/)
+  t.throws(() => load({ PLATFORMS: '{ a: { kind: process }, b: { kind: process } }' }), /b: has the same settings as a/)
+  t.throws(() => load({ PLATFORMS: '{ east: { kubernetes: {} } }' }), /platforms\.east\.kind/)
+  t.throws(() => load({ PLATFORMS: '{ a/b: { kind: process } }' }), /platforms\.a\/b/)
+})
