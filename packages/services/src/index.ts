@@ -70,7 +70,7 @@ export {
   type ServiceOverrides,
 } from './description/effective-description.ts'
 export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
-export { mayInspect, mayReadTokenEnv } from './access/env-access.ts'
+export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
 export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
 export { forwardsAuthorization } from './access/forwards-authorization.ts'
 export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
@@ -236,3 +236,6 @@ export {
   type WithdrawalCode,
   type WithdrawalRecord,
 } from './versions/withdrawal.ts'
+export { type DataSource, inspectPodParameters, listPodParameters } from './pods/pod-parameters.ts'
+export { APP_CONTAINER, type TemplateContainer } from './pods/pod-template.ts'
+export type { GrantKind } from './pods/shapes.ts'

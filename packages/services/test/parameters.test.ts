@@ -59,6 +59,13 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   scheduler: ['kubernetes'],
   'termination-grace-period-secs': [0, 300],
   version: ['1'],
+  'config-maps': [[], [{ name: 'a', path: '/etc/a' }]],
+  gpus: [0, 64],
+  'node-selector': [{}, { 'kubernetes.io/arch': 'arm64' }],
+  'pod-template': [{}, { spec: { containers: [{ name: 'app', args: ['-v'] }] } }],
+  secrets: [[{ name: 'a' }], [{ name: 'a', key: 'k', env: 'K' }], [{ name: 'a', key: 'k', path: '/k' }]],
+  'service-account': ['reader'],
+  tolerations: [[{ key: 'nvidia.com/gpu', operator: 'Exists' }]],
 }
 
 const invalid: Readonly<Record<string, readonly unknown[]>> = {
@@ -122,10 +129,18 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   scheduler: [''],
   'termination-grace-period-secs': [-1, 301],
   version: ['', 1],
+  'config-maps': ['a', ['a'], [{ name: 'a', path: 'relative' }]],
+  gpus: [-1, 0.5, 65],
+  'node-selector': [[], { a: 1 }, { 'a b': 'c' }],
+  'pod-template': [[], { spec: null }, { spec: { containers: [{ name: 'side' }] } }],
+  secrets: [[{}], [{ name: 'a', key: 'k' }], [{ name: 'a', env: 'K' }], [{ name: 'a', key: 'k', env: 'PORT0' }]],
+  'service-account': ['', 'A/b'],
+  tolerations: [[{ operator: 'Exists' }], [{ key: '', operator: 'Exists' }]],
 }
 
 const INTERVALS: Readonly<Record<string, readonly [from: number, to: number]>> = {
   'concurrency-level': [1, 10_000],
+  gpus: [0, 64],
   'grace-period-secs': [0, 3600],
   'health-check-interval-secs': [5, 600],
   'health-check-max-consecutive-failures': [1, 36],
@@ -161,6 +176,12 @@ const PHRASES: Readonly<Record<string, string>> = {
   'scale-up-factor': 'a number greater than 0 and less than 1.',
   'instance-expiry-mins': 'a non-negative integer.',
   'max-queue-length': 'a positive integer.',
+  'config-maps': 'a list.',
+  secrets: 'a list.',
+  tolerations: 'a list.',
+  'node-selector': 'a map.',
+  'pod-template': 'a map.',
+  'service-account': 'a name of lower-case letters, digits, dots and dashes.',
   env: 'a map from string to string.',
   metadata: 'a map from string to string.',
 }
@@ -211,11 +232,11 @@ t.test('P1 every parameter refuses everything else, in a sentence that names it'
   const wrongTypes = [true, {}, [[]], { deep: { deeper: 1 } }]
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of [...values, ...wrongTypes]) {
-      if ((name === 'env' || name === 'metadata') && show(value) === '{}') continue
+      if (['env', 'metadata', 'node-selector', 'pod-template'].includes(name) && show(value) === '{}') continue
       const lines = problemsOf({ ...complete, [name]: value })
       t.ok(lines.length >= 1, `${name}: ${show(value)}`)
       const known = /^(Command type .* is not supported|The following environment variable keys are reserved: )/
-      t.ok(lines[0]!.startsWith(`${name} `) || known.test(lines[0]!), lines[0]!)
+      t.ok(new RegExp(`^${name}[ .[]`).test(lines[0]!) || known.test(lines[0]!), lines[0]!)
     }
   }
 })

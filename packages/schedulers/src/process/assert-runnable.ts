@@ -1,4 +1,4 @@
-import type { ServiceDefinition } from '@waiter/services'
+import { listPodParameters, type ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 
 /** Names become directory names; with the unique part and `.json` they must stay below 255 bytes. */
@@ -16,6 +16,9 @@ export function assertRunnable(definition: ServiceDefinition): void {
       `The process scheduler runs no container images: remove image (${effective.image}) or use another scheduler.`,
     )
   }
+  const podParameters = listPodParameters(effective)
+  if (podParameters.length > 0)
+    throw unsupported(`The process scheduler runs no pods: remove ${podParameters.join(', ')} or use Kubernetes.`)
   const cmdType = effective['cmd-type'] ?? 'shell'
   if (cmdType !== 'shell') {
     throw unsupported(

@@ -1,8 +1,8 @@
 import type { ServiceDescription } from '../description/description.ts'
+import type { PreviousToken } from '../tokens/token.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from './entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
-import type { PreviousToken } from '../tokens/token.ts'
 
 /**
  * Names the owner of a service's variables if it runs as another user. That other user cannot read them. Waiter sets
@@ -12,6 +12,10 @@ export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
 /** What decides which program runs, and how it finds its way. */
 const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'scheduler']
+/** Parameters that give a pod credentials. They follow the same rule as `env`. */
+const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-account'] as const
+/** What changes a pod's program or its node. Even an empty value does, because it replaces the token's value. */
+const WHAT_PODS_RUN = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
 
 /** One of the things that a request's description comes from. */
 export interface DescriptionSource {
@@ -92,6 +96,23 @@ export function giveEnv(
   return { env, foreign }
 }
 
+/** The merged sources, without the pod credentials of those that the requester overrides and may not read. */
+export function withholdPodCredentials(
+  { template, sources }: { readonly template: ServiceDescription; readonly sources: readonly DescriptionSource[] },
+  headers: SourceHeaders,
+  { requester, entitlements }: { readonly requester: string | undefined; readonly entitlements: Entitlements },
+): ServiceDescription {
+  const names = POD_CREDENTIALS.filter(name => template[name] !== undefined)
+  if (names.length === 0) return template
+  const giving = sources.filter(one => mayRead(requester, one, entitlements) || !isOverridden(one, sources, headers))
+  const given: Record<string, unknown> = { ...template }
+  for (const name of names) {
+    given[name] = giving.findLast(({ description }) => description[name] !== undefined)?.description[name]
+    if (given[name] === undefined) delete given[name]
+  }
+  return given
+}
+
 /** A service's description with a note of whose variables it has beside those of whom it runs as. */
 export function noteEnvOwners(core: ServiceDescription, foreign: GivenEnv['foreign']): ServiceDescription {
   const owners = new Set(foreign.filter(one => one.runAsUser !== core['run-as-user']).map(one => one.owner))
@@ -114,6 +135,7 @@ function isOverridden(source: DescriptionSource, sources: readonly DescriptionSo
 }
 
 function decides(description: JsonObject): boolean {
+  if (WHAT_PODS_RUN.some(name => ownValue(description, name) !== undefined)) return true
   return WHAT_RUNS.some(name => {
     const value = ownValue(description, name)
     return value !== undefined && !(isJsonObject(value) && Object.keys(value).length === 0)
@@ -124,7 +146,8 @@ function authorOf({ description, owner }: DescriptionSource): string | undefined
   return owner ?? description['run-as-user']
 }
 
-function envOwnersOf({ env }: PreviousToken): readonly string[] {
+/** The other users whose variables a service has. */
+export function envOwnersOf({ env }: PreviousToken): readonly string[] {
   const owners = env?.[ENV_OWNER_VARIABLE]
   return owners === undefined ? [] : owners.split(',')
 }

@@ -1,4 +1,14 @@
+import { checkPodParameter, type PodParameters } from '../pods/pod-parameters.ts'
 import { checkAllowedParams, checkEnv, checkMetadata } from '../values/map-checks.ts'
+import {
+  integerBetween,
+  integerFrom,
+  nameText,
+  nonBlankText,
+  numberWhere,
+  oneOf,
+  type ValueCheck,
+} from '../values/value-checks.ts'
 import {
   checkCommandType,
   checkHost,
@@ -11,15 +21,6 @@ import {
   checkProtoOrNull,
   checkUrlPath,
 } from './parameter-checks.ts'
-import {
-  integerBetween,
-  integerFrom,
-  nameText,
-  nonBlankText,
-  numberWhere,
-  oneOf,
-  type ValueCheck,
-} from '../values/value-checks.ts'
 
 /** Protocols that Waiter can speak to an instance. */
 export type BackendProto = 'http' | 'https' | 'h2' | 'h2c'
@@ -75,7 +76,7 @@ export interface DefaultedParameters {
 }
 
 /** Parameters that a service may leave out. */
-export interface OptionalParameters {
+export interface OptionalParameters extends PodParameters {
   readonly 'cmd-type': string
   readonly 'health-check-host': string
   readonly image: string
@@ -152,6 +153,10 @@ const DECLARATIONS: Declarations = {
     default: 1,
     about: 'How many requests an instance gets at a time.',
   },
+  'config-maps': {
+    check: checkPodParameter('config-maps'),
+    about: '[ConfigMaps](kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
+  },
   cpus: { check: checkPositive, about: 'Processors that an instance needs. They limit how many may start at once.' },
   'distribution-scheme': {
     ...{ ...TEXT, ...OVERRIDABLE, ...NO_EFFECT },
@@ -165,6 +170,10 @@ const DECLARATIONS: Declarations = {
     check: numberWhere(value => value > 0 && value <= 1, 'a number greater than 0 and at most 1'),
     default: 0.1,
     about: 'Which share of the instances may be replaced at once when they are too old.',
+  },
+  gpus: {
+    check: checkPodParameter('gpus'),
+    about: '[GPUs](kubernetes-pods.md#gpus) (`nvidia.com/gpu`) that each pod gets.',
   },
   'grace-period-secs': {
     ...OVERRIDABLE,
@@ -293,11 +302,19 @@ const DECLARATIONS: Declarations = {
     check: checkName,
     about: 'The namespace of its pods, with Kubernetes. `*`: called like `run-as-user`. Processes have none.',
   },
+  'node-selector': {
+    check: checkPodParameter('node-selector'),
+    about: 'Labels that a Kubernetes node must have to run the pods.',
+  },
   'permitted-user': {
     ...TEXT,
     check: checkName,
     default: '*',
     about: 'Who may use the service. `*`: everybody who is logged in.',
+  },
+  'pod-template': {
+    check: checkPodParameter('pod-template'),
+    about: '[Further fields](kubernetes-pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
   },
   ports: { check: integerBetween(1, 10), default: 1, about: 'How many ports an instance gets: `$PORT0`, `$PORT1` …' },
   profile: { ...TEXT, check: checkName, about: 'A named set of defaults, from `profile-config`.' },
@@ -341,11 +358,24 @@ const DECLARATIONS: Declarations = {
     check: checkName,
     about: 'The [platform](platforms.md) that runs the service. An unknown name is ignored.',
   },
+  secrets: {
+    check: checkPodParameter('secrets'),
+    about: '[Secrets](kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
+  },
+  'service-account': {
+    ...TEXT,
+    check: checkPodParameter('service-account'),
+    about: 'The Kubernetes service account of the pods. Without it they get no API token.',
+  },
   'termination-grace-period-secs': {
     ...OVERRIDABLE,
     check: integerBetween(0, 300),
     default: 0,
     about: 'Time between SIGTERM and SIGKILL, at least 3 s.',
+  },
+  tolerations: {
+    check: checkPodParameter('tolerations'),
+    about: 'Taints of Kubernetes nodes that the pods tolerate, written as in a pod spec.',
   },
   version: { ...TEXT, check: checkName, about: 'Any text. Another version is another service.' },
 }

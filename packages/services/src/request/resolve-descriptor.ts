@@ -1,16 +1,16 @@
 import { err, ok, type Result } from '@waiter/base'
+import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
+import { type GivenEnv, giveEnv, noteEnvOwners, withholdPodCredentials } from '../access/env-access.ts'
+import { forwardsAuthorization } from '../access/forwards-authorization.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
+import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
+import { computeServiceId } from '../description/service-id.ts'
+import { type DescriptionProblems, validateDescription } from '../description/validate-description.ts'
+import type { SourceToken } from '../tokens/token.ts'
 import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
-import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
-import { type GivenEnv, giveEnv, noteEnvOwners } from '../access/env-access.ts'
-import { forwardsAuthorization } from '../access/forwards-authorization.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
-import { computeServiceId } from '../description/service-id.ts'
-import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
-import type { SourceToken } from '../tokens/token.ts'
-import { type DescriptionProblems, validateDescription } from '../description/validate-description.ts'
 
 /** Set on services whose token owns them; becomes `WAITER_TOKEN` for the instance. */
 export const CONFIG_TOKEN_VARIABLE = 'WAITER_CONFIG_TOKEN'
@@ -48,7 +48,8 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   if (refusal !== undefined) return err(refusal)
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const { env, foreign } = giveEnv(discovery.sources, headers, { requester, entitlements })
-  const merged = mergeTemplate(discovery, env, headers)
+  const template = withholdPodCredentials(discovery, headers, { requester, entitlements })
+  const merged = mergeTemplate(template, env, headers)
   if (Object.keys(merged).length === 0 && Object.keys(headers.params).length === 0) {
     return err(unknownService(discovery))
   }
@@ -87,7 +88,7 @@ function refuseHeaders(discovery: Discovery, headers: HeaderParameters): Descrip
 
 /** Headers override the token as a whole: a header's `env` replaces the token's. */
 function mergeTemplate(
-  { template }: Discovery,
+  template: ServiceDescription,
   env: GivenEnv['env'],
   headers: HeaderParameters,
 ): Record<string, unknown> {

@@ -6,7 +6,7 @@ import { tokenError } from './token-name.ts'
 /** Body of an ordinary token write. */
 export const TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 65_536, depthMax: 16, itemsMax: 2048 }
 /** An administrator copies a token together with its history. */
-export const ADMIN_TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 524_288, depthMax: 16, itemsMax: 16_384 }
+export const ADMIN_TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 524_288, depthMax: 32, itemsMax: 16_384 }
 
 /** The refusal of a body that is no JSON, or too much of it; `reason` is a sentence. */
 export function invalidJson(reason: string): TokenError {

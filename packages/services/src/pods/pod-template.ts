@@ -1,0 +1,151 @@
+import { isJsonObject, type JsonObject } from '../values/json.ts'
+import { booleanValue, integerFrom, nameText, oneOf } from '../values/value-checks.ts'
+import {
+  absolutePath,
+  checked,
+  fields,
+  type GrantKind,
+  granted,
+  labelKey,
+  listOf,
+  matching,
+  objectName,
+  type Shape,
+  text,
+  textsBy,
+} from './shapes.ts'
+
+/** The container that runs the service. */
+export const APP_CONTAINER = 'app'
+const CONTAINERS_MAX = 8
+
+/** A container of a template. Only the fields that Waiter merges with its own are typed. */
+export interface TemplateContainer extends JsonObject {
+  readonly name: string
+  readonly env?: readonly JsonObject[]
+  readonly envFrom?: readonly JsonObject[]
+  readonly volumeMounts?: readonly JsonObject[]
+  readonly resources?: { readonly requests?: JsonObject; readonly limits?: JsonObject }
+  readonly securityContext?: JsonObject
+}
+
+/** The part of Kubernetes' `PodTemplateSpec` that users may set. */
+export interface PodTemplate {
+  readonly metadata?: { readonly labels?: JsonObject; readonly annotations?: JsonObject }
+  readonly spec?: JsonObject & {
+    readonly containers?: readonly TemplateContainer[]
+    readonly initContainers?: readonly TemplateContainer[]
+    readonly volumes?: readonly JsonObject[]
+    readonly securityContext?: JsonObject
+  }
+}
+
+const count = checked(integerFrom(0))
+const flag = checked(booleanValue)
+const texts = listOf(text)
+const quantity = matching(/^\d{1,15}(\.\d{1,9})?[A-Za-z]{0,2}$/, 'a quantity in quotes, such as "500m" or "2Gi"')
+
+const requirements = listOf(fields({ key: text, operator: text, values: texts }))
+const labelSelector = fields({ matchLabels: textsBy(labelKey), matchExpressions: requirements })
+const nodeTerm = fields({ matchExpressions: requirements, matchFields: requirements })
+const podTerm = fields({ labelSelector, matchLabelKeys: texts, topologyKey: text })
+const podAffinity = fields({
+  requiredDuringSchedulingIgnoredDuringExecution: listOf(podTerm),
+  preferredDuringSchedulingIgnoredDuringExecution: listOf(fields({ weight: count, podAffinityTerm: podTerm })),
+})
+const nodeAffinity = fields({
+  requiredDuringSchedulingIgnoredDuringExecution: fields({ nodeSelectorTerms: listOf(nodeTerm) }),
+  preferredDuringSchedulingIgnoredDuringExecution: listOf(fields({ weight: count, preference: nodeTerm })),
+})
+const spread = fields({
+  labelSelector,
+  matchLabelKeys: texts,
+  maxSkew: count,
+  minDomains: count,
+  topologyKey: text,
+  whenUnsatisfiable: text,
+})
+
+const reference = (kind: GrantKind, more: Readonly<Record<string, Shape>> = {}): Shape =>
+  fields({ name: granted(kind), optional: flag, ...more }, ['name'])
+const fieldRef = fields({ fieldPath: text })
+const files = { defaultMode: count, items: listOf(fields({ key: text, path: text, mode: count })) }
+
+const volume = fields(
+  {
+    name: objectName,
+    configMap: reference('config-maps', files),
+    downwardAPI: fields({ items: listOf(fields({ path: text, fieldRef })) }),
+    emptyDir: fields({ medium: text, sizeLimit: quantity }),
+    persistentVolumeClaim: fields({ claimName: granted('volume-claims'), readOnly: flag }, ['claimName']),
+    secret: fields({ secretName: granted('secrets'), optional: flag, ...files }, ['secretName']),
+  },
+  ['name'],
+)
+
+const valueFrom = fields({
+  configMapKeyRef: reference('config-maps', { key: text }),
+  fieldRef,
+  secretKeyRef: reference('secrets', { key: text }),
+})
+/** HTTP and TCP hooks are left out: the kubelet would call any host from the node's network. */
+const hook = fields({ exec: fields({ command: texts }), sleep: fields({ seconds: count }) })
+const resources = (amounts: Readonly<Record<string, Shape>>): Shape =>
+  fields({ requests: fields(amounts), limits: fields(amounts) })
+
+const containerFields = {
+  name: objectName,
+  args: texts,
+  command: texts,
+  env: listOf(fields({ name: text, value: text, valueFrom }, ['name'])),
+  envFrom: listOf(fields({ prefix: text, configMapRef: reference('config-maps'), secretRef: reference('secrets') })),
+  imagePullPolicy: checked(oneOf(['Always', 'IfNotPresent', 'Never'])),
+  lifecycle: fields({ postStart: hook, preStop: hook }),
+  resources: resources({ 'ephemeral-storage': quantity }),
+  securityContext: fields({ readOnlyRootFilesystem: flag, runAsGroup: count, runAsUser: count }),
+  volumeMounts: listOf(fields({ name: objectName, mountPath: absolutePath, readOnly: flag, subPath: text })),
+  workingDir: absolutePath,
+}
+const appContainer = fields(containerFields)
+const otherContainer = fields(
+  {
+    ...containerFields,
+    image: checked(nameText(1024)),
+    ports: listOf(fields({ name: text, containerPort: count, protocol: text })),
+    resources: resources({ cpu: quantity, memory: quantity, 'ephemeral-storage': quantity }),
+    restartPolicy: checked(oneOf(['Always'])),
+  },
+  ['name', 'image'],
+)
+/** The image, CPUs, memory and ports of the service's own container come from its parameters. */
+const container: Shape = (value, path, found) =>
+  (isJsonObject(value) && value.name === APP_CONTAINER ? appContainer : otherContainer)(value, path, found)
+
+/** Waiter's own keys, and those that turn off AppArmor or seccomp. No grant allows them. */
+const RESERVED_KEY = /^(waiter|controller\.kubernetes\.io|[\w.]*security\.(alpha|beta)\.kubernetes\.io)\//
+const metadataKey: Shape = (value, path, found) => {
+  if (RESERVED_KEY.test(String(value))) found.problems.push(`${path} is reserved.`)
+  else labelKey(value, path, found)
+}
+
+/** An allow-list, so that a field that Kubernetes adds later is refused as well. */
+export const podTemplate: Shape = fields({
+  metadata: fields({
+    annotations: textsBy(granted('annotations', metadataKey)),
+    labels: textsBy(granted('labels', metadataKey)),
+  }),
+  spec: fields({
+    affinity: fields({ nodeAffinity, podAffinity, podAntiAffinity: podAffinity }),
+    containers: listOf(container, CONTAINERS_MAX),
+    dnsConfig: fields({ nameservers: texts, searches: texts, options: listOf(fields({ name: text, value: text })) }),
+    dnsPolicy: checked(oneOf(['ClusterFirst', 'Default', 'None'])),
+    hostAliases: listOf(fields({ ip: text, hostnames: texts })),
+    imagePullSecrets: listOf(fields({ name: granted('secrets') }, ['name'])),
+    initContainers: listOf(otherContainer, CONTAINERS_MAX),
+    priorityClassName: granted('priority-classes'),
+    runtimeClassName: granted('runtime-classes'),
+    securityContext: fields({ fsGroup: count, runAsGroup: count, runAsUser: count }),
+    topologySpreadConstraints: listOf(spread),
+    volumes: listOf(volume),
+  }),
+})

@@ -1,0 +1,116 @@
+import { isJsonObject } from '../values/json.ts'
+import { ENTRIES_MAX, listed } from '../values/map-checks.ts'
+import { DESCRIPTION_STRING_CHARS_MAX, type ValueCheck } from '../values/value-checks.ts'
+
+/** What a pod may use only if an administrator grants it. The names are keys of the configuration. */
+export type GrantKind =
+  | 'service-accounts'
+  | 'secrets'
+  | 'config-maps'
+  | 'volume-claims'
+  | 'tolerations'
+  | 'priority-classes'
+  | 'runtime-classes'
+  | 'labels'
+  | 'annotations'
+
+export interface NeededGrant {
+  readonly kind: GrantKind
+  readonly name: string
+}
+
+export interface Inspection {
+  readonly problems: string[]
+  readonly grants: NeededGrant[]
+}
+
+/**
+ * An allow-list for a JSON value. One pass finds both what is invalid and what needs a grant, so the two cannot disagree about
+ * which fields exist.
+ */
+export type Shape = (value: unknown, path: string, found: Inspection) => void
+
+const PROBLEMS_SHOWN_MAX = 10
+
+export function toCheck(shape: Shape): ValueCheck {
+  return (value, name) => {
+    const found: Inspection = { problems: [], grants: [] }
+    shape(value, name, found)
+    return found.problems.length === 0 ? undefined : found.problems.slice(0, PROBLEMS_SHOWN_MAX).join('\n')
+  }
+}
+
+export function checked(check: ValueCheck): Shape {
+  return (value, path, { problems }) => {
+    const problem = check(value, path)
+    if (problem !== undefined) problems.push(problem)
+  }
+}
+
+/** A string that matches `pattern`. `phrase` ends the sentence "… must be". */
+export function matching(pattern: RegExp, phrase: string): Shape {
+  return checked((value, path) =>
+    typeof value === 'string' &&
+    value.length <= DESCRIPTION_STRING_CHARS_MAX &&
+    value.isWellFormed() &&
+    pattern.test(value)
+      ? undefined
+      : `${path} must be ${phrase}.`,
+  )
+}
+
+export const text: Shape = matching(/^[^\0]*$/, `a string of at most ${DESCRIPTION_STRING_CHARS_MAX} characters`)
+export const absolutePath: Shape = matching(/^\/[^\0:]+$/, 'an absolute path')
+export const objectName: Shape = matching(
+  /^[a-z0-9][a-z0-9.-]{0,252}$/,
+  'a name of lower-case letters, digits, dots and dashes',
+)
+export const labelKey: Shape = matching(/^[A-Za-z0-9][\w./-]{0,316}$/, 'a key such as example.com/team')
+
+/** A name that needs a grant. */
+export function granted(kind: GrantKind, shape: Shape = objectName): Shape {
+  return (value, path, found) => {
+    shape(value, path, found)
+    if (typeof value === 'string') found.grants.push({ kind, name: value })
+  }
+}
+
+export function listOf(item: Shape, itemsMax: number = ENTRIES_MAX): Shape {
+  return (value, path, found) => {
+    if (!Array.isArray(value)) found.problems.push(`${path} must be a list.`)
+    else if (value.length > itemsMax) found.problems.push(`${path} must have at most ${itemsMax} entries.`)
+    else for (const [index, one] of value.entries()) item(one, `${path}[${index}]`, found)
+  }
+}
+
+/** A map from keys of the user's choice to strings. */
+export function textsBy(key: Shape): Shape {
+  return (value, path, found) => {
+    if (!isJsonObject(value)) found.problems.push(`${path} must be a map.`)
+    else if (Object.keys(value).length > ENTRIES_MAX)
+      found.problems.push(`${path} must have at most ${ENTRIES_MAX} entries.`)
+    else
+      for (const [name, one] of Object.entries(value)) {
+        key(name, `${path} key ${listed([name])}`, found)
+        text(one, `${path}.${listed([name])}`, found)
+      }
+  }
+}
+
+/** An object with these fields and no others. */
+export function fields(allowed: Readonly<Record<string, Shape>>, required: readonly string[] = []): Shape {
+  return (value, path, found) => {
+    if (!isJsonObject(value)) {
+      found.problems.push(`${path} must be a map.`)
+      return
+    }
+    for (const name of required) if (!Object.hasOwn(value, name)) found.problems.push(`${path}.${name} is required.`)
+    for (const [name, one] of Object.entries(value)) {
+      if (Object.hasOwn(allowed, name)) allowed[name]?.(one, `${path}.${name}`, found)
+      else
+        found.problems.push(
+          `${path}.${listed([name])} is not allowed. Allowed here: ${Object.keys(allowed).join(', ')}.`,
+        )
+    }
+  }
+}

@@ -1,0 +1,117 @@
+import {
+  computeServiceId,
+  createSimpleEntitlements,
+  inspectPodParameters,
+  type ServiceDescription,
+} from '@waiter/services'
+import t from 'tap'
+import { complete, record, resolved } from './fixtures.ts'
+
+const problemsOf = (template: object): string => inspectPodParameters({ 'pod-template': template }).problems.join('\n')
+
+t.test('a template cannot reach the host or gain privileges', async t => {
+  const volumes = ['hostPath', 'projected', 'csi', 'nfs', 'ephemeral'].map(kind => ({
+    volumes: [{ name: 'v', [kind]: {} }],
+  }))
+  const containers = [
+    { securityContext: { privileged: true } },
+    { securityContext: { allowPrivilegeEscalation: true } },
+    { securityContext: { capabilities: { add: ['SYS_ADMIN'] } } },
+    { securityContext: { runAsNonRoot: false } },
+    { ports: [{ containerPort: 80, hostPort: 80 }] },
+    { volumeMounts: [{ name: 'v', mountPath: '/v', mountPropagation: 'Bidirectional' }] },
+    { lifecycle: { postStart: { httpGet: {} } } },
+    { resources: { limits: { 'nvidia.com/gpu': '1' } } },
+    { livenessProbe: {} },
+  ].flatMap(more => [
+    { containers: [{ name: 'app', ...more }] },
+    { containers: [{ name: 'side', image: 'i', ...more }] },
+    { initContainers: [{ name: 'init', image: 'i', ...more }] },
+  ])
+  const names = [
+    'hostNetwork',
+    'hostPID',
+    'hostIPC',
+    'nodeName',
+    'serviceAccountName',
+    'automountServiceAccountToken',
+    'tolerations',
+    'ephemeralContainers',
+    'constructor',
+    '__proto__',
+  ]
+  const others = [
+    { securityContext: { seccompProfile: { type: 'Unconfined' } } },
+    { containers: [{ name: 'app', image: 'other' }] },
+    { containers: [{ name: 'app', resources: { limits: { memory: '1Ti' } } }] },
+  ]
+  for (const spec of [...volumes, ...containers, ...names.map(name => ({ [name]: true })), ...others])
+    t.match(problemsOf({ spec }), /^pod-template\.spec\.\S+ is not allowed\. Allowed here: /, JSON.stringify(spec))
+  for (const key of ['waiter/service-id', 'container.apparmor.security.beta.kubernetes.io/app'])
+    t.match(problemsOf({ metadata: { annotations: { [key]: 'x' } } }), /is reserved/, key)
+})
+
+t.test('every way to name a secret needs a grant', async t => {
+  const { problems, grants } = inspectPodParameters({
+    secrets: [{ name: 'a' }],
+    'pod-template': {
+      spec: {
+        containers: [{ name: 'app', env: [{ name: 'X', valueFrom: { secretKeyRef: { name: 'b', key: 'k' } } }] }],
+        initContainers: [{ name: 'init', image: 'i', envFrom: [{ secretRef: { name: 'c' } }] }],
+        imagePullSecrets: [{ name: 'd' }],
+        volumes: [{ name: 'v', secret: { secretName: 'e' } }],
+      },
+    },
+  })
+  t.same(problems, [])
+  t.same(
+    grants.map(({ kind, name }) => `${kind} ${name}`).sort(),
+    [...'abcde'].map(name => `secrets ${name}`),
+  )
+})
+
+t.test('a user who changes what another user’s token runs gets none of its secrets', async t => {
+  const credentials: ServiceDescription = {
+    env: { PASSWORD: 'hunter2' },
+    secrets: [{ name: 'private' }],
+    'config-maps': [{ name: 'private' }],
+    'service-account': 'private',
+    'pod-template': { spec: { imagePullSecrets: [{ name: 'private' }] } },
+  }
+  const tokens = {
+    hers: record({ ...complete, ...credentials, 'permitted-user': '*' }),
+    his: record({ owner: 'bob', 'run-as-user': 'bob', secrets: [{ name: 'his' }] }),
+  }
+  const coreOf = (requester: string, headers: Record<string, string>): ServiceDescription => {
+    const named = Object.entries({ token: 'hers', ...headers }).map(([name, value]) => [`x-waiter-${name}`, value])
+    return resolved({ tokens, entitlements: createSimpleEntitlements(), requester, with: Object.fromEntries(named) })
+      .core
+  }
+  for (const headers of [
+    { cmd: 'env' },
+    { image: 'his' },
+    { secrets: '[]' },
+    { 'config-maps': '[{"name":"his"}]' },
+    { 'service-account': 'his' },
+    { 'pod-template': '{"spec":{"containers":[{"name":"side","image":"his"}]}}' },
+    { 'pod-template': '{}' },
+    { 'node-selector': '{"owner":"bob"}' },
+    { token: 'hers,his' },
+  ])
+    t.notMatch(JSON.stringify(coreOf('bob', headers)), /private|hunter2/, JSON.stringify(headers))
+  t.same(coreOf('bob', { token: 'his,hers' }).secrets, [{ name: 'his' }], 'he keeps his own')
+  t.has(coreOf('bob', {}), credentials, 'the token itself has them')
+  t.has(coreOf('alice', { cmd: 'env' }), credentials, 'the owner keeps them')
+  t.has(
+    coreOf('bob', { gpus: '1' }),
+    { ...credentials, 'run-as-user': 'bob' },
+    'with other resources, his grants decide',
+  )
+})
+
+t.test('pod parameters count for the id only if they are set', async t => {
+  const core = { cmd: 'x', cpus: 1, mem: 1, 'run-as-user': 'a', version: '1' }
+  t.equal(computeServiceId(core, ''), 'ecf31cc376ac07c94cc5fea2e060f213')
+  const ids = ['a', 'b'].map(name => computeServiceId({ ...core, secrets: [{ name }] }, ''))
+  t.not(ids[0], ids[1])
+})
