@@ -40,6 +40,7 @@ export type {
   Scheduler,
   SchedulerEvent,
   ServiceRecord,
+  StartError,
 } from './scheduler.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'
 export { systemTimers, type Timer, type Timers } from './timers.ts'

@@ -145,10 +145,19 @@ export type SchedulerEvent =
       readonly definition: ServiceDefinition
       readonly requested: number
       readonly startTrouble?: string | null
+      readonly startError?: StartError | null
     }
   | { readonly kind: 'service-removed'; readonly serviceId: ServiceId }
   /** An instance appeared or anything about it changed; ended ones (`failed`, `killed`) are reported once like this. */
   | { readonly kind: 'instance'; readonly instance: InstanceRecord }
+
+/** Why a platform cannot start a service, for example because its image cannot be pulled. */
+export interface StartError {
+  readonly code: string
+  /** In the platform's words. */
+  readonly message: string
+  readonly advice: string
+}
 
 export interface ServiceRecord {
   readonly definition: ServiceDefinition
@@ -156,6 +165,8 @@ export interface ServiceRecord {
   readonly requested: number
   /** Why instances cannot be started at present, for people; the scheduler keeps trying. Absent or null: nothing of that. */
   readonly startTrouble?: string | null
+  /** Set if waiting will not help. While no instance runs, requests get this deployment error. */
+  readonly startError?: StartError | null
   /** Running ones and a bounded number of ended ones (newest 10 failed, newest 12 killed). */
   readonly instances: readonly InstanceRecord[]
 }

@@ -7,7 +7,7 @@ import {
   describeFailingStarts,
   type StartNews,
 } from '@waiter/scaling'
-import type { InstanceRecord } from '@waiter/schedulers'
+import type { InstanceRecord, StartError } from '@waiter/schedulers'
 import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
 import type { ServiceProblem } from '../agent/leader-link.ts'
 import { describeProblem } from './service-problem.ts'
@@ -22,6 +22,7 @@ export interface ExamineStartsInput {
   /** When any was seen healthy last; 0: never. */
   readonly hadHealthyAtMs: Millis
   readonly refusal: ServiceProblem | null
+  readonly startError: StartError | null
   readonly config: DeploymentErrorConfig
   readonly nowMs: Millis
 }
@@ -68,11 +69,12 @@ function examineFurtherStarts(input: ExamineStartsInput): StartsReview {
 }
 
 function examineFirstStarts(input: ExamineStartsInput): StartsReview {
-  const { definition, healthy, staying, nowMs, refusal, hadHealthyAtMs } = input
+  const { definition, healthy, staying, nowMs, refusal, hadHealthyAtMs, startError, config } = input
   const failed = failedStartsSince(input, hadHealthyAtMs)
   const unhealthy = staying.filter(record => record.state !== 'healthy' && !isSettling(record, definition))
   const hasServed = hadHealthyAtMs > 0 || lastSuccessOf(input) > 0
-  const found = decideDeploymentError({ definition, healthy, hasServed, failed, unhealthy, config: input.config })
+  const blocked = startError !== null && staying.length === 0 ? { schedulerError: startError } : {}
+  const found = decideDeploymentError({ definition, healthy, hasServed, failed, unhealthy, config, ...blocked })
   const problem = describeProblem(found, refusal)
   if (problem !== null) return { problem, nextMs: Number.POSITIVE_INFINITY }
   const starting = unhealthy.filter(record => record.state === 'starting')

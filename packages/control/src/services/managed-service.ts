@@ -6,7 +6,7 @@ import {
   type ScaleSnapshot,
   statusLabel,
 } from '@waiter/scaling'
-import type { InstanceRecord } from '@waiter/schedulers'
+import type { InstanceRecord, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
@@ -97,6 +97,7 @@ export class ManagedService {
   #refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null = null
   /** Why the scheduler cannot start instances at present, though it keeps trying. */
   #startTrouble: string | null = null
+  #startError: StartError | null = null
   /** A call to the scheduler that changes the requested count is under way: the next decision waits for it. */
   isScaling = false
   /** Set from the decision to delete until the scheduler has done it. */
@@ -394,9 +395,10 @@ export class ManagedService {
   }
 
   /** What the scheduler says of the number of instances. */
-  setRequested({ requested, startTrouble }: { requested: number; startTrouble?: string | null }): void {
+  setRequested({ requested, startTrouble, startError }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     this.requested = requested
     this.#startTrouble = startTrouble ?? null
+    this.#startError = startError ?? null
     this.#changeFigures()
   }
 
@@ -430,6 +432,7 @@ export class ManagedService {
       healthy: this.healthyCount,
       hadHealthyAtMs: this.#hadHealthyAtMs,
       refusal: this.refusal,
+      startError: this.#startError,
       config,
       nowMs,
     })
