@@ -38,6 +38,7 @@ export class ObjectStore {
     RESOURCES.map(resource => [resource, { objects: new Map(), history: [], floor: 0 }]),
   )
   readonly #listeners = new Set<(event: StoreEvent) => void>()
+  readonly #undelivered: StoreEvent[] = []
   readonly #now: () => number
   #version = 1
 
@@ -53,7 +54,7 @@ export class ObjectStore {
     return this.#of(resource).objects.get(keyOf(namespace, name)) as T | undefined
   }
 
-  /** All of a kind, in the order of their keys if `isSorted`. */
+  /** All of a kind, in the order of their creation. */
   list<T extends KubeObject = KubeObject>(resource: Resource, namespace = ''): T[] {
     const objects = [...this.#of(resource).objects.values()] as T[]
     return namespace === '' ? objects : objects.filter(object => object.metadata.namespace === namespace)
@@ -130,6 +131,17 @@ export class ObjectStore {
     }
   }
 
+  /** As after a restore of etcd: versions begin again, so the ones that clients hold are from the future. */
+  rewindVersions(): void {
+    this.#version = 1
+    for (const collection of this.#collections.values()) {
+      collection.history = []
+      collection.floor = 0
+      for (const [key, object] of collection.objects)
+        collection.objects.set(key, { ...object, metadata: { ...object.metadata, resourceVersion: '1' } })
+    }
+  }
+
   #of(resource: Resource): Collection {
     const collection = this.#collections.get(resource)
     if (collection === undefined) throw new Error(`unknown kind ${resource.plural}`)
@@ -143,7 +155,13 @@ export class ObjectStore {
       const dropped = collection.history.splice(0, HISTORY_EVENTS_MAX / 2)
       collection.floor = dropped.at(-1)?.version ?? collection.floor
     }
-    for (const listener of [...this.#listeners]) listener(event)
+    // Listeners write as well. Their changes wait, so that every listener gets events in the order of their versions.
+    if (this.#undelivered.push(event) > 1) return
+    try {
+      for (const next of this.#undelivered) for (const listener of [...this.#listeners]) listener(next)
+    } finally {
+      this.#undelivered.length = 0
+    }
   }
 }
 

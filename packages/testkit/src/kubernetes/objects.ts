@@ -76,9 +76,17 @@ export interface PodSpec {
   readonly containers: readonly Container[]
   readonly nodeName?: string
   readonly nodeSelector?: Labels
+  readonly tolerations?: readonly { readonly key?: string }[]
+  readonly volumes?: readonly Volume[]
   readonly serviceAccountName?: string
   readonly terminationGracePeriodSeconds?: number
   readonly restartPolicy?: 'Always' | 'OnFailure' | 'Never'
+}
+
+export interface Volume {
+  readonly name: string
+  readonly secret?: { readonly secretName: string; readonly optional?: boolean }
+  readonly configMap?: { readonly name: string; readonly optional?: boolean }
 }
 
 export interface Container {
@@ -93,6 +101,8 @@ export interface Container {
   readonly ports?: readonly { readonly name?: string; readonly containerPort: number }[]
   readonly resources?: { readonly requests?: Labels; readonly limits?: Labels }
   readonly readinessProbe?: Probe
+  readonly terminationMessagePolicy?: string
+  readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string; readonly subPath?: string }[]
 }
 
 export interface EnvironmentVariable {
@@ -131,6 +141,8 @@ export interface PodStatus {
   readonly phase: 'Pending' | 'Running' | 'Succeeded' | 'Failed' | 'Unknown'
   readonly conditions?: readonly Condition[]
   readonly containerStatuses?: readonly ContainerStatus[]
+  readonly reason?: string
+  readonly message?: string
   readonly hostIP?: string
   readonly podIP?: string
   readonly podIPs?: readonly { readonly ip: string }[]
@@ -167,7 +179,10 @@ export interface ContainerEnd {
 }
 
 export interface Node extends KubeObject {
-  readonly spec: { readonly unschedulable?: boolean }
+  readonly spec: {
+    readonly unschedulable?: boolean
+    readonly taints?: readonly { readonly key: string; readonly effect: string }[]
+  }
   readonly status: {
     readonly capacity: Labels
     readonly allocatable: Labels

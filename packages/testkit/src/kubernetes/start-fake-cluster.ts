@@ -6,27 +6,32 @@ import { makeCertificate, type TestCertificate } from '../certificates.ts'
 import { type WaitOptions, within } from '../wait.ts'
 import { startGuard } from '../waiter/guard.ts'
 import { ApiServer } from './api/api-server.ts'
-import type { RefusalOptions } from './api/faults.ts'
+import type { Outcome, RefusalOptions } from './api/faults.ts'
+import type { SeededFaultOptions } from './api/seeded-faults.ts'
 import type { Right } from './api/users.ts'
 import { Writes } from './api/writes.ts'
 import { type ClusterTimers, realTimers } from './cluster-timers.ts'
 import { GarbageCollector } from './controllers/garbage.ts'
-import { PodBinder } from './controllers/pod-binder.ts'
+import { GPU, PodBinder } from './controllers/pod-binder.ts'
 import { ReplicaSetController } from './controllers/replica-sets.ts'
 import { AddressPool } from './kubelet/address-pool.ts'
 import type { FakeImages } from './kubelet/images.ts'
 import { Kubelet } from './kubelet/kubelet.ts'
 import { readLog } from './kubelet/read-log.ts'
 import { ObjectStore, timestamp } from './object-store.ts'
-import type { Labels, Node, Pod } from './objects.ts'
-import { NAMESPACES, NODES, PODS } from './resources.ts'
+import type { Labels, Node, Pod, ReplicaSet } from './objects.ts'
+import { withCondition } from './pod-conditions.ts'
+import { NAMESPACES, NODES, PODS, REPLICA_SETS } from './resources.ts'
 
 export interface FakeNode {
   readonly name: string
   readonly cpus?: number
   readonly memory?: string
   readonly pods?: number
+  readonly gpus?: number
   readonly labels?: Labels
+  /** The keys of its `NoSchedule` taints. */
+  readonly taints?: readonly string[]
 }
 
 export interface FakeClusterOptions {
@@ -55,6 +60,7 @@ export class FakeCluster implements AsyncDisposable {
   readonly #certificate: TestCertificate
   readonly #addresses: AddressPool
   readonly #kubelet: Kubelet
+  readonly #timers: ClusterTimers
   readonly #parts: readonly { stop(): void }[]
   readonly #directory: string
   readonly #guard: { dismiss(): void }
@@ -62,6 +68,7 @@ export class FakeCluster implements AsyncDisposable {
   private constructor(options: FakeClusterOptions, addresses: AddressPool, certificate: TestCertificate) {
     const { timers = realTimers, images = {}, timeScale = TIME_SCALE, lagMs } = options
     this.#addresses = addresses
+    this.#timers = timers
     this.#certificate = certificate
     this.#directory = mkdtempSync(join(tmpdir(), 'waiter-kubernetes-'))
     this.#guard = startGuard(this.#directory, true)
@@ -78,7 +85,7 @@ export class FakeCluster implements AsyncDisposable {
       new ReplicaSetController({ store, writes, timers, ...(lagMs === undefined ? {} : { lagMs }) }),
     ]
     for (const name of ['default', 'kube-system']) this.createNamespace(name)
-    for (const node of options.nodes ?? [{ name: 'node-1' }]) this.addNode(node, timestamp(timers.wallMs()))
+    for (const node of options.nodes ?? [{ name: 'node-1' }]) this.addNode(node)
     this.url = `https://${addresses.host}:${API_PORT}`
     this.token = this.api.users.add('admin', () => true)
     this.kubeconfigPath = join(this.#directory, 'kubeconfig')
@@ -116,13 +123,14 @@ export class FakeCluster implements AsyncDisposable {
     this.store.create(NAMESPACES, { apiVersion: 'v1', kind: 'Namespace', metadata, status } as never)
   }
 
-  addNode({ name, cpus = 1_000, memory = '4Ti', pods = 100_000, labels = {} }: FakeNode, now: string): void {
-    const amounts = { cpu: String(cpus), memory, pods: String(pods) }
+  addNode({ name, cpus = 1_000, memory = '4Ti', pods = 100_000, gpus = 0, labels = {}, taints = [] }: FakeNode): void {
+    const now = timestamp(this.#timers.wallMs())
+    const amounts = { cpu: String(cpus), memory, pods: String(pods), [GPU]: String(gpus) }
     this.store.create<Node>(NODES, {
       apiVersion: 'v1',
       kind: 'Node',
       metadata: { name, labels: { 'kubernetes.io/hostname': name, 'kubernetes.io/os': 'linux', ...labels } },
-      spec: {},
+      spec: { taints: taints.map(key => ({ key, effect: 'NoSchedule' })) },
       status: {
         capacity: amounts,
         allocatable: amounts,
@@ -135,6 +143,10 @@ export class FakeCluster implements AsyncDisposable {
   /** All pods, of one namespace or of all. */
   pods(namespace = ''): Pod[] {
     return this.store.list<Pod>(PODS, namespace)
+  }
+
+  replicaSets(namespace = ''): ReplicaSet[] {
+    return this.store.list<ReplicaSet>(REPLICA_SETS, namespace)
   }
 
   /** Resolves with what `look` finds, now or after a change of any object; undefined and false mean not yet. */
@@ -157,12 +169,17 @@ export class FakeCluster implements AsyncDisposable {
     }
   }
 
-  /** Answers requests with this status: all of them, or as the options say. 429 comes as plain text. */
-  refuse(status: number, options?: RefusalOptions): void {
-    this.api.faults.refuse(status, options)
+  /** Makes requests fail: all of them, or as the options say. 429 comes as plain text. */
+  refuse(outcome: Outcome, options?: RefusalOptions): void {
+    this.api.faults.refuse(outcome, options)
   }
 
-  /** Ends what `refuse` began. */
+  /** Injects bursts of 429 and 5xx, lost responses, and watches that end, stall or expire. */
+  injectFaults(options: SeededFaultOptions): void {
+    this.api.faults.inject(options)
+  }
+
+  /** Ends what `refuse` and `injectFaults` began. */
   accept(): void {
     this.api.faults.accept()
   }
@@ -191,6 +208,20 @@ export class FakeCluster implements AsyncDisposable {
   killContainer(pod: Pod, reason?: 'OOMKilled', name: string = pod.spec.containers[0]?.name ?? ''): void {
     const containers = this.#kubelet.workerOf(pod)?.containers ?? []
     containers.find(({ status }) => status.name === name)?.kill(reason)
+  }
+
+  evict(pod: Pod, message: string): void {
+    this.#kubelet.workerOf(pod)?.evict(message)
+  }
+
+  /** The node's kubelet stops reporting. Its pods become unready, but keep serving. @returns what brings it back */
+  loseNode(name: string): () => void {
+    const now = timestamp(this.#timers.wallMs())
+    this.#kubelet.lose(name)
+    for (const pod of this.pods())
+      if (pod.spec.nodeName === name)
+        this.store.replace(PODS, withCondition(pod, { type: 'Ready', status: 'False' }, now))
+    return () => this.#kubelet.find(name)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

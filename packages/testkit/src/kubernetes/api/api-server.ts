@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
+import type { Socket } from 'node:net'
 import type { TestCertificate } from '../../certificates.ts'
 import type { ClusterTimers } from '../cluster-timers.ts'
 import type { DeleteOptions } from '../deletion.ts'
@@ -23,8 +24,8 @@ export interface AnsweredRequest extends ApiRequest {
 }
 
 const REQUEST_LOG_MAX = 10_000
-/** So long a server that ends waits for its watches. */
-const SHUTDOWN_MS = 60_000
+/** The real server keeps idle connections this long. */
+const IDLE_MS = 90_000
 
 export interface ApiServerOptions {
   readonly store: ObjectStore
@@ -37,7 +38,7 @@ export interface ApiServerOptions {
 /** Speaks the API of Kubernetes for the objects of a store. */
 export class ApiServer {
   readonly users: Users = new Users()
-  readonly faults: Faults = new Faults()
+  readonly faults: Faults
   readonly watches: Watches
   /** The newest requests. */
   readonly requests: AnsweredRequest[] = []
@@ -47,7 +48,8 @@ export class ApiServer {
   readonly #reads: Reads
   readonly #writes: Writes
   #server: Server | undefined
-  #shutdown: { cancel(): void } | undefined
+  /** Includes the watches of a server that has shut down. */
+  readonly #sockets = new Set<Socket>()
 
   constructor(options: ApiServerOptions) {
     const { store, timers } = options
@@ -55,14 +57,19 @@ export class ApiServer {
     this.#reads = new Reads(store, timers)
     this.#writes = new Writes(store, () => timers.wallMs())
     this.watches = new Watches(store, timers)
+    this.faults = new Faults(this.watches)
   }
 
   async listen(host: string, port: number): Promise<void> {
-    this.#shutdown?.cancel()
-    this.watches.endAll()
-    this.watches.isSilent = false
+    this.#forget()
     const server = createServer(this.#options.certificate, (request, response) => {
-      this.#answer(request, response).catch((error: unknown) => this.#fail(response, error))
+      if (!server.listening) response.destroy()
+      else this.#answer(request, response).catch((error: unknown) => this.#fail(response, error))
+    })
+    server.keepAliveTimeout = IDLE_MS
+    server.on('connection', (socket: Socket) => {
+      this.#sockets.add(socket)
+      socket.once('close', () => this.#sockets.delete(socket))
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
@@ -71,27 +78,20 @@ export class ApiServer {
     this.#server = server
   }
 
-  /**
-   * As on SIGTERM: refuses connections at once, keeps watches open and silent for a minute, then ends them. What a new
-   * start tells begins with what is there then.
-   */
+  /** As on SIGTERM: refuses requests at once, but leaves watches open and silent, even after the next server has started. */
   shutDown(): void {
     this.#server?.close()
-    this.watches.isSilent = true
-    this.#forget()
-    this.#shutdown = this.#options.timers.setTimer(SHUTDOWN_MS, () => this.watches.endAll())
+    this.watches.stallAll()
   }
 
   /** As on SIGKILL: every connection breaks. */
   async kill(): Promise<void> {
     const server = this.#server
-    this.#shutdown?.cancel()
-    this.#forget()
     if (server === undefined) return
     this.#server = undefined
     await new Promise<void>(resolve => {
       server.close(() => resolve())
-      server.closeAllConnections()
+      for (const socket of this.#sockets) socket.destroy()
     })
   }
 

@@ -1,4 +1,7 @@
 import type { ServerResponse } from 'node:http'
+import { StatusError } from '../status-error.ts'
+import { drawFaults, type Fault, type SeededFaultOptions } from './seeded-faults.ts'
+import type { Watches } from './watches.ts'
 
 /** A request as faults and the request log see it. */
 export interface ApiRequest {
@@ -16,52 +19,76 @@ export interface RefusalOptions {
   readonly where?: (request: ApiRequest) => boolean
 }
 
+/** An HTTP status to answer with, or a request that takes effect and loses its response. */
+export type Outcome = number | 'lost-response'
+
 interface Refusal extends RefusalOptions {
-  readonly status: number
+  readonly outcome: Outcome
   left: number
 }
 
-/** Requests that are refused though nothing is wrong with them. */
+/** Makes valid requests fail. */
 export class Faults {
+  /** How often each seeded fault has happened. */
+  readonly counts: Map<Fault, number> = new Map()
+  readonly #watches: Watches
   #refusals: Refusal[] = []
+  #seeded: Iterator<Fault | undefined, never> | undefined
 
-  refuse(status: number, options: RefusalOptions = {}): void {
-    this.#refusals.push({ ...options, status, left: options.count ?? Number.POSITIVE_INFINITY })
+  constructor(watches: Watches) {
+    this.#watches = watches
+  }
+
+  refuse(outcome: Outcome, options: RefusalOptions = {}): void {
+    this.#refusals.push({ ...options, outcome, left: options.count ?? Number.POSITIVE_INFINITY })
+  }
+
+  inject(options: SeededFaultOptions): void {
+    this.#seeded = drawFaults(options)
   }
 
   accept(): void {
     this.#refusals = []
+    this.#seeded = undefined
   }
 
   /** True: the request is answered. */
   answer(request: ApiRequest, response: ServerResponse): boolean {
-    const refusal = this.#refusals.find(({ where }) => where?.(request) ?? true)
+    const refusal = this.#refusals.find(({ where }) => where?.(request) ?? true) ?? this.#draw()
     if (refusal === undefined) return false
     refusal.left -= 1
     if (refusal.left <= 0) this.#refusals = this.#refusals.filter(one => one !== refusal)
-    const { status, retryAfterSecs = 1 } = refusal
-    if (status === 429) {
-      // Priority and fairness answers in plain text, not with a Status.
-      const head = { 'content-type': 'text/plain; charset=utf-8', 'retry-after': String(retryAfterSecs) }
-      response.writeHead(429, head).end('Too many requests, please try again later.\n')
+    if (refusal.outcome !== 'lost-response') {
+      sendRefusal(response, refusal.outcome, refusal.retryAfterSecs)
       return true
     }
-    const body = {
-      kind: 'Status',
-      apiVersion: 'v1',
-      metadata: {},
-      status: 'Failure',
-      message: MESSAGES[status] ?? 'an error on the server has prevented the request from succeeding',
-      reason: status === 503 ? 'ServiceUnavailable' : 'InternalError',
-      code: status,
-    }
-    const head = {
-      'content-type': 'application/json',
-      ...(refusal.retryAfterSecs === undefined ? {} : { 'retry-after': String(refusal.retryAfterSecs) }),
-    }
-    response.writeHead(status, head).end(JSON.stringify(body))
-    return true
+    response.end = () => response.destroy()
+    return false
   }
+
+  #draw(): Refusal | undefined {
+    const fault = this.#seeded?.next().value
+    if (fault === undefined) return undefined
+    this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1)
+    if (fault === 'watches-end') this.#watches.endAll()
+    else if (fault === 'watches-stall') this.#watches.stallAll()
+    else if (fault === 'watches-expire') this.#watches.expireAll()
+    else return { outcome: fault === 'lost-response' ? fault : Number(fault), left: 1, retryAfterSecs: 0 }
+    return undefined
+  }
+}
+
+function sendRefusal(response: ServerResponse, status: number, retryAfterSecs: number | undefined): void {
+  if (status === 429) {
+    // Priority and fairness answers in plain text, not with a Status.
+    const head = { 'content-type': 'text/plain; charset=utf-8', 'retry-after': String(retryAfterSecs ?? 1) }
+    response.writeHead(429, head).end('Too many requests, please try again later.\n')
+    return
+  }
+  const message = MESSAGES[status] ?? 'an error on the server has prevented the request from succeeding'
+  const error = new StatusError(status, status === 503 ? 'ServiceUnavailable' : 'InternalError', message)
+  if (retryAfterSecs !== undefined) response.setHeader('retry-after', retryAfterSecs)
+  response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(error.status))
 }
 
 const MESSAGES: Readonly<Record<number, string>> = {

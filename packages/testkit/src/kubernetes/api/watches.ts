@@ -22,14 +22,11 @@ export class Watches {
   readonly #store: ObjectStore
   readonly #timers: ClusterTimers
   readonly #open = new Set<Watch>()
-  /** While it is set, nothing is told, and what happens is lost. */
-  isSilent = false
 
   constructor(store: ObjectStore, timers: ClusterTimers) {
     this.#store = store
     this.#timers = timers
     store.subscribe(event => {
-      if (this.isSilent) return
       for (const watch of this.#open) watch.hear(event)
     })
   }
@@ -81,13 +78,21 @@ export class Watches {
     for (const watch of this.#open) watch.end()
   }
 
+  /** The open watches become half-open connections: they send nothing more and never end. */
+  stallAll(): void {
+    for (const watch of this.#open) watch.isStalled = true
+    this.#open.clear()
+  }
+
+  bookmarkAll(): void {
+    for (const watch of this.#open) watch.bookmark(this.#store.version, false)
+  }
+
   #schedule(watch: Watch, query: URLSearchParams): { cancel(): void }[] {
     const timeoutMs = (Number(query.get('timeoutSeconds') ?? 0) || TIMEOUT_SECS) * 1_000
     const handles: { cancel(): void }[] = [this.#timers.setTimer(timeoutMs, () => watch.end())]
     if (query.get('allowWatchBookmarks') !== 'true') return handles
-    const bookmark = (): void => {
-      if (!this.isSilent) watch.bookmark(this.#store.version, false)
-    }
+    const bookmark = (): void => watch.bookmark(this.#store.version, false)
     const repeat = { cancel: (): void => undefined }
     const next = (): void => {
       repeat.cancel = this.#timers.setTimer(BOOKMARK_EVERY_MS, () => {
@@ -104,6 +109,7 @@ export class Watches {
 }
 
 class Watch {
+  isStalled = false
   readonly #resource: Resource
   readonly #matches: ObjectTest
   readonly #response: ServerResponse
@@ -132,6 +138,7 @@ class Watch {
   }
 
   bookmark(version: number, isInitial: boolean): void {
+    if (version < this.#after) return
     const annotations = isInitial ? { annotations: { 'k8s.io/initial-events-end': 'true' } } : {}
     const object = {
       kind: this.#resource.kind,
@@ -142,15 +149,16 @@ class Watch {
   }
 
   fail({ status }: StatusError): void {
-    this.#response.end(`${JSON.stringify({ type: 'ERROR', object: status })}\n`)
+    this.#write(`${JSON.stringify({ type: 'ERROR', object: status })}\n`)
+    this.end()
   }
 
   end(): void {
-    this.#response.end()
+    if (!this.isStalled) this.#response.end()
   }
 
   #write(line: string): void {
-    if (this.#response.writableEnded) return
+    if (this.isStalled || this.#response.writableEnded) return
     this.#response.write(line)
     if (this.#response.writableLength > UNREAD_BYTES_MAX) this.#response.destroy()
   }

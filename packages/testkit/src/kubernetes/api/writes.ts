@@ -1,10 +1,10 @@
 import { admit } from '../admission.ts'
 import { type DeleteOptions, deleteObject } from '../deletion.ts'
 import type { NewObject, ObjectStore } from '../object-store.ts'
-import type { KubeObject, ReplicaSet } from '../objects.ts'
+import type { KubeObject, Pod, ReplicaSet } from '../objects.ts'
 import { applyJsonPatch, applyMergePatch, applyStrategicPatch } from '../patches.ts'
 import { checkQuota } from '../quota.ts'
-import { NAMESPACES, PODS, REPLICA_SETS, type Resource } from '../resources.ts'
+import { NAMESPACES, PODS, REPLICA_SETS, type Resource, SERVICE_ACCOUNTS } from '../resources.ts'
 import { badRequest, conflict, forbidden, invalid, notFound, StatusError } from '../status-error.ts'
 import type { Target } from './parse-path.ts'
 import { applyScale, readScale } from './scale.ts'
@@ -34,7 +34,10 @@ export class Writes {
       ...(resource === REPLICA_SETS ? { generation: 1 } : {}),
     }
     const wanted = { ...object, metadata } as NewObject
-    if (resource === PODS) checkQuota(this.#store, namespace, wanted)
+    if (resource === PODS) {
+      this.#checkServiceAccount(namespace, wanted as Pod)
+      checkQuota(this.#store, namespace, wanted)
+    }
     return this.#store.create(resource, wanted)
   }
 
@@ -86,6 +89,12 @@ export class Writes {
       const why = `unable to create new content in namespace ${namespace} because it is being terminated`
       throw forbidden(resource, name, why)
     }
+  }
+
+  #checkServiceAccount(namespace: string, { metadata, spec: { serviceAccountName: name = 'default' } }: Pod): void {
+    if (name === 'default' || this.#store.get(SERVICE_ACCOUNTS, namespace, name) !== undefined) return
+    const why = `error looking up service account ${namespace}/${name}: serviceaccount "${name}" not found`
+    throw forbidden(PODS, metadata.generateName ?? metadata.name, why)
   }
 
   #scale(set: ReplicaSet, wish: KubeObject): KubeObject {

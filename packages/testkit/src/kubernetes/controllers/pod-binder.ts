@@ -9,8 +9,12 @@ import { WorkQueue } from './work-queue.ts'
 interface Amounts {
   readonly cpu: number
   readonly memory: number
+  readonly gpus: number
   readonly pods: number
 }
+
+export const GPU = 'nvidia.com/gpu'
+const NOTHING: Amounts = { cpu: 0, memory: 0, gpus: 0, pods: 0 }
 
 /** Gives each pod a node on which there is room, or says why there is none. */
 export class PodBinder {
@@ -58,10 +62,11 @@ export class PodBinder {
     const { nodeName } = pod.spec
     if (nodeName === undefined || hasEnded(pod)) return
     const asked = measure(pod)
-    const used = this.#usedByNode.get(nodeName) ?? { cpu: 0, memory: 0, pods: 0 }
+    const used = this.#usedByNode.get(nodeName) ?? NOTHING
     this.#usedByNode.set(nodeName, {
       cpu: used.cpu + factor * asked.cpu,
       memory: used.memory + factor * asked.memory,
+      gpus: used.gpus + factor * asked.gpus,
       pods: used.pods + factor,
     })
   }
@@ -96,12 +101,15 @@ export class PodBinder {
     if (node.spec.unschedulable === true) return 'node(s) were unschedulable'
     if (node.status.conditions.some(({ type, status }) => type === 'Ready' && status !== 'True'))
       return 'node(s) had untolerated taint {node.kubernetes.io/unreachable: }'
+    const taint = node.spec.taints?.find(({ key }) => !pod.spec.tolerations?.some(one => one.key === key))
+    if (taint !== undefined) return `node(s) had untolerated taint {${taint.key}: }`
     if (Object.entries(pod.spec.nodeSelector ?? {}).some(([key, value]) => labels[key] !== value))
       return "node(s) didn't match Pod's node affinity/selector"
-    const used = this.#usedByNode.get(name) ?? { cpu: 0, memory: 0, pods: 0 }
+    const used = this.#usedByNode.get(name) ?? NOTHING
     const asked = measure(pod)
-    const { cpu = '0', memory = '0', pods = '110' } = node.status.allocatable
+    const { cpu = '0', memory = '0', pods = '110', [GPU]: gpus = '0' } = node.status.allocatable
     if (used.pods + 1 > parseQuantity(pods)) return 'Too many pods'
+    if (used.gpus + asked.gpus > parseQuantity(gpus)) return `Insufficient ${GPU}`
     // Sums of fractions of a core are not exact.
     if (used.cpu + asked.cpu > parseQuantity(cpu) + 1e-6) return 'Insufficient cpu'
     return used.memory + asked.memory > parseQuantity(memory) ? 'Insufficient memory' : undefined
@@ -117,7 +125,7 @@ function measure({ spec }: Pod): Amounts {
     spec.containers.reduce((total, { resources }) => {
       return total + parseQuantity(resources?.requests?.[name] ?? resources?.limits?.[name] ?? '0')
     }, 0)
-  return { cpu: sum('cpu'), memory: sum('memory'), pods: 1 }
+  return { cpu: sum('cpu'), memory: sum('memory'), gpus: sum(GPU), pods: 1 }
 }
 
 function summarize(obstacles: readonly string[]): string {

@@ -14,7 +14,11 @@ export function rankVictims(pods: readonly Pod[]): Pod[] {
     countByNode.set(node, (countByNode.get(node) ?? 0) + 1)
   }
   const ranked = pods.map(pod => ({ pod, rank: rank(pod, countByNode.get(pod.spec.nodeName ?? '') ?? 0) }))
-  return ranked.sort((a, b) => compare(a.rank, b.rank)).map(({ pod }) => pod)
+  // Timestamps have whole seconds. Of equal pods, the one that was created last goes first.
+  return ranked
+    .reverse()
+    .sort((a, b) => compare(a.rank, b.rank))
+    .map(({ pod }) => pod)
 }
 
 const PHASES = ['Pending', 'Unknown', 'Running']

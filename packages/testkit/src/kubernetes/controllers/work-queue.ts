@@ -9,6 +9,7 @@ export class WorkQueue {
   readonly #work: (key: string) => void
   readonly #waiting = new Set<string>()
   readonly #failures = new Map<string, number>()
+  readonly #retries = new Map<string, { cancel(): void }>()
   #isScheduled = false
   #isStopped = false
 
@@ -31,6 +32,7 @@ export class WorkQueue {
 
   stop(): void {
     this.#isStopped = true
+    for (const retry of this.#retries.values()) retry.cancel()
   }
 
   #run(): void {
@@ -39,13 +41,19 @@ export class WorkQueue {
     this.#waiting.clear()
     for (const key of keys) {
       if (this.#isStopped) return
+      this.#retries.get(key)?.cancel()
+      this.#retries.delete(key)
       try {
         this.#work(key)
         this.#failures.delete(key)
       } catch {
         const failures = this.#failures.get(key) ?? 0
         this.#failures.set(key, failures + 1)
-        this.#timers.setTimer(Math.min(BACK_OFF_FIRST_MS * 2 ** failures, BACK_OFF_MS_MAX), () => this.add(key))
+        const delayMs = Math.min(BACK_OFF_FIRST_MS * 2 ** failures, BACK_OFF_MS_MAX)
+        this.#retries.set(
+          key,
+          this.#timers.setTimer(delayMs, () => this.add(key)),
+        )
       }
     }
   }

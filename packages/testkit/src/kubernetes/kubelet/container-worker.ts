@@ -1,16 +1,20 @@
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { timestamp } from '../object-store.ts'
 import type { Container, ContainerEnd, ContainerState, ContainerStatus, Pod } from '../objects.ts'
 import { type ContainerExit, type RunningContainer, startNothing, startProcess } from './container-process.ts'
+import { startServer } from './container-server.ts'
 import { expand, resolveEnvironment } from './environment.ts'
 import type { FakeImage } from './images.ts'
 import { probeOnce } from './probe.ts'
 import type { KubeletTools } from './tools.ts'
+import { mountVolumes } from './volumes.ts'
 
 const BACK_OFF_FIRST_MS = 10_000
 const BACK_OFF_MS_MAX = 300_000
 /** After so long a run a crash is the first one again. */
 const BACK_OFF_RESET_MS = 600_000
+const TERMINATION_MESSAGE_CHARS_MAX = 2_048
 
 export interface ContainerWorkerOptions {
   readonly tools: KubeletTools
@@ -74,7 +78,8 @@ export class ContainerWorker {
   stop(graceMs: number): void {
     this.#stopped.abort()
     this.#killTimer?.cancel()
-    if (graceMs > 0) this.#running?.signal('SIGTERM')
+    if (this.#running === undefined) return
+    if (graceMs > 0) this.#running.signal('SIGTERM')
     this.#killTimer = this.#options.tools.timers.setTimer(graceMs, () => this.#running?.signal('SIGKILL'))
   }
 
@@ -91,6 +96,10 @@ export class ContainerWorker {
 
   get #isStopped(): boolean {
     return this.#stopped.signal.aborted
+  }
+
+  get #root(): string {
+    return join(this.#options.tools.directory, this.#options.pod.metadata.uid, 'root')
   }
 
   #now(): string {
@@ -128,6 +137,10 @@ export class ContainerWorker {
   /** Undefined: it could not even be tried. */
   async #runOnce(image: FakeImage): Promise<ContainerEnd | undefined> {
     const { tools, pod, container } = this.#options
+    if (!mountVolumes(tools.store, pod, container, this.#root)) {
+      await this.#pause(BACK_OFF_FIRST_MS)
+      return undefined
+    }
     let environment: Record<string, string>
     try {
       environment = resolveEnvironment(tools.store, this.#podWithAddress(pod), container)
@@ -149,7 +162,7 @@ export class ContainerWorker {
     }
     this.#running = running
     // The pod may have been deleted while the process started.
-    if (this.#isStopped) running.signal('SIGTERM')
+    if (this.#isStopped) running.signal('SIGKILL')
     const needsProbe = container.readinessProbe !== undefined && image !== 'no-process'
     const imageID = `sha256:${container.image}`
     this.#set({ state: { running: { startedAt } }, started: true, ready: !needsProbe, containerID, imageID })
@@ -162,10 +175,13 @@ export class ContainerWorker {
     return { ...this.#describeExit(exit), startedAt, finishedAt: this.#now(), containerID }
   }
 
-  #describeExit({ exitCode, signal }: ContainerExit): Pick<ContainerEnd, 'exitCode' | 'signal' | 'reason'> {
+  #describeExit({ exitCode, signal }: ContainerExit): Pick<ContainerEnd, 'exitCode' | 'signal' | 'reason' | 'message'> {
     const reason = this.#endReason ?? (exitCode === 0 ? 'Completed' : 'Error')
     this.#endReason = undefined
-    return { exitCode, ...(signal === undefined ? {} : { signal }), reason }
+    const showsLog = exitCode !== 0 && this.#options.container.terminationMessagePolicy === 'FallbackToLogsOnError'
+    const log = showsLog && existsSync(this.logFile()) ? readFileSync(this.logFile(), 'utf8') : ''
+    const message = log.slice(-TERMINATION_MESSAGE_CHARS_MAX)
+    return { exitCode, ...(signal === undefined ? {} : { signal }), reason, ...(message === '' ? {} : { message }) }
   }
 
   #podWithAddress(pod: Pod): Pod {
@@ -174,8 +190,12 @@ export class ContainerWorker {
 
   async #start(image: FakeImage, environment: Record<string, string>): Promise<RunningContainer> {
     if (image === 'no-process') return startNothing()
-    const { tools, pod, container, ip } = this.#options
-    const directory = join(tools.directory, pod.metadata.uid, 'root')
+    const { pod, container, ip } = this.#options
+    const directory = this.#root
+    if ('serve' in image) {
+      const listener = image.serve({ pod, env: environment, root: directory })
+      return listener === undefined ? startNothing() : await startServer(listener, ip, Number(environment.PORT))
+    }
     const all = {
       PATH: process.env.PATH ?? '/usr/bin:/bin',
       HOME: directory,
@@ -205,6 +225,8 @@ export class ContainerWorker {
       successes = isGood ? successes + 1 : 0
       failures = isGood ? 0 : failures + 1
       if (successes >= successThreshold && !this.#status.ready) this.#set({ ready: true })
+      // A server in this process keeps its port open until it ends.
+      if (this.#status.ready && this.pid === undefined && probe.tcpSocket !== undefined) return
       if (failures >= failureThreshold && this.#status.ready) this.#set({ ready: false })
       await this.#pause(periodSeconds * 1_000, ended)
     }
@@ -252,7 +274,7 @@ export class ContainerWorker {
 }
 
 function describeStartError(image: FakeImage, { command }: Container, error: Error): string {
-  const program = command?.[0] ?? (image === 'no-process' ? '' : image.command[0])
+  const program = command?.[0] ?? (image === 'no-process' || 'serve' in image ? '' : image.command[0])
   const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
   const why = isMissing ? 'executable file not found in $PATH' : error.message
   return `failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: exec: "${program}": ${why}: unknown`

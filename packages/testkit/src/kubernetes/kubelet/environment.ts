@@ -45,7 +45,7 @@ function readKey(store: ObjectStore, resource: Resource, namespace: string, refe
   return value
 }
 
-function readData(
+export function readData(
   store: ObjectStore,
   resource: Resource,
   namespace: string,

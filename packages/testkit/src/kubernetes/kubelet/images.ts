@@ -1,3 +1,6 @@
+import type { RequestListener } from 'node:http'
+import type { Labels, Pod } from '../objects.ts'
+
 /** What a name of an image stands for. Names that the cluster does not know cannot be pulled. */
 export type FakeImage =
   | {
@@ -7,6 +10,13 @@ export type FakeImage =
        */
       readonly command: readonly string[]
       readonly env?: Readonly<Record<string, string>>
+    }
+  | {
+      /**
+       * Serves HTTP on `$PORT` from the test's own process, which is far cheaper. Mounted files are below `root`. Without a
+       * listener the container runs, but never opens its port.
+       */
+      serve(container: { readonly pod: Pod; readonly env: Labels; readonly root: string }): RequestListener | undefined
     }
   /** Runs no process: it is running and ready at once. */
   | 'no-process'

@@ -54,6 +54,16 @@ export class PodWorker {
     if ((last.metadata.finalizers ?? []).length === 0) store.remove(PODS, last)
   }
 
+  /** As under node pressure: the containers are killed, and the pod stays in phase `Failed`. */
+  evict(message: string): void {
+    const current = this.#find()
+    if (current === undefined) return
+    const status: PodStatus = { ...current.status, phase: 'Failed', reason: 'Evicted', message }
+    this.cutOff()
+    this.#tools.store.replace(PODS, { ...current, status })
+    for (const container of this.#containers) container.stop(0)
+  }
+
   cutOff(): void {
     this.#isCutOff = true
   }
