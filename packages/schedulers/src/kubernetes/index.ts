@@ -1,2 +1,2 @@
-export { openConnection as openKubernetesConnection } from './connection.ts'
+export { openConnection as openKubernetesConnection } from './api/connection.ts'
 export { openKubernetesScheduler } from './open-kubernetes.ts'

@@ -1,10 +1,11 @@
 import type { InstanceId } from '@waiter/base'
+import { APP_CONTAINER } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { LOG_PIECE_BYTES_MAX, type LogEntry, type LogPiece, type LogRange } from '../scheduler.ts'
-import type { ApiClient } from './api-client.ts'
-import { hasReason } from './api-error.ts'
-import { APP_CONTAINER } from './names.ts'
-import type { PodFacts } from './read-pod.ts'
+import type { ApiClient } from './api/api-client.ts'
+import { hasReason } from './api/api-error.ts'
+import { objectPath } from './api/paths.ts'
+import type { PodFacts } from './state/read-pod.ts'
 
 /** Kubernetes keeps 10 MiB of a container's log, unless somebody has set another limit. */
 const LOG_BYTES_MAX = 32 * 1024 * 1024
@@ -35,12 +36,12 @@ export async function readPodLog(api: ApiClient, run: PodRun, path: string, rang
   return await readWhole(api, run, { ...range, length: Math.min(range.length, LOG_PIECE_BYTES_MAX) })
 }
 
-/** The API begins at the start of the log, always: what lies before the piece is read and dropped. */
+/** The API has no byte ranges, so the whole log is read and only the piece is kept. */
 async function readWhole(api: ApiClient, run: PodRun, { offset, length }: LogRange): Promise<LogPiece> {
   const { pod, instanceId } = run
   const isPrevious = pod.runs.at(-1)?.instanceId !== instanceId
   const query = { container: APP_CONTAINER, limitBytes: LOG_BYTES_MAX, previous: isPrevious ? 'true' : undefined }
-  const path = `/api/v1/namespaces/${pod.namespace}/pods/${pod.name}/log`
+  const path = `${objectPath('pods', pod)}/log`
   const pieces: Buffer[] = []
   let size = 0
   try {

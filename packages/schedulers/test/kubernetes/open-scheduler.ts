@@ -1,8 +1,8 @@
 import { silentLogger, type Term } from '@waiter/base'
 import { computeInstanceEnvironment } from '@waiter/services'
 import type { FakeCluster } from '@waiter/testkit'
-import { openConnection } from '../../src/kubernetes/connection.ts'
-import { KubernetesScheduler, type KubernetesSchedulerOptions } from '../../src/kubernetes/kubernetes-scheduler.ts'
+import type { KubernetesScheduler } from '../../src/kubernetes/kubernetes-scheduler.ts'
+import { type KubernetesOptions, openKubernetesScheduler } from '../../src/kubernetes/open-kubernetes.ts'
 
 export interface OpenScheduler {
   readonly scheduler: KubernetesScheduler
@@ -14,11 +14,11 @@ export interface OpenScheduler {
 export async function openScheduler(
   cluster: FakeCluster,
   term: Term,
-  changes: Partial<KubernetesSchedulerOptions> = {},
+  changes: Partial<KubernetesOptions> = {},
 ): Promise<OpenScheduler> {
   const end = new AbortController()
-  const scheduler = new KubernetesScheduler({
-    connection: await openConnection({ kubeconfig: cluster.kubeconfigPath }),
+  const scheduler = await openKubernetesScheduler({
+    kubeconfig: cluster.kubeconfigPath,
     term,
     group: 'group',
     signal: end.signal,

@@ -2,6 +2,8 @@ import { WaiterError } from '@waiter/base'
 import type { Status } from './objects.ts'
 
 const MESSAGE_CHARS_MAX = 2_000
+/** A proxy's `Retry-After` must not stop a watch for hours. */
+const RETRY_AFTER_MS_MAX = 60_000
 
 /** A call that the API server refused, or did not answer. */
 export class ApiError extends WaiterError {
@@ -10,7 +12,7 @@ export class ApiError extends WaiterError {
   readonly httpStatus: number
   /** In Kubernetes' words: `AlreadyExists`, `Conflict`; empty: it gave none. */
   readonly reason: string
-  /** It asks for so much time before the next attempt. */
+  /** How long the server asks clients to wait. */
   readonly retryAfterMs: number
 
   constructor(message: string, facts: { httpStatus: number; reason?: string; retryAfterMs?: number; cause?: unknown }) {
@@ -19,7 +21,7 @@ export class ApiError extends WaiterError {
     super(message, {
       code: isUnavailable ? 'WTR_KUBERNETES_UNAVAILABLE' : 'WTR_KUBERNETES_REFUSED',
       status: 503,
-      // What was refused because of another change is tried again with what holds now.
+      // A conflict passes, and expired credentials are read again.
       retryable: isUnavailable || httpStatus === 409 || httpStatus === 401,
       ...(cause === undefined ? {} : { cause }),
     })
@@ -32,12 +34,14 @@ export class ApiError extends WaiterError {
 /** What the API server said about a call that failed. Not every answer is a `Status`: 429 comes as plain text. */
 export function readApiError(call: string, httpStatus: number, body: string, retryAfter: string | undefined): ApiError {
   const status = parseStatus(body)
-  const text = (status.message ?? body).trim().slice(0, MESSAGE_CHARS_MAX)
+  const text = String(status.message ?? body)
+    .trim()
+    .slice(0, MESSAGE_CHARS_MAX)
   const seconds = Number(retryAfter ?? status.details?.retryAfterSeconds ?? 0)
   return new ApiError(`Kubernetes answered ${call} with ${httpStatus}: ${text}`, {
     httpStatus,
     reason: status.reason ?? '',
-    retryAfterMs: Number.isFinite(seconds) ? seconds * 1000 : 0,
+    retryAfterMs: Number.isFinite(seconds) ? Math.min(seconds * 1000, RETRY_AFTER_MS_MAX) : 0,
   })
 }
 
@@ -50,7 +54,21 @@ function parseStatus(body: string): Status {
   }
 }
 
-/** True of an answer with this reason: `NotFound`, `AlreadyExists`, `Conflict`. */
+/** Whether the server refused with this reason: `NotFound`, `AlreadyExists`, `Conflict`. */
 export function hasReason(error: unknown, reason: string): boolean {
   return error instanceof ApiError && error.reason === reason
+}
+
+export function hasStatus(error: unknown, httpStatus: number): boolean {
+  return error instanceof ApiError && error.httpStatus === httpStatus
+}
+
+/** The result of a call, or undefined if its object does not exist. */
+export async function unlessGone<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (hasReason(error, 'NotFound')) return undefined
+    throw error
+  }
 }

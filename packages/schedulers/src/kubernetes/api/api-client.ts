@@ -1,16 +1,16 @@
-import { request as requestHttp, type IncomingMessage } from 'node:http'
-import { request as requestHttps } from 'node:https'
+import type { IncomingMessage } from 'node:http'
+import { schedulerError } from '../../errors.ts'
+import { computeRetryDelayMs } from '../../platform/retry-delay.ts'
+import { pause, type Timers } from '../../timers.ts'
 import { ApiError, readApiError } from './api-error.ts'
 import type { Connection } from './connection.ts'
 
-/** Kubernetes holds a call back for up to 15 s when it has too many. */
-const ANSWER_MS_MAX = 30_000
-/** A list of thousands of pods has some ten megabytes. */
-const BODY_BYTES_MAX = 256 * 1024 * 1024
+/** An overloaded server queues a call for up to 15 s before it answers 429. No retry begins after this time either. */
+const CALL_MS_MAX = 20_000
+/** A page of ReplicaSets with the largest definitions fits. */
+const BODY_BYTES_MAX = 128 * 1024 * 1024
+/** For 5xx and broken connections. Then the leader retries, with what it wants by then. */
 const ATTEMPTS_MAX = 4
-const FIRST_PAUSE_MS = 100
-/** Longer waits are left to the caller, who may want something else by then. */
-const PAUSE_MS_MAX = 5_000
 
 export type Query = Readonly<Record<string, string | number | undefined>>
 
@@ -23,21 +23,18 @@ interface Call {
 
 export interface ApiClientOptions {
   readonly connection: Connection
-  /** Hears after each call whether the server answered; null: it did. */
-  readonly onContact?: (problem: ApiError | null) => void
+  readonly timers: Timers
+  /** Ends all calls: a deposed leader must not retry its writes. */
+  readonly signal: AbortSignal
 }
 
-/**
- * Calls of the Kubernetes API as JSON, on connections that stay open. An overloaded or restarting server is asked again, so
- * every call must be one that may take effect twice.
- */
+/** Calls the Kubernetes API on kept-alive connections. Failed calls are retried, so every call must be safe to repeat. */
 export class ApiClient {
-  readonly #connection: Connection
-  readonly #onContact: (problem: ApiError | null) => void
+  readonly #options: ApiClientOptions
 
-  constructor({ connection, onContact }: ApiClientOptions) {
-    this.#connection = connection
-    this.#onContact = onContact ?? (() => undefined)
+  constructor(options: ApiClientOptions) {
+    this.#options = options
+    options.signal.addEventListener('abort', () => options.connection.close(), { once: true })
   }
 
   get<T>(path: string, query: Query = {}): Promise<T> {
@@ -52,7 +49,7 @@ export class ApiClient {
     return this.#call<T>({ method: 'PUT', path, body })
   }
 
-  /** A merge patch: null removes a field. With a `resourceVersion` it fails if the object has changed since. */
+  /** A list is sent as a JSON patch, an object as a merge patch. */
   patch<T>(path: string, body: object): Promise<T> {
     return this.#call<T>({ method: 'PATCH', path, body })
   }
@@ -61,7 +58,7 @@ export class ApiClient {
     return this.#call<T>({ method: 'DELETE', path, body })
   }
 
-  /** An answer that is read as it comes. @throws ApiError when the server refuses it */
+  /** Opens a streamed response, without retries. @throws ApiError if the server refuses */
   async open(path: string, query: Query, signal: AbortSignal): Promise<IncomingMessage> {
     const call: Call = { method: 'GET', path, query }
     const response = await this.#send(call, 'stream', signal)
@@ -70,40 +67,50 @@ export class ApiClient {
   }
 
   async #call<T>(call: Call): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
+    const { timers, signal } = this.#options
+    const deadlineMs = timers.nowMs() + CALL_MS_MAX
+    for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        const result = await this.#callOnce<T>(call)
-        this.#onContact(null)
-        return result
+        return await this.#callOnce<T>(call)
       } catch (error) {
-        if (!(error instanceof ApiError)) throw error
-        const isUnavailable = error.code === 'WTR_KUBERNETES_UNAVAILABLE'
-        this.#onContact(isUnavailable && error.httpStatus !== 429 ? error : null)
-        const pauseMs = Math.max(error.retryAfterMs, FIRST_PAUSE_MS * 2 ** (attempt - 1) * (0.5 + Math.random()))
-        if (!isUnavailable || attempt === ATTEMPTS_MAX || pauseMs > PAUSE_MS_MAX) throw error
-        await new Promise(resolve => setTimeout(resolve, pauseMs))
+        if (!(error instanceof ApiError) || error.code !== 'WTR_KUBERNETES_UNAVAILABLE') throw error
+        const pauseMs = Math.max(error.retryAfterMs, computeRetryDelayMs(attempt - 1))
+        const hasAttempts = attempt < ATTEMPTS_MAX || error.httpStatus === 429
+        if (!hasAttempts || timers.nowMs() + pauseMs > deadlineMs) throw error
+        await pause(timers, pauseMs, signal)
       }
     }
+    throw schedulerError('WTR_SCHEDULER_STOPPED', 'This node does not lead any more.')
   }
 
   async #callOnce<T>(call: Call): Promise<T> {
-    const signal = AbortSignal.timeout(ANSWER_MS_MAX)
-    const response = await this.#send(call, 'call', signal)
-    const body = await readBody(response).catch(cause => {
-      throw noAnswer(call, cause)
-    })
-    const { statusCode = 0 } = response
-    if (statusCode >= 200 && statusCode < 300) return JSON.parse(body) as T
-    throw readApiError(describe(call), statusCode, body, retryAfterOf(response))
+    const end = new AbortController()
+    const abort = (): void => end.abort()
+    const timeout = setTimeout(abort, CALL_MS_MAX)
+    this.#options.signal.addEventListener('abort', abort)
+    try {
+      const response = await this.#send(call, 'call', end.signal)
+      const body = await readBody(response)
+      const { statusCode = 0 } = response
+      if (statusCode >= 200 && statusCode < 300) return JSON.parse(body) as T
+      throw readApiError(describe(call), statusCode, body, retryAfterOf(response))
+    } catch (error) {
+      if (end.signal.aborted) throw noAnswer(call, `timed out after ${CALL_MS_MAX / 1000} s`)
+      if (error instanceof ApiError) throw error
+      throw noAnswer(call, error instanceof SyntaxError ? 'the response is not JSON' : error)
+    } finally {
+      clearTimeout(timeout)
+      this.#options.signal.removeEventListener('abort', abort)
+    }
   }
 
   async #send(call: Call, kind: 'call' | 'stream', signal: AbortSignal): Promise<IncomingMessage> {
-    const { url } = this.#connection
-    const base = await this.#connection.options(kind).catch(cause => {
-      throw new ApiError(`There are no credentials for Kubernetes: ${String(cause)}`, { httpStatus: 0, cause })
+    const { url, options, send } = this.#options.connection
+    const base = await options(kind).catch(cause => {
+      // Users see the message. What a credential plugin has printed goes only to the log.
+      throw new ApiError('Waiter cannot get the credentials that its kubeconfig names', { httpStatus: 0, cause })
     })
     const text = call.body === undefined ? undefined : JSON.stringify(call.body)
-    const send = url.protocol === 'https:' ? requestHttps : requestHttp
     return await new Promise((resolve, reject) => {
       const request = send({
         ...base,
@@ -121,9 +128,10 @@ export class ApiClient {
   }
 }
 
-function contentHeaders({ method }: Call, text: string | undefined): Record<string, string | number> {
+function contentHeaders({ method, body }: Call, text: string | undefined): Record<string, string | number> {
   if (text === undefined) return {}
-  const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+  const type =
+    method === 'PATCH' ? `application/${Array.isArray(body) ? 'json' : 'merge'}-patch+json` : 'application/json'
   return { 'content-type': type, 'content-length': Buffer.byteLength(text) }
 }
 
@@ -139,7 +147,7 @@ function describe({ method, path }: Call): string {
 }
 
 function noAnswer(call: Call, cause: unknown): ApiError {
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = cause instanceof Error ? cause.message || (cause as NodeJS.ErrnoException).code : String(cause)
   return new ApiError(`Kubernetes did not answer ${describe(call)}: ${why}`, { httpStatus: 0, cause })
 }
 

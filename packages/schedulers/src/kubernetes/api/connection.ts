@@ -1,10 +1,13 @@
-import { Agent as HttpAgent } from 'node:http'
-import { Agent as HttpsAgent, type RequestOptions } from 'node:https'
+import type { ClientRequest } from 'node:http'
+import type { RequestOptions } from 'node:https'
 import type { KubeConfig } from '@kubernetes/client-node'
 import { WaiterError } from '@waiter/base'
+import { systemTimers, waitAtMost } from '../../timers.ts'
 
 /** Certificates and tokens are read again after this: files are replaced while Waiter runs. */
 const CREDENTIALS_MS_MAX = 10_000
+/** A credential plugin that waits for a login would block every call. */
+const PLUGIN_MS_MAX = 20_000
 /** Connections for calls. Each watch has one of its own. */
 const CALLS_AT_ONCE_MAX = 32
 
@@ -20,14 +23,16 @@ export interface Connection {
   readonly url: URL
   /** The namespace that the kubeconfig names. */
   readonly namespace: string
-  /** Credentials and agent of a call; of a stream: one that shares no connection with calls. */
+  /** The credentials and the agent for a request. A stream gets a connection of its own. */
   options(kind: 'call' | 'stream'): Promise<RequestOptions>
+  send(options: RequestOptions): ClientRequest
+  close(): void
 }
 
 /**
  * Reads the configuration that `kubectl` would use.
  *
- * The library is loaded only here: that takes a second and 90 MB, which who runs processes must not pay.
+ * The library is loaded on demand, because it is large.
  *
  * @throws WaiterError `WTR_CONFIG` when there is none, or it cannot be used
  */
@@ -51,7 +56,7 @@ export async function openConnection(settings: ConnectionSettings): Promise<Conn
   }
   const namespace = config.getContextObject(config.getCurrentContext())?.namespace ?? 'default'
   const isProxied = cluster.proxyUrl !== undefined
-  return { url: new URL(cluster.server), namespace, options: createOptions(config, cluster.server, isProxied) }
+  return { url: new URL(cluster.server), namespace, ...createTransport(config, cluster.server, isProxied) }
 }
 
 /** Without any configuration the library would try a port of this machine. */
@@ -59,8 +64,14 @@ function isFallback(config: KubeConfig): boolean {
   return config.getCurrentContext() === 'loaded-context'
 }
 
-function createOptions(config: KubeConfig, server: string, isProxied: boolean): Connection['options'] {
-  const Agent = server.startsWith('https:') ? HttpsAgent : HttpAgent
+function createTransport(
+  config: KubeConfig,
+  server: string,
+  isProxied: boolean,
+): Omit<Connection, 'url' | 'namespace'> {
+  const { Agent, request } = server.startsWith('https:')
+    ? process.getBuiltinModule('node:https')
+    : process.getBuiltinModule('node:http')
   const agents = {
     call: new Agent({ keepAlive: true, maxSockets: CALLS_AT_ONCE_MAX }),
     stream: new Agent({ keepAlive: false }),
@@ -69,10 +80,12 @@ function createOptions(config: KubeConfig, server: string, isProxied: boolean): 
   let knownAtMs = 0
   const read = async (): Promise<RequestOptions> => {
     const options: RequestOptions = {}
-    await config.applyToHTTPSOptions(options)
+    const applied = config.applyToHTTPSOptions(options)
+    const late = waitAtMost(systemTimers, PLUGIN_MS_MAX, applied).then(() => Promise.reject(new Error('timed out')))
+    await Promise.race([applied, late])
     return options
   }
-  return async kind => {
+  const options: Connection['options'] = async kind => {
     if (known === undefined || performance.now() - knownAtMs > CREDENTIALS_MS_MAX) {
       known = read()
       knownAtMs = performance.now()
@@ -86,6 +99,7 @@ function createOptions(config: KubeConfig, server: string, isProxied: boolean): 
       throw cause
     }
   }
+  return { options, send: request, close: () => agents.call.destroy() }
 }
 
 function configError(message: string, cause?: unknown): WaiterError {

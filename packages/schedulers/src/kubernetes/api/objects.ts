@@ -1,4 +1,4 @@
-/** The fields of Kubernetes objects that Waiter reads. Whatever the API says may be absent, may be absent here. */
+/** The fields of Kubernetes objects that Waiter reads. */
 export interface KubeObject {
   readonly metadata: ObjectMeta
 }
@@ -8,7 +8,8 @@ export interface ObjectMeta {
   readonly namespace?: string
   readonly uid: string
   readonly resourceVersion: string
-  readonly creationTimestamp?: string
+  readonly generation?: number
+  readonly ownerReferences?: readonly { readonly uid: string; readonly controller?: boolean }[]
   readonly deletionTimestamp?: string
   readonly labels?: Readonly<Record<string, string>>
   readonly annotations?: Readonly<Record<string, string>>
@@ -24,7 +25,7 @@ export interface Condition {
 export interface ReplicaSet extends KubeObject {
   /** `replicas` is left out when it is 0. */
   readonly spec?: { readonly replicas?: number }
-  readonly status?: { readonly conditions?: readonly Condition[] }
+  readonly status?: { readonly observedGeneration?: number; readonly conditions?: readonly Condition[] }
 }
 
 export interface Pod extends KubeObject {
@@ -62,6 +63,17 @@ export interface ContainerEnd {
   readonly finishedAt?: string | null
 }
 
+export interface KubeEvent extends KubeObject {
+  readonly type?: string
+  readonly reason?: string
+  readonly message?: string
+}
+
+export interface ObjectList<T> {
+  readonly metadata: { readonly resourceVersion: string; readonly continue?: string }
+  readonly items: readonly T[] | null
+}
+
 export interface Lease extends KubeObject {
   readonly spec?: { readonly holderIdentity?: string; readonly leaseTransitions?: number }
 }
@@ -71,5 +83,5 @@ export interface Status {
   readonly code?: number
   readonly reason?: string
   readonly message?: string
-  readonly details?: { readonly causes?: readonly { readonly reason?: string }[]; readonly retryAfterSeconds?: number }
+  readonly details?: { readonly retryAfterSeconds?: number }
 }

@@ -1,21 +1,8 @@
 import type { InstanceId, Millis, ServiceId } from '@waiter/base'
-import { ANNOTATIONS, APP_CONTAINER, instanceIdOf } from './names.ts'
-import type { ContainerEnd, ContainerStatus, Pod } from './objects.ts'
-
-/** Longer messages of the platform are cut. */
-const MESSAGE_CHARS_MAX = 1_000
-/** Why a container that is about to start has not yet. */
-const USUAL_WAITS: ReadonlySet<string> = new Set(['ContainerCreating', 'PodInitializing'])
-/** What passes by itself, or may: the container is started again, or a node becomes free. */
-const PASSING: ReadonlySet<string> = new Set(['CrashLoopBackOff', 'Unschedulable', 'RunContainerError'])
-
-/** Why a pod does not run, in the platform's words. */
-export interface Trouble {
-  readonly reason: string
-  readonly message: string
-  /** Somebody has to change something first: the image, a secret. */
-  readonly isLasting: boolean
-}
+import { APP_CONTAINER } from '@waiter/services'
+import type { ContainerEnd, ContainerStatus, Pod } from '../api/objects.ts'
+import { ANNOTATIONS, instanceIdOf } from '../spec/names.ts'
+import { readPodTrouble, type Trouble } from './trouble.ts'
 
 /** One run of the pod's container, which is one instance. */
 export interface Run {
@@ -40,15 +27,17 @@ export interface PodFacts {
   readonly name: string
   readonly namespace: string
   readonly uid: string
-  readonly version: string
+  readonly ownerUid: string | undefined
   readonly serviceId: ServiceId
   readonly ip: string | null
   readonly node: string | null
-  /** It was told to end: its processes have their grace period. */
-  readonly isLeaving: boolean
+  readonly isTerminating: boolean
+  /** Its containers will not start again, for example after an eviction. */
+  readonly isFinished: boolean
+  /** Why Kubernetes ends it: an eviction, a preemption, a drained node. */
+  readonly disruption: string | null
   readonly isReady: boolean
-  /** It has been chosen to go first when the ReplicaSet shrinks. */
-  readonly isMarked: boolean
+  /** Set if Waiter has marked it for removal. */
   readonly stopReason: string | null
   /** The instance that has passed a health check of Waiter, and when. */
   readonly healthy: { readonly instanceId: InstanceId; readonly atMs: Millis } | null
@@ -67,21 +56,22 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
     name: metadata.name,
     namespace: metadata.namespace ?? '',
     uid: metadata.uid,
-    version: metadata.resourceVersion,
+    ownerUid: metadata.ownerReferences?.find(({ controller }) => controller)?.uid,
     serviceId,
     ip: status?.podIP || null,
     node: spec?.nodeName ?? null,
-    isLeaving: metadata.deletionTimestamp !== undefined,
+    isTerminating: metadata.deletionTimestamp !== undefined,
+    isFinished: status?.phase === 'Failed' || status?.phase === 'Succeeded',
+    disruption: readDisruption(status),
     isReady: status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false,
-    isMarked: annotations[ANNOTATIONS.deletionCost] !== undefined,
     stopReason: annotations[ANNOTATIONS.stopReason] ?? null,
     healthy: readHealthy(annotations[ANNOTATIONS.healthy]),
     runs: container === undefined ? [] : readRuns(container, serviceId, metadata.name),
-    trouble: findTrouble({ metadata, spec, status } as Pod),
+    trouble: readPodTrouble(status),
   }
 }
 
-/** What a leader writes there when an instance passes its first health check, for leaders to come. */
+/** The annotation that tells later leaders when an instance first passed a health check. */
 export function renderHealthy(instanceId: InstanceId, atMs: Millis): string {
   return `${Math.floor(atMs)} ${instanceId}`
 }
@@ -117,26 +107,13 @@ function readEnd({ exitCode, reason, message, finishedAt }: ContainerEnd): RunEn
   }
 }
 
+/** A container that could not be started has 1970 as its start time. */
 function readTime(text: string | null | undefined): Millis | undefined {
-  const ms = Date.parse(text ?? '')
-  return Number.isNaN(ms) ? undefined : ms
+  return Date.parse(text ?? '') || undefined
 }
 
-function findTrouble({ status = {} }: Pod): Trouble | null {
-  for (const { state } of [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]) {
-    const reason = state?.waiting?.reason
-    if (reason !== undefined && !USUAL_WAITS.has(reason)) return describe(reason, state?.waiting?.message)
-  }
-  const scheduled = status.conditions?.find(({ type }) => type === 'PodScheduled')
-  if (scheduled?.status === 'False') return describe(scheduled.reason ?? 'Unschedulable', scheduled.message)
-  return null
-}
-
-function describe(reason: string, message = ''): Trouble {
-  return { reason, message: message.slice(0, MESSAGE_CHARS_MAX), isLasting: !PASSING.has(reason) }
-}
-
-/** `ErrImagePull: …`: what `kubectl describe` says as well. */
-export function renderTrouble({ reason, message }: Trouble): string {
-  return message === '' ? reason : `${reason}: ${message}`
+function readDisruption(status: Pod['status'] = {}): string | null {
+  const condition = status.conditions?.find(one => one.type === 'DisruptionTarget' && one.status === 'True')
+  const { reason, message = '' } = status.reason === undefined ? (condition ?? {}) : status
+  return reason === undefined ? null : `${reason}: ${message}`
 }

@@ -1,7 +1,19 @@
-import type { ServiceId, Term } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
-import { ANNOTATIONS } from './names.ts'
-import type { ReplicaSet } from './objects.ts'
+import type { Term } from '@waiter/base'
+import { computeServiceId, type ServiceDefinition } from '@waiter/services'
+import type { ReplicaSet } from '../api/objects.ts'
+import { ANNOTATIONS } from '../spec/names.ts'
+import { describeFailedCreate, type Trouble } from './trouble.ts'
+
+const PORTS_MAX = 10
+/** What instances and their health checks cannot do without. */
+const NEEDED_TYPES = {
+  env: 'object',
+  ports: 'number',
+  'backend-proto': 'string',
+  'health-check-interval-secs': 'number',
+  'health-check-url': 'string',
+  'run-as-user': 'string',
+}
 
 /** A leader: terms of one group grow, those of different groups cannot be compared. */
 export interface LeaderMark {
@@ -15,16 +27,18 @@ export interface SetFacts {
   readonly namespace: string
   readonly uid: string
   readonly version: string
-  readonly serviceId: ServiceId
-  readonly requested: number
+  readonly replicas: number
+  /** The `uid` of each pod for which `replicas` was lowered. */
+  readonly removed: ReadonlySet<string>
   readonly definition: ServiceDefinition
   /** The annotation that `definition` was read from. */
   readonly definitionText: string
   /** Who changed it last. */
   readonly leader: LeaderMark
   /** Why it cannot create pods: a quota, a missing service account. */
-  readonly failure: string | null
-  readonly isLeaving: boolean
+  readonly trouble: Trouble | null
+  /** The controller has seen the present `replicas`. */
+  readonly isObserved: boolean
 }
 
 /**
@@ -37,19 +51,19 @@ export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: S
   const definitionText = annotations[ANNOTATIONS.definition] ?? ''
   const definition = definitionText === known?.definitionText ? known.definition : parseDefinition(definitionText)
   if (definition === undefined) return undefined
-  const failure = status?.conditions?.find(({ type, status }) => type === 'ReplicaFailure' && status === 'True')
+  const failure = status?.conditions?.find(({ reason, status }) => reason === 'FailedCreate' && status === 'True')
   return {
     name: metadata.name,
     namespace: metadata.namespace ?? '',
     uid: metadata.uid,
     version: metadata.resourceVersion,
-    serviceId: definition.id,
-    requested: spec?.replicas ?? 0,
+    replicas: spec?.replicas ?? 0,
+    removed: new Set(annotations[ANNOTATIONS.removed]?.split(',')),
     definition,
     definitionText,
     leader: readLeader(annotations[ANNOTATIONS.leader]),
-    failure: failure === undefined ? null : (failure.message ?? failure.reason ?? 'no pod can be created'),
-    isLeaving: metadata.deletionTimestamp !== undefined,
+    trouble: failure === undefined ? null : describeFailedCreate(failure.message),
+    isObserved: (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0),
   }
 }
 
@@ -62,11 +76,18 @@ function readLeader(text = ''): LeaderMark {
   return { group, term: Number(term) }
 }
 
+/** Anybody with access to the namespace can edit the annotation. A damaged one must not break the leader. */
 function parseDefinition(text: string): ServiceDefinition | undefined {
   try {
-    const { id, core, effective, ...rest } = JSON.parse(text) as ServiceDefinition
-    const isWhole = typeof id === 'string' && typeof core === 'object' && typeof effective?.ports === 'number'
-    return isWhole ? { id, core, effective, ...rest } : undefined
+    const definition = JSON.parse(text) as ServiceDefinition
+    const { id, core, effective } = definition
+    computeServiceId(core, '') // throws unless `core` is a description
+    const isComplete = Object.entries(NEEDED_TYPES).every(
+      ([name, type]) => typeof Reflect.get(effective, name) === type,
+    )
+    return typeof id === 'string' && isComplete && effective.env !== null && effective.ports <= PORTS_MAX
+      ? definition
+      : undefined
   } catch {
     return undefined
   }

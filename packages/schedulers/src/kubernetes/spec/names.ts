@@ -4,7 +4,7 @@ import { md5, type ServiceId } from '@waiter/base'
 const REPLICA_SET_NAME_CHARS_MAX = 57
 const LABEL_VALUE_CHARS_MAX = 63
 const HASH_CHARS = 32
-const DNS_LABEL = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/
+export const DNS_LABEL: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/
 const LABEL_VALUE = /^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$/
 const ENDS_WITH_HASH = /-[0-9a-f]{32}$/
 
@@ -24,16 +24,17 @@ export const ANNOTATIONS = {
   definition: 'waiter/definition',
   /** The leader that changed the ReplicaSet last: its group and its term. */
   leader: 'waiter/leader',
+  /** The `uid` of each pod for which the replica count was lowered. */
+  removed: 'waiter/removed-pods',
   /** The first passed health check of a pod's present instance. */
   healthy: 'waiter/healthy',
-  /** Why a pod was told to go, for people. */
+  /** Why a pod was chosen for removal. It is set and cleared together with the deletion cost. */
   stopReason: 'waiter/stop-reason',
   /** Kubernetes' own: of pods that are equally ready, the one with the lowest cost goes first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const
 
-/** The container that runs the service; others may have been added to the pod. */
-export const APP_CONTAINER = 'app'
+export const LOWEST_COST = '-2147483647'
 
 /**
  * The name of a service's ReplicaSet: its id without the prefix that all ids have, if that is a name that Kubernetes takes.

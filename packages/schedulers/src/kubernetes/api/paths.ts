@@ -1,0 +1,25 @@
+const GROUPS = {
+  events: '/api/v1',
+  leases: '/apis/coordination.k8s.io/v1',
+  pods: '/api/v1',
+  replicasets: '/apis/apps/v1',
+} as const
+
+export type Resource = keyof typeof GROUPS
+
+/** Stands for all namespaces, as in Kubernetes' own clients. */
+export const ALL_NAMESPACES = ''
+
+export interface ObjectName {
+  readonly namespace: string
+  readonly name: string
+}
+
+export function collectionPath(resource: Resource, namespace: string): string {
+  const scope = namespace === ALL_NAMESPACES ? '' : `/namespaces/${encodeURIComponent(namespace)}`
+  return `${GROUPS[resource]}${scope}/${resource}`
+}
+
+export function objectPath(resource: Resource, { namespace, name }: ObjectName): string {
+  return `${collectionPath(resource, namespace)}/${encodeURIComponent(name)}`
+}

@@ -1,0 +1,98 @@
+import {
+  computeServiceId,
+  type EffectiveDescription,
+  envOwnersOf,
+  type GrantKind,
+  inspectPodParameters,
+  type ServiceDefinition,
+} from '@waiter/services'
+import { ALL_NAMESPACES } from '../api/paths.ts'
+import { DNS_LABEL } from './names.ts'
+
+/**
+ * Grants to services that run as one of `users`, in `namespaces` (absent: the default one). A name may end with `*` and may
+ * contain `{user}`.
+ */
+export type AccessRule = { readonly users: readonly string[] } & {
+  readonly [Kind in GrantKind | 'namespaces']?: readonly string[] | undefined
+}
+
+export interface AccessPolicy {
+  /** Every user may run pods here. */
+  readonly namespace: string
+  readonly access: readonly AccessRule[]
+}
+
+const USER = '{user}'
+const DENIALS_SHOWN_MAX = 10
+const HOW_TO_GRANT = 'An administrator can grant it in scheduler-config.kubernetes.access.'
+
+export function namespaceOf(effective: EffectiveDescription, policy: AccessPolicy): string {
+  // Routers resolve `*` in a token, but not in a profile.
+  return effective.namespace === '*' ? effective['run-as-user'] : (effective.namespace ?? policy.namespace)
+}
+
+/** Why a service may not run. Undefined: it may. */
+export function findDenial(effective: EffectiveDescription, policy: AccessPolicy): string | undefined {
+  const user = effective['run-as-user']
+  const namespace = namespaceOf(effective, policy)
+  if (!DNS_LABEL.test(namespace))
+    return `${namespace} is not a valid namespace: use at most 63 lower-case letters, digits and dashes.`
+  const rules = findRules(user, namespace, policy)
+  if (namespace !== policy.namespace) {
+    if (rules.length === 0) return `User ${user} may not use namespace ${namespace}. ${HOW_TO_GRANT}`
+    // The user might read the pod with kubectl there.
+    if (envOwnersOf(effective).length > 0)
+      return `This service has the env of another user's token, so it cannot run in namespace ${namespace}. Use the token unchanged, or create your own.`
+  }
+  const { problems, grants } = inspectPodParameters(effective)
+  if (problems.length > 0) return problems[0]
+  const denied = grants.filter(({ kind, name }) => !rules.some(rule => matches(rule[kind] ?? [], name, user)))
+  if (denied.length === 0) return undefined
+  const names = [...new Set(denied.map(({ kind, name }) => `${kind}/${name}`))].slice(0, DENIALS_SHOWN_MAX)
+  return `User ${user} may not use ${names.join(', ')} in namespace ${namespace}. ${HOW_TO_GRANT}`
+}
+
+/**
+ * Whether a ReplicaSet in this namespace may run the service that it claims to run. Teams can often write to their own
+ * namespace, and must not receive the requests of other teams' services that way.
+ */
+export function belongsIn(
+  namespace: string,
+  { id, core, effective }: ServiceDefinition,
+  policy: AccessPolicy,
+): boolean {
+  if (namespace === policy.namespace) return true
+  // The id is a hash of `core`, so only `core` can be verified. A profile may supply what it lacks.
+  const claimed = core.profile === undefined ? core : { ...effective, ...core }
+  const user = effective['run-as-user']
+  return (
+    id.endsWith(computeServiceId(core, '')) &&
+    claimed['run-as-user'] === user &&
+    claimed.namespace === effective.namespace &&
+    namespaceOf(effective, policy) === namespace &&
+    findRules(user, namespace, policy).length > 0
+  )
+}
+
+/** Named namespaces are watched one by one, which needs only Roles. Patterns need one watch of the whole cluster. */
+export function listWatchedNamespaces({ namespace, access }: AccessPolicy): readonly string[] {
+  const names = new Set([namespace, ...access.flatMap(rule => rule.namespaces ?? [])])
+  return [...names].every(name => DNS_LABEL.test(name)) ? [...names] : [ALL_NAMESPACES]
+}
+
+function findRules(user: string, namespace: string, policy: AccessPolicy): readonly AccessRule[] {
+  return policy.access.filter(
+    ({ users, namespaces = [policy.namespace] }) =>
+      (users.includes('*') || users.includes(user)) && matches(namespaces, namespace, user),
+  )
+}
+
+function matches(patterns: readonly string[], name: string, user: string): boolean {
+  return patterns.some(pattern => {
+    // A user name with a dot or a star could match the names of other users.
+    if (pattern.includes(USER) && !DNS_LABEL.test(user)) return false
+    const expanded = pattern.replaceAll(USER, user)
+    return expanded.endsWith('*') ? name.startsWith(expanded.slice(0, -1)) : name === expanded
+  })
+}

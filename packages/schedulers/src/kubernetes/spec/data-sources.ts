@@ -1,0 +1,28 @@
+import type { DataSource, EffectiveDescription } from '@waiter/services'
+
+/** What `secrets` and `config-maps` add to a pod and to its container. */
+export interface DataFields {
+  readonly env: object[]
+  readonly envFrom: object[]
+  readonly volumeMounts: object[]
+  readonly volumes: object[]
+}
+
+/** Pods only refer to the data. The kubelet reads it, so Waiter needs no right to read Secrets. */
+export function renderDataSources(effective: EffectiveDescription): DataFields {
+  const fields: DataFields = { env: [], envFrom: [], volumeMounts: [], volumes: [] }
+  for (const source of effective['config-maps'] ?? []) add(fields, 'configMap', source)
+  for (const source of effective.secrets ?? []) add(fields, 'secret', source)
+  return fields
+}
+
+function add(fields: DataFields, kind: 'configMap' | 'secret', { name, key, env, path }: DataSource): void {
+  if (path !== undefined) {
+    const volume = `waiter-data-${fields.volumes.length}`
+    // Without `items`, a misspelt key would be mounted as an empty directory.
+    const items = key === undefined ? undefined : [{ key, path: key }]
+    fields.volumes.push({ name: volume, [kind]: { [kind === 'secret' ? 'secretName' : 'name']: name, items } })
+    fields.volumeMounts.push({ name: volume, mountPath: path, subPath: key, readOnly: true })
+  } else if (key !== undefined) fields.env.push({ name: env, valueFrom: { [`${kind}KeyRef`]: { name, key } } })
+  else fields.envFrom.push({ [`${kind}Ref`]: { name } })
+}

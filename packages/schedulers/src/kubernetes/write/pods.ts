@@ -1,0 +1,36 @@
+import type { ApiClient } from '../api/api-client.ts'
+import { hasReason, unlessGone } from '../api/api-error.ts'
+import { objectPath } from '../api/paths.ts'
+import type { ClusterWatch } from '../state/cluster-watch.ts'
+import type { PodFacts } from '../state/read-pod.ts'
+
+/** Writes pods. The results reach the cache through the watch. A pod that is gone is no error. */
+export class Pods {
+  readonly #api: ApiClient
+  readonly #watch: ClusterWatch
+
+  constructor(api: ApiClient, watch: ClusterWatch) {
+    this.#api = api
+    this.#watch = watch
+  }
+
+  /** Null removes an annotation. */
+  async annotate(pod: PodFacts, annotations: Readonly<Record<string, string | null>>): Promise<void> {
+    this.#watch.expectEvent('pods', pod.namespace)
+    await unlessGone(this.#api.patch(objectPath('pods', pod), { metadata: { annotations } }))
+  }
+
+  /** For a terminating pod, this can only shorten the grace period. */
+  async delete(pod: PodFacts, graceMs?: number): Promise<void> {
+    // With a grace period of 0, Kubernetes forgets the pod while it may still run.
+    const gracePeriodSeconds = graceMs === undefined ? undefined : Math.max(1, Math.ceil(graceMs / 1000))
+    this.#watch.expectEvent('pods', pod.namespace)
+    try {
+      await unlessGone(
+        this.#api.delete(objectPath('pods', pod), { gracePeriodSeconds, preconditions: { uid: pod.uid } }),
+      )
+    } catch (error) {
+      if (!hasReason(error, 'Conflict')) throw error
+    }
+  }
+}

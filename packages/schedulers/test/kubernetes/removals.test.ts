@@ -1,0 +1,152 @@
+import { eventually } from '@waiter/testkit'
+import t from 'tap'
+import { createWorld, PODS, podNamesOf, SETS, web } from './world.ts'
+
+const isScale = ({ method, url }: { method: string; url: string }): boolean =>
+  method === 'PATCH' && url.startsWith(SETS)
+
+t.test('30 chosen instances are removed, alone and together, and no other', async t => {
+  const { cluster, lead, podNames, replicas } = await createWorld(t)
+  const { start, kill } = await lead()
+  // The controller would choose the newest pods by itself.
+  const left = [...(await start(web('s'), 33))]
+  const sizes = [1, 1, 2, 6, 20]
+  for (const size of sizes) {
+    await Promise.all(left.splice(0, size).map(kill))
+    t.same([replicas('s'), podNames('s')], [left.length, podNamesOf(left)])
+  }
+  t.equal(cluster.api.requests.filter(one => isScale(one) && one.status === 200).length, sizes.length)
+})
+
+t.test('a lost response does not lower the count twice', async t => {
+  const { cluster, lead, replicas } = await createWorld(t, { nodes: [{ name: 'small', pods: 2 }] })
+  const { start, kill, scheduler, fence, view } = await lead()
+  const [victim] = await start(web('s'), 2)
+  await scheduler.scale('s', 6, fence)
+  await view.until('pending pods', () => view.services.get('s')?.startTrouble ?? false)
+  const { promise: isDown, resolve } = Promise.withResolvers<void>()
+  const unsubscribe = cluster.store.subscribe(() => {
+    if (replicas('s') === 6) return
+    unsubscribe()
+    resolve(cluster.killApi())
+  })
+  await Promise.all([isDown.then(() => cluster.startApi()), eventually(() => kill(victim!), 'the removal')])
+  t.equal(replicas('s'), 5)
+})
+
+for (const hasStartingPod of [false, true]) {
+  t.test(
+    `a crash after any call of a removal loses nothing${hasStartingPod ? ', beside a starting pod' : ''}`,
+    async t => {
+      let isListening = true
+      const { cluster, lead, podNames, replicas } = await createWorld(t, {
+        images: { web: { serve: () => (isListening ? (_, response) => response.end() : undefined) } },
+      })
+      let leader = await lead()
+      let hasCrashed = true
+      for (let calls = 0; hasCrashed; calls++) {
+        const id = `s${calls}`
+        isListening = true
+        const [a, b, c] = await leader.start(web(id), 4)
+        if (hasStartingPod) {
+          isListening = false
+          await leader.scheduler.scale(id, 5, leader.fence)
+          await leader.view.until('a starting pod', () => leader.view.inState(id, 'starting').length === 1)
+        }
+        const [before, victims] = [podNames(id), podNamesOf([a!, b!])]
+        let left = calls
+        const crashBeforeNext = (): boolean => {
+          if (left-- === 0) leader.stop()
+          return left < 0
+        }
+        cluster.refuse(503, {
+          where: ({ method, url }) => method !== 'GET' && url.includes(`/${id}`) && crashBeforeNext(),
+        })
+        await Promise.allSettled([leader.kill(a!), leader.kill(b!)])
+        hasCrashed = left < 0
+        leader.stop()
+        await cluster.killApi()
+        cluster.accept()
+        await cluster.startApi()
+
+        // The next leader chooses another instance. The marks of the first removal must not count.
+        leader = await lead()
+        await leader.view.until(
+          'all replicas',
+          () => leader.view.inState(id, 'starting', 'healthy').length === replicas(id),
+        )
+        const adopted = podNamesOf(leader.view.inState(id, 'starting', 'healthy'))
+        t.ok(
+          [before.length, before.length - 2].includes(adopted.length),
+          `after ${calls} writes the count is the old or the new one`,
+        )
+        t.same(
+          before.filter(name => !victims.includes(name) && !adopted.includes(name)),
+          [],
+          'no other pod is lost',
+        )
+        await leader.kill(c!)
+        await cluster.until(() => podNames(id).length === adopted.length - 1, 'one pod less')
+        t.same(
+          podNames(id),
+          adopted.filter(name => name !== c?.extra['k8s/pod-name']),
+        )
+        await leader.scheduler.delete(id, leader.fence)
+      }
+      t.same([cluster.pods(), cluster.replicaSets()], [[], []])
+    },
+  )
+}
+
+t.test('the next leader deletes a removed pod that the controller has skipped', async t => {
+  const { cluster, admin, lead, podNames, replicas } = await createWorld(t)
+  // With a replica missing, a lower count makes the controller delete nothing.
+  await admin.call('POST', '/api/v1/namespaces/default/resourcequotas', {
+    metadata: { name: 'q' },
+    spec: { hard: { pods: '2' } },
+  })
+  const former = await lead()
+  const [victim, kept] = await former.start(web('s'), 2)
+  await former.scheduler.scale('s', 3, former.fence)
+  cluster.refuse(503, { where: ({ method }) => method === 'DELETE' })
+  const killing = former.kill(victim!)
+  await former.view.untilEnded('s', victim!.instanceId)
+  former.stop()
+  await killing
+  const { view } = await lead({ times: { upkeepMs: 50 } })
+  t.same(podNamesOf(await view.untilHealthy('s', 1)), podNamesOf([kept!]), 'it gets no requests')
+  cluster.accept()
+  await cluster.until(() => !podNames('s').includes(podNamesOf([victim!])[0]!), 'the pod to go')
+  t.equal(replicas('s'), 2)
+})
+
+t.test('a removal that fails leaves the instance and the count', async t => {
+  const { cluster, lead } = await createWorld(t)
+  const { start, kill, view } = await lead()
+  const [victim] = await start(web('s'), 2)
+  cluster.refuse(403, { where: isScale })
+  await t.rejects(kill(victim!), { code: 'WTR_KUBERNETES_REFUSED' })
+  await view.until('the true count', () => view.services.get('s')?.requested === 2)
+  t.equal(view.inState('s', 'healthy').length, 2)
+})
+
+t.test('the pod of a failed instance is replaced even if the first attempts are refused', async t => {
+  let starts = 0
+  const { cluster, lead } = await createWorld(t, {
+    images: { web: { serve: () => (starts++ === 0 ? undefined : (_, response) => response.end()) } },
+  })
+  cluster.refuse(403, { count: 2, where: ({ method, url }) => method === 'DELETE' && url.startsWith(PODS) })
+  const { start, view } = await lead({ times: { upkeepMs: 50 } })
+  await start(web('s', { 'grace-period-secs': 0.2, 'health-check-interval-secs': 0.05 }), 1)
+  t.match(view.inState('s', 'failed')[0]?.message, /Exceeded grace period/)
+})
+
+t.test('pods of a lost node stay in use while they pass their health checks', async t => {
+  const { cluster, lead } = await createWorld(t)
+  const { start, view, scheduler, fence } = await lead()
+  await start(web('s'), 1)
+  cluster.addNode({ name: 'node-2' })
+  cluster.loseNode('node-1')
+  await scheduler.scale('s', 2, fence)
+  t.same((await view.untilHealthy('s', 2)).map(({ extra }) => extra['k8s/node-name']).sort(), ['node-1', 'node-2'])
+})
