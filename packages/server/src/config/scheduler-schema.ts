@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { kubernetesAccess } from './kubernetes-access-schema.ts'
 import { ms, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
@@ -29,7 +30,16 @@ const kubernetes = section('Instances as pods.', {
     .max(1_024)
     .optional()
     .describe('Image of services that name none. Without it such services are refused.'),
-  'require-non-root': z.boolean().default(false).describe('Refuse images that run as root.'),
+  'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
+  access: kubernetesAccess,
+  'capacity-wait-secs': z
+    .int()
+    .min(0)
+    .max(86_400)
+    .default(5)
+    .describe(
+      'How long requests wait for a node or for quota before they fail. Raise it if the cluster adds nodes on demand.',
+    ),
 })
 
 /** Which driver runs a platform, and the settings of each driver. */

@@ -105,6 +105,8 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     namespace: kubernetes.namespace,
     defaultImage: kubernetes['default-image'],
     requiresNonRoot: kubernetes['require-non-root'],
+    access: kubernetes.access,
+    capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({
         ...{ definition, clusterName, ports },

@@ -2,14 +2,24 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { type RunningContainer, startNothing } from './container-process.ts'
 
-/** A container that is an HTTP server in this process. Any signal ends it at once and breaks its connections. */
-export async function startServer(listener: RequestListener, host: string, port: number): Promise<RunningContainer> {
+interface ServerOptions {
+  readonly host: string
+  readonly port: number
+  readonly ignoresSigterm: boolean | undefined
+}
+
+/** A container that is an HTTP server in this process. A signal ends it at once and breaks its connections. */
+export async function startServer(
+  listener: RequestListener,
+  { host, port, ignoresSigterm }: ServerOptions,
+): Promise<RunningContainer> {
   const server = createServer({ keepAliveTimeout: 0 }, listener).listen(port, host)
   await once(server, 'listening')
   const container = startNothing()
   return {
     ...container,
     signal: name => {
+      if (ignoresSigterm && name === 'SIGTERM') return
       server.close()
       server.closeAllConnections()
       container.signal(name)

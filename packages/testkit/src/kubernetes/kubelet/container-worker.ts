@@ -194,7 +194,8 @@ export class ContainerWorker {
     const directory = this.#root
     if ('serve' in image) {
       const listener = image.serve({ pod, env: environment, root: directory })
-      return listener === undefined ? startNothing() : await startServer(listener, ip, Number(environment.PORT))
+      const options = { host: ip, port: Number(environment.PORT), ignoresSigterm: image.ignoresSigterm }
+      return listener === undefined ? startNothing() : await startServer(listener, options)
     }
     const all = {
       PATH: process.env.PATH ?? '/usr/bin:/bin',

@@ -17,6 +17,7 @@ export type FakeImage =
        * listener the container runs, but never opens its port.
        */
       serve(container: { readonly pod: Pod; readonly env: Labels; readonly root: string }): RequestListener | undefined
+      readonly ignoresSigterm?: boolean
     }
   /** Runs no process: it is running and ready at once. */
   | 'no-process'
