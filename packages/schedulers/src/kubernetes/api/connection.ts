@@ -3,6 +3,7 @@ import type { RequestOptions } from 'node:https'
 import type { KubeConfig } from '@kubernetes/client-node'
 import { WaiterError } from '@waiter/base'
 import { systemTimers, waitAtMost } from '../../timers.ts'
+import { loadKubeConfig } from './load-kubeconfig.ts'
 
 /** Certificates and tokens are read again after this: files are replaced while Waiter runs. */
 const CREDENTIALS_MS_MAX = 10_000
@@ -32,13 +33,10 @@ export interface Connection {
 /**
  * Reads the configuration that `kubectl` would use.
  *
- * The library is loaded on demand, because it is large.
- *
  * @throws WaiterError `WTR_CONFIG` when there is none, or it cannot be used
  */
 export async function openConnection(settings: ConnectionSettings): Promise<Connection> {
-  const { KubeConfig } = await import('@kubernetes/client-node')
-  const config = new KubeConfig()
+  const config = new (await loadKubeConfig())()
   try {
     if (settings.kubeconfig === undefined) config.loadFromDefault()
     else config.loadFromFile(settings.kubeconfig)
