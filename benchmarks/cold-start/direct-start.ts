@@ -22,8 +22,8 @@ export interface DirectStart {
 }
 
 /**
- * Starts the command as Waiter would (bash -c, a session of its own, output to files) and asks it again and
- * again until it answers. A router can hardly be quicker: it has to do the same, and to hear of the request first.
+ * Starts the command as Waiter would (bash -c, a session of its own, output to files) and asks it again and again until
+ * it answers. A router can hardly be quicker: it has to do the same, and to receive the request first.
  */
 export async function startDirectly(command: string, parent: string): Promise<DirectStart> {
   const port = await freePort()

@@ -89,7 +89,7 @@ export function withChunks(one: Draft, body: string, coding = 'chunked'): void {
   one.body = body
 }
 
-/** A body that would be a request of its own if somebody lost count. */
+/** A body that would be a request of its own if a parser lost count. */
 export function smuggled(id: string): string {
   return `GET /${id}s HTTP/1.1\r\nHost: ${HOST}\r\nX-Waiter-Token: ${TOKEN}\r\nX-Case: ${id}s\r\n\r\n`
 }

@@ -13,7 +13,7 @@ import { forwardedTarget, namesTheService, type Reading, readStrictly } from './
 export interface DifferentialOptions {
   readonly cases: number
   readonly seed: number
-  /** Told about progress. */
+  /** Gets progress reports. */
   readonly print?: (line: string) => void
 }
 

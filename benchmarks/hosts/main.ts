@@ -13,7 +13,10 @@ import { createHosts } from './namespaces.ts'
 
 const HOSTS = [0, 1, 2]
 const RUN_MS_MAX = 480_000
-/** Longer than any limit on silence: whoever connects now finds a kernel that answers, and a process that does not. */
+/**
+ * Longer than any limit on silence: a client that connects now finds a kernel that answers, and a process that does
+ * not.
+ */
 const HANG_MS = 20_000
 /** Linux tries to connect at ever longer intervals: at the end of this time, the last attempt was long ago. */
 const OFF_MS = 30_000

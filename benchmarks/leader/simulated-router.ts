@@ -10,18 +10,18 @@ import {
 } from '@waiter/control'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** A router without clients: reports the load that it is told to have, applies and acknowledges what it is assigned. */
+/** A router without clients: reports a given load, applies and acknowledges what it is assigned. */
 export class SimulatedRouter implements AgentHost {
   readonly #agent: RouterAgent
   readonly #outstanding = new Map<string, number>()
   readonly #totals = new Map<string, number>()
   readonly #changed = new Set<string>()
   readonly #wanted = new Map<string, ServiceDefinition>()
-  /** Instances that it was told of, by service. */
+  /** Instances assigned to it, by service. */
   readonly #instances = new Map<string, Set<string>>()
   readonly #onInstance: (instanceId: string, startedAtMs: number) => void
 
-  /** @param onInstance hears of each instance when it is first assigned here, with the time of its start */
+  /** @param onInstance is called for each instance when it is first assigned here, with the time of its start */
   constructor(options: {
     readonly address: string
     readonly auth: NodeAuth

@@ -3,7 +3,7 @@ import { type Contestant, PROXY_CPU } from './contestant.ts'
 import { busyUsOf, cpuUsOf } from './cpu.ts'
 import type { Load } from './generator.ts'
 
-/** Share of a CPU's time that others may take during a run, unless told otherwise. */
+/** Share of a CPU's time that others may take during a run, by default. */
 const FOREIGN_SHARE_MAX = 0.25
 /** A noisy run is repeated this often; then the round has no value for it. */
 const ATTEMPTS_MAX = 3

@@ -8,7 +8,7 @@ import { familyOf } from './cpu.ts'
 
 const GO_SOURCE = fileURLToPath(new URL('go-proxy/main.go', import.meta.url))
 
-/** What every peer is told. */
+/** The settings that all peers share. */
 export interface PeerOptions {
   readonly backendPort: number
   /** For configurations, logs and binaries. */

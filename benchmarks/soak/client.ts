@@ -74,7 +74,7 @@ export class Clients {
   send(): boolean {
     if (this.#resting.length === 0 && this.#open.size >= CONNECTIONS_MAX) return false
     const leaves = this.#prng.next() < this.#habits.abortShare
-    // Who leaves does so right behind the request, or in the middle of an answer that takes longer than that.
+    // A client that leaves does so right behind the request, or in the middle of an answer that takes longer than that.
     const isLate = leaves && this.#prng.below(3) === 0
     const leavesAfterMs = leaves ? (isLate ? this.#prng.below(LATE_MS_MAX) : 0) : null
     this.#use(isLate ? PIECES : this.#pickKind(), leavesAfterMs, false)

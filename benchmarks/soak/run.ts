@@ -24,7 +24,7 @@ export interface SoakOptions {
   readonly killEveryMs: number
   /** A slow reader begins this often. */
   readonly slowEveryMs: number
-  /** Told each sample. */
+  /** Gets each sample. */
   onSample(sample: Sample): void
 }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { eventually, freePort, request } from '../../../packages/testkit/src/index.ts'
 import { findCommand } from '../../proxy/contestant.ts'
 
-/** Somebody else who reads HTTP. */
+/** Another HTTP parser. */
 export interface Judge {
   readonly name: 'Node' | 'nginx' | 'HAProxy'
   /** Ports in front of the backends that it was started with, in their order. */
@@ -22,7 +22,9 @@ const REFUSALS = [400, 405, 408, 413, 414, 431, 500, 501, 502, 503, 504, 505]
 
 type Routes = readonly { readonly port: number; readonly backendPort: number }[]
 
-/** A client's connection keeps one backend connection: who has read to the end of a response goes on with it. */
+/**
+ * A client's connection keeps one backend connection: a proxy that has read to the end of a response goes on with it.
+ */
 const haproxyConfig = (routes: Routes, refusalFile: string): string => `global
   nbthread 1
   tune.bufsize ${4 * HEAD_KIB_MAX * 1024}

@@ -18,7 +18,7 @@ const chunk = (data: string, extension = ''): string => `${data.length.toString(
 const withLength = (body: string): string => `Content-Length: ${body.length}\r\n\r\n${body}`
 const withChunks = (body: string): string => `Transfer-Encoding: chunked\r\n\r\n${body}`
 
-/** Sound messages of every framing; many bodies look like messages, for whoever loses count. */
+/** Sound messages of every framing; many bodies look like messages, to catch a parser that loses count. */
 const REQUESTS: readonly string[] = [
   'GET /a HTTP/1.1\r\nHost: a\r\nAccept: */*\r\n\r\n',
   `POST /b HTTP/1.1\r\nHost: a\r\n${withLength('hello')}`,
@@ -54,7 +54,7 @@ const ASKED: readonly string[] = [
   `GET ${ODD_TARGET} HTTP/1.0\r\n\r\n`,
   `HEAD ${ODD_TARGET} HTTP/1.1\r\nHost: a\r\n\r\n`,
 ]
-/** Behind it: whoever lost count gives it a wrong answer. */
+/** It follows the mutation. A parser that lost count gives it a wrong answer. */
 const ASKED_AFTER = 'GET /after HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'
 /** The same for requests. */
 const LAST_REQUEST = 'GET /last HTTP/1.1\r\nHost: a\r\n\r\n'

@@ -6,7 +6,7 @@ import type { Judge } from './judges.ts'
 import type { BackendStream } from './lane.ts'
 import { suitRequest } from './tastes.ts'
 
-/** Stands behind each whole stream: who finds it has found where the stream ended. */
+/** Stands behind each whole stream: a parser that finds it has found where the stream ended. */
 const MARKER = 'GET /marker HTTP/1.1\r\nHost: a\r\n\r\n'
 /** Streams on one connection. */
 const BATCH = 50

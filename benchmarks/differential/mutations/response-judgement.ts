@@ -12,7 +12,7 @@ const READY_RESPONSE = 'HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nmarker'
 /** Behind it the judge has to find the end of the message before. */
 const MARKER: ForwardedResponse = { method: 'GET', bytes: READY_RESPONSE, end: 'open' }
 
-/** A backend that says a response again to whoever asks. */
+/** A backend that replays a response for every request. */
 export class Replay {
   readonly #server: Server
   readonly #connections = new Set<Socket>()

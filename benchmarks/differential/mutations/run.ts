@@ -10,7 +10,7 @@ export interface MutationOptions {
   /** Index of the first one. */
   readonly first: number
   readonly count: number
-  /** Told about progress. */
+  /** Gets progress reports. */
   readonly print?: (line: string) => void
 }
 

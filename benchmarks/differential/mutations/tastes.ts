@@ -12,7 +12,10 @@ export interface ForwardedResponse {
 
 /** Something that a judge does by its own taste, though it says nothing about which messages there are. */
 interface Taste<Message> {
-  /** Who has it. Node stands behind the others when they read requests, so that its tastes are theirs, too. */
+  /**
+   * The parser that this applies to. Node stands behind the others when they read requests, so that its tastes are
+   * theirs, too.
+   */
   readonly judges: readonly Judge['name'][]
   readonly why: string
   /** Changes just that in a message. The judge still has to find the message, and its end. */

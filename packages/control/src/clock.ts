@@ -11,7 +11,7 @@ export interface Turns {
 /** Time as the leader needs it. It measures with `nowMs`; the wall clock is for what is stored or shown. */
 export interface LeaderClock extends Turns, Clocks {}
 
-/** Time as those need it who only measure how long ago something was: nobody sets it back. */
+/** A clock for durations. It is never set back. */
 export interface MonotonicClock extends Turns {
   elapsedMs(): number
 }

@@ -1,4 +1,4 @@
-/** A request may take so long before anybody doubts that its instance works on it. */
+/** For this long, an instance is assumed to be working on a request. */
 const UNANSWERED_MS_MIN = 60_000
 /** And so many times as long as the slowest one that ended well lately. */
 const SLOWEST_FACTOR = 2

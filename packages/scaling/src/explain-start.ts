@@ -16,7 +16,7 @@ const UNAUTHORIZED = 401
 
 /** What a shell adds to the number of the signal that killed its command. */
 const SIGNAL_CODE_BASE = 128
-/** Signals that end programs which nobody wanted to end. */
+/** Signals that end a program unintentionally. */
 const SIGNALS: Readonly<Record<number, string>> = {
   4: 'SIGILL',
   6: 'SIGABRT',
@@ -35,7 +35,7 @@ const IS_LOOPBACK = /^(?:127\.|::1$|localhost$)/
 
 /** Why an instance does not serve. */
 export interface StartCause {
-  /** One sentence with the facts. Nothing of what the service wrote is in it: everybody may read it. */
+  /** One sentence with the facts. Nothing of what the service wrote is in it: every user may read it. */
   readonly text: string
   /** What to do about it; empty: wait. */
   readonly advice: string

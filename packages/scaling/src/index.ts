@@ -10,9 +10,9 @@
  * 4. `chooseVictims` names the instances to stop, which the leader then takes away from all routers *before* it stops
  *    them (`SlotLedger.isReleased` in `@waiter/slots`).
  *
- * `decideDeploymentError` says that a service cannot start, `explainStart` why an instance does not, `describeProgress` and
- * `describeFailingStarts` what is known meanwhile; `decideIdle` and `decideBroken` say when a service is deleted.
- * Whatever depends on time answers with the next moment at which its answer can change, so nobody has to poll.
+ * `decideDeploymentError` says that a service cannot start, `explainStart` why an instance does not, `describeProgress`
+ * and `describeFailingStarts` what is known meanwhile; `decideIdle` and `decideBroken` say when a service is deleted.
+ * Whatever depends on time answers with the next moment at which its answer can change, so no caller has to poll.
  *
  * Rules are numbered in SPEC.md.
  */

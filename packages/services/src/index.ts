@@ -1,6 +1,6 @@
 /**
- * Everything that can be known about services and tokens without asking anybody: what a description may say, which
- * service a request means, what a token write changes, and why something is refused.
+ * Everything that can be known about services and tokens without I/O: what a description may say, which service a
+ * request means, what a token write changes, and why something is refused.
  *
  * Contract: pure functions over plain data with wire (kebab-case) names. Time, users, stored tokens and configuration
  * come in as parameters; refusals go out as `Result` errors whose messages are written for users. Input that came from

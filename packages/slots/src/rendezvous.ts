@@ -14,8 +14,8 @@ export function flowOf(tokens: readonly string[]): number {
 }
 
 /**
- * How much one party prefers another: a well mixed function of both hashes. Every pair has its own rank, so that a party
- * that comes or goes changes nobody else's preferences.
+ * How much one party prefers another: a well mixed function of both hashes. Every pair has its own rank, so that a
+ * party that comes or goes changes no other preferences.
  */
 export function preferenceOf(aHash: number, bHash: number): number {
   let mixed = Math.imul(aHash ^ Math.imul(bHash, 0x9e3779b1), 0x85ebca6b)

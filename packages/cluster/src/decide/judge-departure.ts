@@ -11,10 +11,10 @@ export type DepartureEnd =
   | 'emptied'
   /** No other host can take instances: they all stop or are unreachable. */
   | 'nowhere'
-  /** Nobody leads who could move anything. */
+  /** There is no leader that could move instances. */
   | 'leaderless'
 
-/** What the leader said of the hosts; undefined: nobody answered. */
+/** What the leader said of the hosts; undefined: no leader answered. */
 export type HostStates = readonly Pick<HostState, 'hostId' | 'drains' | 'isEvacuating' | 'instances'>[]
 
 /** What is being watched, between one answer and the next. */

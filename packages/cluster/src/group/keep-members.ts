@@ -32,7 +32,7 @@ export interface KeepOptions {
  * Brings the members to what the store says, as long as this node leads, and the store to what is known of them. Ends
  * with `signal`.
  *
- * @param nextId no id from here on was ever given to anybody
+ * @param nextId no id from here on was ever given out
  */
 export async function keepMembers(member: RaftMember, nextId: number, options: KeepOptions): Promise<void> {
   const { signal, log } = options

@@ -27,7 +27,7 @@ import { MemberRecords, toAddress } from './member-records.ts'
  */
 const TICK_MS = 200
 const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
-/** The first leader of a group that has just started need not wait for anybody to be missed. */
+/** The first leader of a group that has just started need not wait for an election time-out. */
 const FIRST_CAMPAIGN_EVERY_MS = 100
 const FIRST_CAMPAIGNS_MAX = 20
 const KEY_BYTES = 32
@@ -255,7 +255,7 @@ export class RaftMember implements MemberNode {
   }
 
   /**
-   * Lets a voter of another host lead, if this node does, before this one ends: nobody has to notice that it is gone.
+   * Transfers the leadership to a voter on another host before this node stops, which avoids a time-out.
    *
    * @returns whether another one leads
    */
@@ -325,7 +325,7 @@ export class RaftMember implements MemberNode {
   }
 }
 
-/** On the port it had before, if nobody has taken that meanwhile; a fixed one must be free. */
+/** On the port it had before, if that is still free; a fixed one must be free. */
 async function bindTransport(raft: RaftStart, bind: Bind, secret: string, log: Logger): Promise<TcpTransport> {
   const key = Buffer.from(hkdfSync('sha256', secret, 'waiter', 'raft-transport v1', KEY_BYTES))
   const open = async (port: number): Promise<TcpTransport> => {

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 
 /**
- * The highest term in which anybody has commanded this host's scheduler. 0: none. A group that is founded anew, because its
- * logs are gone, must begin above it: the scheduler ignores leaders of older terms.
+ * The highest term in which a leader has commanded this host's scheduler. 0: none. A group that is founded again,
+ * because its logs are gone, must begin above it: the scheduler ignores leaders of older terms.
  *
  * @throws WaiterError WTR_DATA_DIR when the file is damaged
  */

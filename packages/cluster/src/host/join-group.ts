@@ -37,8 +37,8 @@ interface JoinOptionsFor<Nodes> {
 /**
  * Asks the group to take nodes of this host in; without nodes, only who it is.
  *
- * @throws WaiterError WTR_NODE_REFUSED, WTR_WRONG_CLUSTER, WTR_WRONG_VERSION, WTR_NAME_TAKEN, or WTR_SEED_UNREACHABLE when
- *   nobody has answered for long
+ * @throws WaiterError WTR_NODE_REFUSED, WTR_WRONG_CLUSTER, WTR_WRONG_VERSION, WTR_NAME_TAKEN, or WTR_SEED_UNREACHABLE
+ *   when no seed has answered for long
  */
 export async function joinGroup(options: JoinOptions): Promise<JoinResponse> {
   const calls = await options.access.connect()

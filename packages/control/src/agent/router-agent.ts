@@ -59,7 +59,7 @@ const LEADER_WAIT_MS = 1_500
 const LEADER_RETRY_MS = 100
 /** Characters of one part of a long list of services: few parts, since a busy leader needs a moment for each. */
 const LISTING_SIZE = 16 * 1024 * 1024
-/** Nothing happened, or nobody knows; another leader may answer. */
+/** The call had no effect, or its outcome is unknown. Another leader may answer. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
 
 type StartCall<Response> = (

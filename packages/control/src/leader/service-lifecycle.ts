@@ -129,7 +129,7 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   /**
-   * @param expected routers that may use it from before; of a service that is only about to start nobody can
+   * @param expected routers that may still use it; absent for a new service
    * @param sourceTokens what leads to it, if that is known: its definition depends on them
    */
   #adopt(

@@ -36,7 +36,7 @@ const GOODBYE_MS = 3_000
 
 /**
  * Looks at one service and does what is due: shares its slots out, scales it, stops what is released, deletes it when
- * nobody wants it. The decisions themselves are pure (`@waiter/scaling`, `@waiter/slots`); this is where they act.
+ * it is unused. The decisions themselves are pure (`@waiter/scaling`, `@waiter/slots`); this is where they act.
  */
 export class ServiceReviewer {
   readonly #state: LeaderState
@@ -70,7 +70,7 @@ export class ServiceReviewer {
         service.refusal = null
       } catch (error) {
         if (!(error instanceof WaiterError) || error.retryable) throw error
-        // The user has to change something: say what, to everybody who asks for the service.
+        // The user has to change something. Every request for the service gets the reason.
         service.refusal = { key: error.code, message: error.message, details: error.details, sinceMs: clock.nowMs() }
       }
     })

@@ -20,7 +20,7 @@ export function fromNeed(need: SlotNeed): proto.SlotNeed {
   return { ...need, waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })) }
 }
 
-/** Ages are differences of one clock each: a broken one must not put anybody before everybody else. */
+/** Ages are differences of one clock each: a broken one must not put a request before all others. */
 export function toNeed(message: proto.SlotNeed): SlotNeed {
   return {
     ...message,
@@ -39,7 +39,7 @@ function fromLeft(leftMs: number): number {
   return leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(LEFT_MS_MIN, leftMs)
 }
 
-/** On the wire, 0 is a latency that nobody knows: what older routers say. */
+/** On the wire, 0 means an unknown latency. Older routers send that. */
 export function fromReturn(slot: SlotReturn): proto.SlotReturn {
   return { ...slot, latencyMs: Math.max(0, slot.latencyMs) }
 }

@@ -110,8 +110,8 @@ export class SlotExchange {
   }
 
   /**
-   * This router knows the service from now on. Until the leader says who lends slots of it, its homes do (rule H2): that
-   * is one message sooner, and works while nobody leads.
+   * This router knows the service from now on. Until the leader says who lends slots of it, its homes do (rule H2):
+   * that is one message sooner, and works without a leader.
    */
   serviceOpened(serviceId: ServiceId): void {
     this.#lender.serviceOpened(serviceId)
@@ -297,7 +297,7 @@ export class SlotExchange {
   #greet(call: BorrowCall, { borrowerId, lenderId, heldGrantIds }: NonNullable<BorrowRequest['hello']>): RouterId {
     if (lenderId !== this.#options.routerId)
       throw new WaiterError(`router ${borrowerId} looks for ${lenderId} here`, { code: 'WTR_OTHER_ROUTER' })
-    // It may live; but when it ends, nobody would tell us that it uses nothing any more.
+    // It may be alive. But if it ended, we would never learn that it uses nothing.
     if (this.#dead.has(borrowerId))
       throw new WaiterError(`router ${borrowerId} was given up by the leader`, { code: 'WTR_ROUTER_GIVEN_UP' })
     const former = this.#borrowers.get(borrowerId)

@@ -43,7 +43,10 @@ export class LostRouters {
     return this.#lost.has(routerId)
   }
 
-  /** @param wasAttached to this leader: nobody else waits for it. One that a new leader expects holds back all slots. */
+  /**
+   * @param wasAttached to this leader: no other router waits for it. One that a new leader expects holds back all
+   * slots.
+   */
   add(routerId: RouterId, seat: Seat = NO_SEAT, wasAttached = false): void {
     const lost: Lost = { seat, wasAttached, cancel: () => undefined }
     this.#lost.set(routerId, lost)

@@ -19,7 +19,7 @@ export class RouterLifecycle implements SessionSource {
   readonly #lost: LostRouters
   readonly #deaths = new PendingDeaths()
   readonly #registry: RouterRegistry
-  /** Lost ones that had drained: nobody need worry. */
+  /** Lost routers that had drained. Their death causes no warning. */
   readonly #departed = new Set<RouterId>()
   #platforms: readonly PlatformStatus[] = []
 
@@ -102,7 +102,7 @@ export class RouterLifecycle implements SessionSource {
   }
 
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
-    // Deposed, and not replaced yet: nobody would ever close this session.
+    // Deposed, and not replaced yet: nothing would ever close this session.
     if (this.#state.isStopped) throw notLeader('')
     const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
     // Until all routers have acknowledged its death, they disagree about which of the slots lent to it are free. No
@@ -234,7 +234,7 @@ export class RouterLifecycle implements SessionSource {
     for (const deadId of this.#deaths.begin(routerId, survivors)) this.#freeSlots(deadId)
   }
 
-  /** Everybody knows that it is dead. Should it live, no later leader must believe what it says that it has. */
+  /** All routers have acknowledged its death. If it is alive, no later leader may trust its report of slots. */
   #freeSlots(deadId: RouterId): void {
     this.#registry.remove(deadId, () => this.#subscriptions.slotsFree(deadId))
   }

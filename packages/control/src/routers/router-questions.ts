@@ -4,7 +4,7 @@ import type { RouterSession } from '../state/router-session.ts'
 
 /** Questions under way at once: people ask them, so there are few. */
 const OPEN_MAX = 1_000
-/** Nobody waits longer for routers than this. */
+/** The longest wait for answers. */
 const TIMEOUT_MS_MAX = 330_000
 
 /** What routers said to one question, as they wrote it. */

@@ -80,7 +80,7 @@ interface Wanted {
  */
 export class RouterRegistry {
   readonly #options: RouterRegistryOptions
-  /** What the store has, by key. Nobody else writes there while this leader leads. */
+  /** What the store has, by key. Only the current leader writes there. */
   readonly #known = new Map<string, { readonly record: SeatRecord | undefined; readonly version: Version }>()
   readonly #keys = new Map<RouterId, string>()
   readonly #wanted = new Map<string, Wanted>()
@@ -126,7 +126,7 @@ export class RouterRegistry {
     this.#want(key, { 'router-id': routerId, node: nodeId, worker, host, start, term }, onRegistered)
   }
 
-  /** Whether it may have slots: it has been written down, and is not being struck off. */
+  /** Whether it may hold slots: it is registered, and is not being removed. */
   has(routerId: RouterId): boolean {
     return this.#keys.has(routerId)
   }

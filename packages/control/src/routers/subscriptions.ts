@@ -57,7 +57,7 @@ export class Subscriptions {
     this.#stopExpecting(routerId)
   }
 
-  /** A router is dead: nobody's home is there any more. Its slots stay taken until `slotsFree`. */
+  /** A router is dead, so its services get other homes. Its slots stay taken until `slotsFree`. */
   died(routerId: RouterId): void {
     const at = this.#routers.findIndex(router => router.routerId === routerId)
     if (at < 0) return
@@ -67,7 +67,7 @@ export class Subscriptions {
       if (isFew || service.subscribers.homes.includes(routerId)) this.#settle(service)
   }
 
-  /** Everybody knows that the router is dead. */
+  /** All routers have acknowledged the death of this one. */
   slotsFree(routerId: RouterId): void {
     for (const service of this.#state.services.values()) {
       if (!service.ledger.has(routerId) && !service.subscribers.has(routerId)) continue

@@ -11,7 +11,7 @@ type Start<Response> = (
 ) => { cancel(): void }
 
 /**
- * Makes one call as a promise. When the signal aborts it fails as if nobody had answered.
+ * Makes one call as a promise. When the signal aborts it fails as if the server were unreachable.
  *
  * @throws WaiterError the far side's own failure, or `WTR_CONTROL_UNREACHABLE` (503, retryable)
  */
@@ -55,7 +55,7 @@ export function toServiceError(error: unknown): ServiceError {
 /** Metadata key of the HTTP status that a failure is to be answered with. */
 const STATUS_KEY = 'waiter-status'
 
-/** Nothing has happened, or nobody can say what: another attempt may do better. */
+/** The call had no effect, or its outcome is unknown. A retry may succeed. */
 const UNREACHABLE: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.UNAUTHENTICATED])
 
 /** Rebuilds the failure that the far side described. */

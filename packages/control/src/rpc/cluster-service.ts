@@ -27,7 +27,7 @@ import { toServiceError } from './call-unary.ts'
 /** One watch per router and control node is enough; more are refused. */
 const WATCHES_MAX = 1_000
 
-/** Who leads, as one control node knows it; empty texts: nobody. */
+/** The leader that a control node knows. The texts are empty if it knows none. */
 export interface LeaderNews {
   readonly term: Term
   readonly leaderId: string

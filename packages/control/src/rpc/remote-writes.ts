@@ -56,7 +56,7 @@ export class RemoteWrites {
 
   async #openSession(): Promise<number> {
     try {
-      // Opened twice and used once is as good: sessions that nobody uses are forgotten.
+      // Opening a session twice does no harm, because unused sessions are dropped.
       const response = await this.#calls.call<OpenSessionResponse>(
         (client, ...rest) => client.openSession({}, ...rest),
         error => !isUnknownMethod(error) && mayDoElsewhere(error),

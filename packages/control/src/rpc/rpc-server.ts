@@ -54,7 +54,7 @@ export async function startRpcServer(
   auth: NodeAuth,
   pendingLimits: PendingLimits = PENDING_LIMITS,
 ): Promise<RpcServer> {
-  // What it prints beside its errors is for nobody: the errors say it better.
+  // Its log adds nothing to the errors that it returns.
   setLogVerbosity(logVerbosity.NONE)
   const pending = new PendingConnections(pendingLimits)
   const server = new Server({

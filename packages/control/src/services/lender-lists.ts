@@ -37,8 +37,8 @@ export class LenderLists {
   }
 
   /**
-   * Looks which routers have slots, or will soon. Where very many have, nobody asks all of them anyway: they are looked at
-   * once a second.
+   * Finds the routers that have slots, or soon will. If there are many, this runs once a second, because each borrower
+   * asks only a few.
    *
    * @returns the routers whose list has changed
    */

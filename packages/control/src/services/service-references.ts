@@ -23,7 +23,7 @@ export class ServiceReferences {
       this.isOnTheFly = true
       return isNew
     }
-    // Asking for a service by its id says nothing about whether anybody still means it.
+    // A request by service id does not show that the service is still current.
     if (tokens.every(source => source.token.startsWith(RAW_SERVICE_ID_PREFIX))) return false
     const key = JSON.stringify(tokens)
     if (this.#sourceTokens.has(key)) return false

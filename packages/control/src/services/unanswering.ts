@@ -3,8 +3,8 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceLoadRow } from '../agent/leader-link.ts'
 
 /**
- * Instances whose host does not answer, and that routers find failing: nobody is sent there until the host is back. As long
- * as they answer, what the leader cannot reach goes on being used.
+ * Instances that fail at routers while their host is unreachable. They get no requests until the host is back. Other
+ * instances of that host stay in use.
  */
 export class Unanswering {
   readonly #ids = new Set<InstanceId>()

@@ -10,7 +10,7 @@ export function victimCandidatesOf(
 ): VictimCandidate[] {
   const inUseByInstance = service.loads.inUseByInstance()
   return service.reachable().map(record => {
-    // Its host does not wait until nobody asks for anything: what runs there may finish, and nothing more comes.
+    // A draining host cannot wait for an idle moment. Running requests may finish, and no new ones come.
     const inUse = record.hostDrains ? 0 : (inUseByInstance.get(record.instanceId) ?? 0)
     return {
       instanceId: record.instanceId,

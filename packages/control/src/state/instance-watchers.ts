@@ -58,7 +58,7 @@ export class InstanceWatchers {
     }
   }
 
-  /** Something about this service's instances may have changed. Free when nobody watches. */
+  /** Something about this service's instances may have changed. This costs nothing without watchers. */
   mark(serviceId: ServiceId): void {
     if (this.#watching.size === 0) return
     this.#marked.add(serviceId)

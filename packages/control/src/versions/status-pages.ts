@@ -15,14 +15,14 @@ import { changeRecord } from './change-record.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** Nobody waits for what is learnt, so that writing it must not delay the first request. */
+/** The result is written later, so that the write does not delay the first request. */
 const LEARN_DELAY_MS = 1_000
 /** Services that are remembered without a token. */
 const SHOWN_MAX = 1_000
 
 /**
- * Learns from instances whether their application has the page that health checks ask for when nobody has chosen one, and
- * remembers it for every token: later starts, on any host and under any leader, are judged by it.
+ * Learns from instances whether their application has the default page for health checks, and remembers it for every
+ * token: later starts, on any host and under any leader, are judged by it.
  */
 export class StatusPages {
   readonly #state: LeaderState

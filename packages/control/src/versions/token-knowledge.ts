@@ -140,8 +140,8 @@ export class TokenKnowledge {
 }
 
 /**
- * Most tokens have no service that runs, so that nobody asks for them here. Their texts are in this process anyway; parsed, all of
- * them would take as much again, and be looked through by each garbage collection.
+ * Most tokens have no service that runs, so they are not needed here. Their texts are in this process anyway; parsed,
+ * all of them would take as much again, and be looked through by each garbage collection.
  */
 function parseWhenAsked(text: string): () => TokenRecord | undefined {
   let record: TokenRecord | undefined

@@ -10,13 +10,13 @@ import { FOREIGN_HOST, FOREIGN_ORIGIN } from '../gates/foreign-pages.ts'
 
 /** Who may call a path of the API. */
 type Access =
-  /** Anybody. */
+  /** Any client. */
   | 'open'
   /** Every user. */
   | 'user'
-  /** Every user; or anybody when its ticket is of a token that disables authentication. */
+  /** Every user; or any client when its ticket is of a token that disables authentication. */
   | 'ticket'
-  /** Every user; or anybody when the token that the request names disables authentication. */
+  /** Every user; or any client when the token that the request names disables authentication. */
   | 'token'
 
 const OPEN = /^\/(?:|status|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/

@@ -16,7 +16,7 @@ export interface StatusQuestion {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** Asks an instance for the status of its work. Never fails: that nobody answers is an answer. */
+/** Asks an instance for the status of its work. Never fails: no response is a result too. */
 export async function askStatus(question: StatusQuestion): Promise<StatusCheck> {
   const { protocol, host, port, target, headers } = question
   const deadlineMs = performance.now() + STATUS_TIMEOUT_MS

@@ -33,7 +33,9 @@ export interface AsyncCallParts {
   readonly answerError: (error: RequestError) => void
 }
 
-/** One call of a client about its asynchronous request, straight to the instance: takes no slot, waits for nobody. */
+/**
+ * One call of a client about its asynchronous request, straight to the instance: it takes no slot and does not queue.
+ */
 export class AsyncCall implements ForwardTarget {
   readonly protocol: BackendProtocol
   readonly host: string

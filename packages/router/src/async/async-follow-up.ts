@@ -52,7 +52,7 @@ export class AsyncFollowUp {
     )
   }
 
-  /** Did any router say yes? Undefined: nobody knows, for some did not say. */
+  /** Did any router say yes? Undefined if that is unknown because some did not answer. */
   async #ask(topic: 'async-held' | 'async-complete', requestId: string): Promise<boolean | undefined> {
     const link = this.#options.leader()
     if (link === undefined) return undefined

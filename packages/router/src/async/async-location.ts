@@ -3,7 +3,7 @@ import type { LocationKind } from '@waiter/slots'
 
 /** Longer locations are none that we could keep in a URL of ours. */
 export const LOCATION_CHARS_MAX = 2_048
-/** What a header's blanks or joined fields would make of it is no address that anybody meant. */
+/** A location with blanks or joined fields is not an intended address. */
 const VISIBLE = /^[\x21-\x7e]+$/
 
 /** What was asked of which instance: where its `location` starts from. */
@@ -25,7 +25,7 @@ export interface Location {
 const NOWHERE: Location = { kind: 'none', target: '' }
 const ELSEWHERE: Location = { kind: 'foreign', target: '' }
 
-/** Resolves a response's `location`: is it of the instance that said it? Never asks anybody. */
+/** Resolves a response's `location`: is it of the instance that said it? It does no I/O. */
 export function judgeLocation(location: string | undefined, base: LocationBase): Location {
   if (location === undefined || location.length > LOCATION_CHARS_MAX || !VISIBLE.test(location)) return NOWHERE
   const host = base.host.includes(':') ? `[${base.host}]` : base.host

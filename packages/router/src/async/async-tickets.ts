@@ -19,7 +19,7 @@ export interface AsyncTicket {
   readonly checkIntervalMs: number
   /** The token disables authentication. */
   readonly isOpen: boolean
-  /** The token lets anybody permitted start its service. */
+  /** The token lets any permitted user start its service. */
   readonly isPreauthorized: boolean
   /** The service gets the client's own `authorization`; absent in tickets of earlier releases: Waiter's credentials. */
   readonly forwardsAuthorization?: boolean

@@ -7,7 +7,7 @@ import { keyProof } from './login-test.ts'
 /** A random key that one user holds; only its digest is configured. */
 export interface ApiKey {
   readonly principal: string
-  /** SHA-256 of the key, in hex. Enough for a random key, which nobody can guess; not for a password. */
+  /** SHA-256 of the key, in hex. Enough for a random key, which cannot be guessed; not for a password. */
   readonly sha256: string
 }
 

@@ -17,7 +17,7 @@ export type Authentication =
 
 /** A way to tell users apart: the port that Kerberos, OIDC and the like would implement. */
 export interface Authenticator {
-  /** When everybody is the same user, that one: nobody needs to consent then, and a cookie tells nothing. */
+  /** The single user, if there is only one. Consents and cookies are then unnecessary. */
   readonly onlyPrincipal: string | null
   /** Request headers that carry the proof: they never reach a backend. */
   readonly privateHeaders: readonly string[]

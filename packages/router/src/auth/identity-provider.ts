@@ -23,7 +23,7 @@ export interface IdentityProviderSettings extends TokenRules {
     readonly isForServices: boolean
     readonly isChallengeAlways: boolean
   }
-  /** Undefined: nobody logs in there. */
+  /** Undefined if logins are not configured. */
   readonly openId: OpenIdSettings | undefined
 }
 

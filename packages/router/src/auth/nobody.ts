@@ -1,6 +1,6 @@
 import { type Authenticator, unauthorized } from './authenticator.ts'
 
-/** Nobody gets in by this: users prove who they are by web tokens or a login at an identity provider. */
+/** Refuses every request. Users authenticate by web tokens or a login at an identity provider instead. */
 export const NOBODY: Authenticator = {
   onlyPrincipal: null,
   privateHeaders: [],

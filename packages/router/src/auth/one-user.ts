@@ -5,8 +5,8 @@ import { PROOF } from './login-test.ts'
 const SCHEME = 'SingleUser '
 
 /**
- * Everybody is the same user. For tests of clients, `authorization: SingleUser unauthorized` (or
- * `forbidden`) and `x-waiter-single-user` ask for a refusal.
+ * All requests come from the same user. For tests of clients, `authorization: SingleUser unauthorized` (or `forbidden`)
+ * and `x-waiter-single-user` ask for a refusal.
  */
 export function createOneUser(principal: string, createIdentity: IdentityFactory): Authenticator {
   const known: Authentication = {

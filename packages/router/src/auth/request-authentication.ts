@@ -14,7 +14,7 @@ const ASYNC_PATH = '/waiter-async/'
 export class RequestAuthentication {
   readonly #cookies: AuthCookies
   readonly #authenticator: Authenticator
-  /** Whose web tokens are believed, and where people may log in; undefined: nobody's. */
+  /** The provider of web tokens and logins, if there is one. */
   readonly identityProvider: IdentityProvider | undefined
 
   constructor(cookies: AuthCookies, authenticator: Authenticator, identityProvider?: IdentityProvider) {
@@ -27,7 +27,7 @@ export class RequestAuthentication {
     return this.#authenticator.onlyPrincipal !== null
   }
 
-  /** The one user that everybody is; null when there are several. */
+  /** The single user; null when there are several. */
   get onlyPrincipal(): string | null {
     return this.#authenticator.onlyPrincipal
   }

@@ -13,7 +13,7 @@ const JOINED = /,(?![\w.-]+=)/
 export interface TrustedHeaderOptions {
   /** Lower-case. */
   readonly header: string
-  /** Is it one of the named proxies that speaks? Anybody else could write the header, too. */
+  /** Does the request come from a configured proxy? Any other client could forge the header. */
   readonly isTrustedAddress: (address: string) => boolean
 }
 

@@ -17,7 +17,7 @@ const ATTEMPTS_MAX = 5
 const RETRY_MS = 1_000
 
 /**
- * What cannot be one change anyway goes in pieces that keep nobody waiting: control nodes work on one of them for some
+ * What cannot be one change anyway goes in pieces that delay no other write: control nodes work on one of them for some
  * milliseconds, and elect no other leader meanwhile.
  */
 const PIECE_BYTES = 2 ** 20

@@ -26,7 +26,7 @@ export interface OwnAnswersOptions {
   readonly messages: Messages
   readonly supportInfo: readonly SupportInfo[]
   readonly tokens: Pick<TokenReplica, 'find'>
-  /** The one user that everybody is; null when there are several. */
+  /** The single user; null when there are several. */
   readonly onlyPrincipal: string | null
 }
 

@@ -87,7 +87,7 @@ export class AdmissionGates {
       : this.#onAuthenticated(visit, authentication)
   }
 
-  /** What is answered before anybody asks who it is: the token is down, or served by https only. */
+  /** What is answered before authentication: the token is down, or served by https only. */
   refuseEarly(exchange: Exchange, discovery: Discovery): RequestError | undefined {
     const { maintenance } = discovery
     if (maintenance !== undefined) return requestErrorOf(maintenanceError(maintenance).error)

@@ -62,7 +62,7 @@ export class CorsGate {
   ): { readonly answerHeaders: readonly HeaderPair[] } | RequestError {
     const rules = discovery?.metadata['cors-rules']
     const verdict = this.judge(exchange, origin, rules)
-    // Of the origin `null` are pages of anybody: a cached answer must not open itself to them.
+    // Any page can have the origin `null`, so a cached response must not allow it.
     const isNamed = origin !== 'null' || exchange.head.get('sec-fetch-site') !== 'same-origin'
     if (verdict.isAllowed) return { answerHeaders: isNamed ? this.answerHeaders(origin, false) : [] }
     const request = this.#requestOf(exchange, origin, rules)
@@ -95,7 +95,7 @@ export class CorsGate {
 
   /**
    * May a page of this origin use the API, or describe services in headers? Only Waiter's own pages, and those that an
-   * administrator listed: what everybody may do with one's own service, one may not allow for the whole cluster.
+   * administrator listed. A user may open their own service to all pages, but not the whole cluster.
    */
   isAllowedInApi({ head }: Exchange, origin: string): boolean {
     const { policy, foreignPages } = this.#options

@@ -17,7 +17,7 @@ export interface GossipMemberStatus extends GossipStatus {
 export interface GossipMember {
   readonly id: MemberId
   readonly address: string
-  /** Everybody else, the dead too for a while. */
+  /** All other members, including the recently dead. */
   members(): readonly Member[]
   /** What a member says under keys that begin so; its own as well. */
   entries(id: MemberId, prefix: string): readonly RowEntry[]

@@ -248,7 +248,7 @@ export class Pipeline {
     return discovery.ok ? discovery.value : undefined
   }
 
-  /** What is answered before anybody asks who it is: maintenance and the redirect to https. */
+  /** What is answered before authentication: maintenance and the redirect to https. */
   refuseEarly(exchange: Exchange, discovery: Discovery): RequestError | undefined {
     return this.#gates.refuseEarly(exchange, discovery)
   }
@@ -259,7 +259,7 @@ export class Pipeline {
     else this.#onAdmission(visit, admission)
   }
 
-  /** A name that nobody knows may be a token that was written through another router a moment ago. */
+  /** An unknown name may be a token that was written through another router a moment ago. */
   async #admitAfresh(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): Promise<void> {
     const own = this.#own(exchange, context, 'waiter-proxy')
     const selection = await this.#selectAfresh(exchange, headers)

@@ -17,7 +17,7 @@ export const FORWARDED_FIELDS: readonly string[] = [
   'x-real-ip',
 ]
 const LOOPBACK = ['127.0.0.0/8', '::1']
-/** Peers whose fields were dropped are logged once each, and no more than so many: anybody can send such a field. */
+/** Peers whose fields were dropped are logged once each, and no more than so many: any client can send such a field. */
 const LOGGED_PEERS_MAX = 16
 
 /** @param trustedProxies as configured; without any, proxies on this machine and those that may name the user are trusted */

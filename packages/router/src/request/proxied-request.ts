@@ -67,7 +67,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #problem: string | undefined
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
-  /** The instance works on, though nobody waits for its answer. */
+  /** The instance works on, though no client waits for its answer. */
   #isAbandoned = false
   /** What is left to do when it is done. */
   #unfinished: { readonly slot: Slot; readonly status: ReleaseStatus; readonly count: CountName } | undefined
@@ -246,7 +246,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     runtime.metrics.onEnd(this.environment.nowMs() - exchange.arrivedAtMs)
   }
 
-  /** An instance is done with a request that nobody waited for: its slot is free, and the request is not outstanding any more. */
+  /** An instance is done with an abandoned request: its slot is free, and the request is not outstanding any more. */
   onBackendFree(): void {
     const unfinished = this.#unfinished
     if (unfinished === undefined) return
@@ -331,7 +331,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       runtime.release(slot, 'unused')
       return
     }
-    // An instance that refuses streams has too much to do; to one that refuses connections nobody listens.
+    // An instance that refuses streams is busy. One that refuses connections is not listening.
     runtime.release(slot, outcome.reason === 'unprocessed' ? 'instance-busy' : 'connect-failed')
     this.#wait(RETRY_PRIORITY)
   }

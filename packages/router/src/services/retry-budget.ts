@@ -1,6 +1,6 @@
 /** Retries that a service may always have in hand: a quiet one, too, loses an instance now and then. */
 const FLOOR = 20
-/** How fast it comes back to that when nobody calls. */
+/** How fast it comes back to that without requests. */
 const FLOOR_PER_SECOND = 2
 /** What each request adds: in the long run at most one request in four is sent twice. */
 const PER_REQUEST = 0.25

@@ -323,7 +323,7 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /** From now on nobody waits here: this process ends. */
+  /** From now on no request may wait here: this process ends. */
   refuseWaiting(reason: ServiceFailure): void {
     this.#refusal = reason
     this.machine.fail(reason)

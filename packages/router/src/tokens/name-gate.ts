@@ -9,7 +9,7 @@ const NAMES_MAX = 8
  * at a time, and the next one sees its result even if watches lag.
  */
 export interface NameGate {
-  /** Tokens that were created for this host lately, by anybody. */
+  /** Tokens that were created for this host lately, by any owner. */
   readonly names: readonly string[]
   /** What is written with the token; undefined: nothing needs to be. */
   passedBy(token: string, isCreated: boolean): Write | undefined

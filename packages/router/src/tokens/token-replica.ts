@@ -39,7 +39,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       prefix: TOKEN_PREFIX,
       parse: (text, version) => {
         const record = JSON.parse(text) as TokenRecord
-        // Most changes are of tokens that nobody asks this router for before the next one.
+        // Most tokens change again before this router gets a request for them.
         let etag: string | undefined
         return {
           record,

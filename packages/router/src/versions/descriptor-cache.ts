@@ -26,7 +26,7 @@ export interface DescriptorCacheOptions {
   readonly config: ServicesConfig
   readonly tokens: TokenReplica
   readonly entitlements: Entitlements
-  /** Everybody is the same user: nobody needs to consent. */
+  /** There is only one user, so consents are unnecessary. */
   readonly isOneUser: boolean
   readonly findServiceDescription: (serviceId: string) => ServiceDescription | undefined
   readonly findOverrides: (serviceId: string) => ServiceOverrides | undefined
@@ -68,7 +68,7 @@ export class DescriptorCache {
     this.#options = options
   }
 
-  /** What a request names, before anybody knows who sent it. */
+  /** What a request names, before authentication. */
   select(head: RequestHead, headers: WaiterHeaders | undefined): Selection {
     const isCacheable =
       headers === undefined ||

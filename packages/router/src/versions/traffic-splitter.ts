@@ -29,7 +29,7 @@ export class TrafficSplitter {
     readonly split: TrafficSplit
     readonly newest: Selected
     readonly former: Selected
-    /** Counts requests that nobody is recognised by. */
+    /** Counts the requests without a sticky key. */
     readonly nextCount: () => number
   }) {
     this.#token = options.token

@@ -33,7 +33,7 @@ export function createUserNames(domain: string | undefined): (principal: string)
 }
 
 /**
- * Everybody manages and runs as themselves; administrators do everything.
+ * Users manage and run as themselves; administrators do everything.
  *
  * @param administrators principals; one without a domain is also who has this name in the trusted domain
  */

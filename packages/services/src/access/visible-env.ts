@@ -7,7 +7,7 @@ export const HIDDEN = '<hidden>'
 
 /** Whose eyes a token is seen with. */
 export interface TokenViewer {
-  /** Undefined: nobody who is known. */
+  /** Undefined if the user is unknown. */
   readonly requester: string | undefined
   readonly entitlements: Entitlements
 }

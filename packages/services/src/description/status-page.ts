@@ -4,8 +4,8 @@ import type { ServiceDefinition, ServiceDescription } from './description.ts'
 import { computeHealthCheckTarget } from './health-check-target.ts'
 
 /**
- * Of a service whose `health-check-url` nobody has chosen: `untried`: no version of its token has answered a health
- * check yet. `missing`: the application has no such page, and serves all the same.
+ * For a service with the default `health-check-url`. `untried`: no version of its token has answered a health check
+ * yet. `missing`: the application has no such page, and serves all the same.
  */
 export type StatusPage = 'untried' | 'missing'
 
@@ -71,7 +71,7 @@ export function judgeHealthStatus(
 }
 
 const UNAUTHORIZED = 401
-/** How applications answer that have no such page, or show it to nobody. */
+/** How applications answer that have no such page, or deny access to it. */
 const WITHOUT_PAGE: ReadonlySet<number> = new Set([UNAUTHORIZED, 403, 404, 405, 501])
 /** What gRPC servers answer to a request that is not gRPC. */
 const UNSUPPORTED_MEDIA_TYPE = 415

@@ -60,7 +60,7 @@ export interface Descriptor {
   readonly hasDescriptionHeaders: boolean
   /** Where run-as-user comes from: tokens, a header, the requester, or the one user of a Waiter in one-user mode. */
   readonly runAsUserSource: 'token' | 'header' | 'requester' | 'one-user'
-  /** One token, no description headers, and the token names both users: anybody permitted may start it. */
+  /** One token, no description headers, and the token names both users: any permitted user may start it. */
   readonly isPreauthorized: boolean
   readonly isAuthenticationDisabled: boolean
   /** The service gets the client's own `authorization`; otherwise Waiter's credentials take its place. */

@@ -109,7 +109,8 @@ function assemble(
         ? undefined
         : { token: down.token, owner: down.record.owner, message: down.record.maintenance!.message },
     isHttpsRedirected: metadata['https-redirect'],
-    // Never for several tokens: one of them could then inject its variables into a stranger's service, unauthenticated.
+    // Never for several tokens: one of them could then inject its variables into another user's service,
+    // unauthenticated.
     isAuthenticationDisabled: names.length === 1 && records[0]?.record.authentication === 'disabled',
     hasRawServiceId: found.some(one => one.kind === 'service'),
   }

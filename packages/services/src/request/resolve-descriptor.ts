@@ -20,7 +20,7 @@ const EVERYBODY_HIS_OWN = createSimpleEntitlements()
 export interface ResolveInput extends DiscoveryInput {
   /** The authenticated user's principal; undefined only when the tokens disable authentication. */
   readonly requester: string | undefined
-  /** True when authentication is one-user: everybody is the same person, so nobody needs to consent. */
+  /** True when authentication is one-user, which needs no consents. */
   readonly isOneUser: boolean
   /** The requester agreed that a host token without run-as-user runs as the requester. */
   readonly hasConsent?: boolean
@@ -285,7 +285,7 @@ export function redactEnv(description: Readonly<Record<string, unknown>>): Reado
   return { ...description, env: Object.keys(env) }
 }
 
-/** Who asks for a service by its id does not say that anybody still means it. */
+/** A request by service id does not show that the service is still current. */
 function rawReference({ names, hasRawServiceId }: Discovery): readonly SourceToken[] {
   return hasRawServiceId ? names.map(token => ({ token, version: '' })) : []
 }

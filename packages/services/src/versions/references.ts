@@ -28,7 +28,7 @@ export interface StalenessInput {
 
 /** A service that nothing leads to any more. */
 export interface Staleness {
-  /** When the last way to it was closed; undefined: nobody can tell, the token is gone for good. */
+  /** When its last reference ended. Undefined if that is unknown because the token was removed. */
   readonly sinceMs: Millis | undefined
   /** How long it may be wanted for fallback from then on: fallback period and stale time-out. */
   readonly keepMs: Millis

@@ -39,8 +39,8 @@ export function bucketOf(token: string, key: string): number {
 }
 
 /**
- * The bucket of the n-th request of which nobody is to be recognised. Multiples of the golden ratio fall evenly: any
- * stretch of requests is split as asked, not only many.
+ * The bucket of the n-th request without a sticky key. Multiples of the golden ratio fall evenly: any stretch of
+ * requests is split as asked, not only many.
  */
 export function bucketOfCount(count: number): number {
   const GOLDEN = 0x9e3779b1

@@ -17,7 +17,7 @@ const GRANTS_PER_TRIAL = 32
 export class LoadBuckets {
   readonly #prng: Prng
   readonly #heaps: InstanceEntry[][] = Array.from({ length: BUCKETS }, () => [])
-  /** A bit for each step that anybody stands on: the others need not be looked at. */
+  /** A bit for each step that has an instance: the others need not be looked at. */
   #used = 0
   #count = 0
   /** Sum of the steps that they stand on. */
@@ -103,7 +103,7 @@ export class LoadBuckets {
     let bucket = 0
     for (let left = this.#used; left !== 0; left &= left - 1) {
       bucket = lowestBit(left)
-      // All steps up to the limit are cold, used or not: nobody stands on those in between.
+      // All steps up to the limit are cold, used or not: those in between are empty.
       if (seen > 0 && bucket > limit) return limit
       seen += this.#heaps[bucket]!.length
       if (seen >= wanted || bucket >= limit) return bucket

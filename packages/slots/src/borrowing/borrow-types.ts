@@ -18,7 +18,7 @@ export interface SlotNeed {
   readonly serviceId: ServiceId
   /** The last grant that the borrower had seen when it wrote this; later ones have served the first of `waiting`. */
   readonly lastGrantId: number
-  /** The next ones to be served there, at most `NEED_REQUESTS_MAX`; empty: nobody waits any more. */
+  /** The next ones to be served there, at most `NEED_REQUESTS_MAX`; empty: none waits any more. */
   readonly waiting: readonly NeedingRequest[]
 }
 
@@ -26,7 +26,7 @@ export interface SlotNeed {
 export interface NeedingRequest {
   readonly ageMs: number
   readonly priority: number
-  /** Whose it is; 0: nobody's in particular. */
+  /** The request's flow. 0 is the default flow. */
   readonly flow: number
   /** Until it gives up; `Infinity`: never. */
   readonly leftMs: number
@@ -38,7 +38,10 @@ export interface SlotGrant {
   readonly grantId: number
   readonly serviceId: ServiceId
   readonly instance: BorrowedInstance
-  /** Requests that have waited longer than this may have the slot next, without going back: nobody else waits longer. */
+  /**
+   * Requests that have waited longer than this may have the slot next, without going back: no other request waits
+   * longer.
+   */
   readonly keepAgeMs: number
 }
 
@@ -53,7 +56,7 @@ export interface SlotReturn {
 /** A service of this router, as lending and borrowing need it. */
 export interface SharedService {
   readonly machine: ReservationMachine
-  /** Requests for it came here: others that have slots are worth a stream before anybody waits. */
+  /** Requests for it came here: others that have slots are worth a stream before a request waits. */
   readonly isAskedFor: boolean
   /** A slot of the machine goes to another router; says what that must know of its instance. */
   lend(slot: Slot): BorrowedInstance

@@ -14,8 +14,8 @@ export interface HashedRouter {
 }
 
 /**
- * The routers that take part in a service's distribution whether or not it is asked for there (rules H1, H2): all, if they
- * are few; else those that prefer the service most. Everybody who knows the routers comes to the same answer.
+ * The routers that take part in a service's distribution whether or not it is asked for there (rules H1, H2): all, if
+ * they are few; else those that prefer the service most. Every router that knows the others comes to the same answer.
  *
  * @param serviceHash `hashText` of the service's id
  */

@@ -17,9 +17,9 @@ export interface DealRouter {
 const RANK = { satisfied: 0, lacking: 1, empty: 2, starved: 3 } as const
 
 /**
- * Gives the slots of new instances to the routers that want them most, one by one, and touches nobody else (rules D1, D5,
- * D8): first who starves, then who has demand and no slot, then who has fewer than it demands, in proportion (each next
- * slot goes where most is demanded for each slot), and what nobody demands to all alike.
+ * Assigns the slots of new instances one by one, and moves no others (rules D1, D5, D8). Starving routers come first,
+ * then those with demand and no slot, then those with the most demand per slot. Slots beyond the demand are spread
+ * evenly.
  *
  * Costs the number of slots times the number of routers, where `distribute` weighs everything against everything.
  *

@@ -36,7 +36,7 @@ export class RouterLease {
   targetTotal = 0
   /** What it demanded lately when slots were shared out last. */
   sharedByDemand = -1
-  /** Of which instances others must let go before it has all of its target; undefined: nobody has looked. */
+  /** The instances on which others must release slots before it reaches its target. Undefined if not computed yet. */
   waitsFor: readonly InstanceId[] | undefined
   inUse: Shares = NOTHING
   ackedVersion = 0
@@ -96,7 +96,7 @@ export class RouterLease {
     return this.waitsFor === undefined || this.waitsFor.some(instanceId => freed.has(instanceId))
   }
 
-  /** @param isTrusted nobody else can have got what it believes to have; else only what it was given is its own */
+  /** @param isTrusted no other router can hold the slots that it reports; otherwise it owns only what it was given */
   applyBelief(belief: RouterBelief | undefined, isTrusted: boolean): void {
     this.isLeaving = false
     const believed = positive(belief?.slotsByInstance ?? NOTHING)

@@ -43,7 +43,7 @@ export class SlotLedger {
   #turn = 0
   #round = 0
   #isTargetStale = true
-  /** Nothing but more instances: their slots go to those who lack most, and nobody else is touched. */
+  /** Nothing but more instances: their slots go to those who lack most, and no other slots move. */
   readonly #added: LedgerInstance[] = []
   /** Targets are what demand asks for: while that stays, another look would change nothing. */
   #isAtRest = false
@@ -67,7 +67,7 @@ export class SlotLedger {
     this.#expected = expected
   }
 
-  /** Replaces the instances to share out: healthy and not draining. Others are taken away from everybody. */
+  /** Replaces the instances to share out: healthy and not draining. Others are taken away from all routers. */
   setInstances(instances: readonly LedgerInstance[]): void {
     const before = this.#instances
     this.#instances = new Map(instances.map(instance => [instance.instanceId, instance]))
@@ -161,8 +161,7 @@ export class SlotLedger {
   }
 
   /**
-   * A router is to be left out: what it has goes to the others as its requests end. While all are, nothing changes: nobody
-   * could serve instead.
+   * A router drains. Its slots go to the others as its requests end. If all routers drain, nothing changes.
    */
   routerDraining(routerId: RouterId): void {
     const lease = this.#leases.get(routerId)
@@ -189,7 +188,7 @@ export class SlotLedger {
    * while it uses more than its share.
    *
    * @param inUseByInstance its requests in flight, counted when or after it took the version on
-   * @returns false when nothing follows from it for anybody now: `rebalance`, `takeUnsubscribed` and `isReleased` answer as before
+   * @returns false when it changes nothing for now: `rebalance`, `takeUnsubscribed` and `isReleased` answer as before
    */
   ack(routerId: RouterId, version: number, inUseByInstance: Shares): boolean {
     const lease = this.#leases.get(routerId)
@@ -201,7 +200,7 @@ export class SlotLedger {
     return this.#isSendDue || lease.isLeaving || (isLess(lease.held, held) && this.#isFreedWanted())
   }
 
-  /** Does anybody wait for what was let go, or is it an instance that may be stopped now? */
+  /** Does a router wait for the released slots, or is it an instance that may be stopped now? */
   #isFreedWanted(): boolean {
     if (this.#lacking.size > 0) return true
     for (const instanceId of this.#freed) if (!this.#instances.has(instanceId)) return true
@@ -397,8 +396,8 @@ export class SlotLedger {
   }
 
   /**
-   * Slots of an instance that nobody may believe to have. While a router has not said what it believes, what others use may
-   * be on slots that it lent: nothing but a lease stays a lease. Of a fresh instance it believes nothing.
+   * The slots of an instance that no router may believe it holds. While an expected router is missing, others may use
+   * slots that it lent, so use does not become a lease. A missing router holds no slots of a fresh instance.
    */
   #spareOf({ instanceId, slots, isFresh = false }: LedgerInstance): number {
     if (this.#expected.isWaiting && !isFresh) return Number.NEGATIVE_INFINITY
@@ -415,7 +414,7 @@ export class SlotLedger {
       const instance = this.#instances.get(instanceId)
       assert(instance !== undefined, 'only instances of the ledger are shared out')
       const held = lease.held.get(instanceId) ?? 0
-      // Less than nothing is spare while a lender and its borrower both count a request: that makes nobody a lease.
+      // The spare count is negative while a lender and its borrower both count a request. That must not create a lease.
       const leased = lease.lastShares.get(instanceId) ?? 0
       const slots = Math.min(wanted, Math.max(leased, held + this.#spareOf(instance)))
       if (slots > 0) instances.push(slots === instance.slots ? instance : { ...instance, slots })

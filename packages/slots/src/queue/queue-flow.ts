@@ -2,7 +2,7 @@ import type { QueuedRequest } from './queued-request.ts'
 
 /**
  * A request of our own goes first unless one of another router has waited longer by this: a slot that need not travel
- * saves two messages. So nobody is overtaken by one that began to wait later than that.
+ * saves two messages. So no request is overtaken by one that began to wait later than that.
  */
 export const AGE_SLACK_MS = 20
 
@@ -42,7 +42,7 @@ export class QueueFlow {
   readonly foreign: RequestList = new RequestList()
   /** The round in which it may be served next. */
   round: number
-  /** Where it stands among the flows of its lane in which anybody waits; -1: nobody does. */
+  /** Its position among the waiting flows of its lane. -1 if it is empty. */
   position = -1
 
   constructor(key: number, round: number) {

@@ -11,7 +11,7 @@ const SHARED_FLOW = 0xffffffff
  */
 export class QueueLane {
   readonly priority: number
-  /** In which anybody waits. */
+  /** The flows with waiting requests. */
   readonly flows: QueueFlow[] = []
   readonly #byKey: Map<number, QueueFlow> = new Map()
   #round = 0
@@ -39,7 +39,7 @@ export class QueueLane {
     return this.#byKey.get(key)?.own.length ?? 0
   }
 
-  /** Lists the flow exactly while anybody waits in it. */
+  /** Lists the flow exactly while a request waits in it. */
   settle(flow: QueueFlow): void {
     if (flow.isEmpty === flow.position < 0) return
     if (!flow.isEmpty) {
@@ -92,7 +92,7 @@ export class QueueLane {
     }
   }
 
-  /** Flows in which nobody waits, and whose next turn has come: as good as new ones. */
+  /** Empty flows whose next turn has come: as good as new ones. */
   #forgetIdle(): void {
     for (const [key, flow] of this.#byKey) if (flow.position < 0 && flow.round <= this.#round) this.#byKey.delete(key)
   }

@@ -28,7 +28,7 @@ export abstract class QueuedRequest {
   abstract granted(slot: Slot): void
   abstract failed(failure: QueueFailure): void
 
-  /** Links of the queue that holds this request; the queue's property, nobody else's. */
+  /** Links of the queue that holds this request. Only the queue uses them. */
   readonly link: QueueLink = {
     queue: undefined,
     ticket: 0,

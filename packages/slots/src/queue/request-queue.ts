@@ -14,8 +14,8 @@ export interface Place {
 }
 
 /**
- * Everybody who waits for a slot of one service, here (_own_) and at other routers (_foreign_): bigger priorities first,
- * flows of one priority in turns, and in a flow first come, first served (rules Q1 to Q4, Q8, P3).
+ * The requests that wait for a slot of one service, here (_own_) and at other routers (_foreign_): bigger priorities
+ * first, flows of one priority in turns, and in a flow first come, first served (rules Q1 to Q4, Q8, P3).
  *
  * One lane per priority in use (almost always one), and in it doubly linked lists per flow (most often one), so joining,
  * leaving and serving cost O(1) plus a look at each flow. Deadlines are kept beside it in a heap that forgets lazily.
@@ -30,7 +30,7 @@ export class RequestQueue {
   /** Requests of other routers. */
   foreignLength = 0
 
-  /** A lower bound of the earliest deadline; `Infinity` when nobody waits. */
+  /** A lower bound of the earliest deadline; `Infinity` when the queue is empty. */
   get earliestDeadlineMs(): number {
     return this.isEmpty ? Number.POSITIVE_INFINITY : this.#deadlines.earliestMs
   }

@@ -15,7 +15,7 @@ export type StatusCheck =
   | { readonly kind: 'answered'; readonly status: number; readonly location: LocationKind }
   /** It took the question and said nothing in time: it may be busy with that very work. */
   | { readonly kind: 'unanswered' }
-  /** Nobody there, or it broke off. */
+  /** The connection failed or broke. */
   | { readonly kind: 'unreachable' }
 
 /** What to do next: ask again at that time, or give the slot back with this status. */

@@ -153,7 +153,7 @@ export class InstancePool {
     return this.#lastChoice
   }
 
-  /** Whether `observe` makes a difference; to whom it does not, nobody need tell. */
+  /** Whether `observe` has an effect. If not, callers can skip it. */
   get wantsLatency(): boolean {
     return this.#picker.observe !== undefined
   }

@@ -63,7 +63,7 @@ const QUEUE_TIMEOUT: QueueFailure = { kind: 'queue-timeout' }
  * With a free slot, `reserve` and `release` are synchronous and allocate nothing. Without one, requests wait in order;
  * whatever frees a slot serves them at once. The caller keeps one timer, set to `wakeAtMs`, which calls `expire`.
  *
- * Invariant outside of calls: while anybody waits, no slot is available.
+ * Invariant outside of calls: while a request waits, no slot is available.
  */
 export class ReservationMachine {
   readonly #pool: InstancePool
@@ -81,7 +81,7 @@ export class ReservationMachine {
   }
 
   /**
-   * Grants a slot if one is free and nobody waits for it. `undefined` otherwise: then `enqueue` says why, or waits.
+   * Grants a slot if one is free and no request waits for it. `undefined` otherwise: then `enqueue` says why, or waits.
    */
   reserve(nowMs: number): Slot | undefined {
     if (!this.#queue.isEmpty || this.#failure !== undefined) return undefined
@@ -219,8 +219,8 @@ export class ReservationMachine {
   }
 
   /**
-   * There is no leader to give slots back to: what was taken away while in use serves on, because nobody else can have got
-   * it before we acknowledged that it is not in use. Until the next `update`.
+   * There is no leader to give slots back to: what was taken away while in use serves on, because no other router can
+   * have got it before we acknowledged that it is not in use. Until the next `update`.
    */
   keepInUse(): void {
     this.#pool.keepInUse()

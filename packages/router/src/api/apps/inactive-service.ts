@@ -4,7 +4,7 @@ import type { ApiParts } from '../api-context.ts'
 
 /**
  * A service that the leader does not have, because nothing has started it yet or it was deleted, and that a router was
- * asked about (404 is for ids whose description nobody knows).
+ * asked about (404 is for ids whose description is unknown).
  */
 export async function viewInactive(parts: ApiParts, id: string): Promise<ServiceView | undefined> {
   const { descriptions, options } = parts

@@ -109,7 +109,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** Its routers will end when it has left: others are to take over before. Of a host that is away nobody answers. */
+/** Its routers end when it has left, so others must take over first. Routers of an unreachable host do not answer. */
 async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
   const leader = parts.leader()
   if (leader === undefined) return

@@ -145,7 +145,7 @@ function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: A
       const { clientFacts } = pipeline()
       const headers: Record<string, string> = {}
       head.forEach((name, value) => {
-        // A credential must not come back in a page that anybody may embed.
+        // A credential must not come back in a page that any site may embed.
         if (!/^(?:authorization|proxy-authorization|x-waiter-authorization|cookie)$/i.test(name))
           headers[name.toLowerCase()] = value
       })

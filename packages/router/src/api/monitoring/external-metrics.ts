@@ -107,7 +107,7 @@ function timeOf(value: unknown, field: string): number {
   throw badRequest(`Invalid '${field}' field. Must be ISO-8601 time.`)
 }
 
-/** The wire carries 32 bits; nobody serves more at once. */
+/** The wire carries 32 bits; no instance serves more at once. */
 const COUNT_MAX = 2 ** 32 - 1
 
 function countOf(value: unknown, field: string): number {

@@ -78,7 +78,7 @@ export class OpenIdLogin {
   }
 
   /**
-   * Makes the way to the login page of "nobody knows who you are", where that is of use.
+   * Turns a refusal for missing authentication into a redirect to the login page, where that helps.
    *
    * @param returnTo path and query to go on with; default: those of the request
    */

@@ -9,7 +9,7 @@ export type TokenAlgorithm = 'EdDSA' | 'ES256' | 'RS256'
 /** A real provider has only a handful. */
 const KEYS_MAX = 100
 const KEY_ID_CHARS_MAX = 256
-/** An unknown key id asks for the keys anew, at most this often: anybody can invent ids. */
+/** An unknown key id asks for the keys again, at most this often: any client can invent ids. */
 const REFETCH_MS_MIN = 10_000
 /** After a failure they are asked for again after this, doubled with each further one. */
 const RETRY_MS_MIN = 1_000

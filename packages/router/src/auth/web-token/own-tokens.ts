@@ -56,13 +56,13 @@ export class OwnTokens {
   async #verify(authorization: string, token: string, audience: readonly string[]): Promise<boolean> {
     const verdict = await this.#options.verify(token, { audience, mayBeScoped: true })
     const isOurs = verdict.ok || verdict.error.isForNow === true
-    // Without its key nobody can tell: the next request asks again.
+    // Without its key this cannot be decided. The next request tries again.
     const isSettled = verdict.ok || !isOurs
     if (isSettled && authorization.length <= REMEMBERED_CHARS_MAX) this.#remembered.set(authorization, isOurs)
     return isOurs
   }
 
-  /** The hosts of ours that it says it is for; none for a token of anybody else. */
+  /** The hosts of ours that it says it is for; none for a token of another issuer. */
   #audiencesOf(token: string, host: string): readonly string[] {
     const { isIssuer, isServedHost } = this.#options
     let claims: JWTPayload
