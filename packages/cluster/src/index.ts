@@ -6,6 +6,7 @@
  * - `leading/`: what runs while this node leads, and how a host is emptied before it stops.
  * - `host/`: what a host keeps of this on its disk; for the launcher (`@waiter/cluster/host`).
  */
+export { stampAddress } from './decide/address-book.ts'
 export { MembershipRequests } from './group/membership-requests.ts'
 export { Announcer } from './group/announcer.ts'
 export { keepMembers } from './group/keep-members.ts'

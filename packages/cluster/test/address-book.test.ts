@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import type { MemberAddress } from '@waiter/control'
 import t from 'tap'
-import { AddressBook } from '../src/decide/address-book.ts'
+import { AddressBook, stampAddress } from '../src/decide/address-book.ts'
 import { AddressFile } from '../src/host/address-file.ts'
 
 function member(id: number, sinceMs: number, grpc = `host-${sinceMs}:9190`): MemberAddress {
@@ -29,4 +29,9 @@ t.test('the file merges by the same rule, and keeps list and version over a rest
   const reopened = new AddressFile(path, silentLogger)
   t.notOk(reopened.take([], 5))
   t.same(reopened.all, [member(1, 10), member(2, 11), member(3, 1)])
+})
+
+t.test('a new address is later than the known one, even if the clock was set back', async t => {
+  t.equal(stampAddress(member(1, 0), [member(1, 100)], 200).sinceMs, 200)
+  t.equal(stampAddress(member(1, 0), [member(1, 100)], 50).sinceMs, 101)
 })

@@ -4,6 +4,9 @@ import type { Bind } from './process/messages.ts'
 
 const PRIVILEGED_PORTS_END = 1_024
 
+/** The setting that chooses the port for HTTPS. */
+export const SECURE_PORT_OPTION = 'server-options.ssl-port'
+
 /**
  * Listens, or explains why that fails and how to fix it.
  *

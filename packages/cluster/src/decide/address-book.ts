@@ -45,3 +45,13 @@ export class AddressBook {
     return [...ids].sort((a, b) => a - b).flatMap(id => this.get(id) ?? [])
   }
 }
+
+/** Dates a member's new address so that it wins over the known one, even if the clock was set back. */
+export function stampAddress(
+  address: Omit<MemberAddress, 'sinceMs'>,
+  known: readonly MemberAddress[],
+  wallMs: number,
+): MemberAddress {
+  const before = known.find(({ id }) => id === address.id)?.sinceMs ?? 0
+  return { ...address, sinceMs: Math.max(wallMs, before + 1) }
+}

@@ -1,17 +1,16 @@
 import type { Logger } from '@waiter/base'
-import { MembershipRequests, Announcer, type RaftMember } from '@waiter/cluster'
+import { Announcer, MembershipRequests, type RaftMember, stampAddress } from '@waiter/cluster'
 import type { ClusterCalls, ClusterNode, MemberAddress, MembersView } from '@waiter/control'
 import { callerOf } from '../cluster-access.ts'
 import type { ControlStart } from '../process/messages.ts'
 import type { ParentLink } from '../process/run-child.ts'
 
-/** This member, as the others are to know it. A clock that was set back must not make its address look old. */
+/** The address that this member announces. */
 export function selfOf(
   { nodeId, host, raft, known }: ControlStart,
   where: { readonly grpc: string; readonly raft: string },
 ): MemberAddress {
-  const before = known.find(({ id }) => id === raft.id)?.sinceMs ?? 0
-  return { id: raft.id, nodeId, hostId: host.hostId, ...where, sinceMs: Math.max(Date.now(), before + 1) }
+  return stampAddress({ id: raft.id, nodeId, hostId: host.hostId, ...where }, known, Date.now())
 }
 
 /** What other nodes may call of it. */

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
-import { requireFreePort } from '../listening.ts'
+import { requireFreePort, SECURE_PORT_OPTION } from '../listening.ts'
 import type {
   Bind,
   ChildNews,
@@ -12,8 +12,6 @@ import type {
 import { SupervisedChild } from '../process/supervised-child.ts'
 
 const TICKET_SECRET_BYTES = 32
-/** How to choose another port for HTTPS. */
-export const SECURE_PORT_OPTION = 'server-options.ssl-port'
 
 /** Where the routers of a node serve. */
 export interface RouterAddresses {

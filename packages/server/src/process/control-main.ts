@@ -22,53 +22,27 @@ import {
   type HostState,
   KeyValueServiceService,
   Leader,
-  type LeaderSettings,
   type NodeAuth,
   notLeader,
   onlyControl,
   type RpcServer,
   type RpcService,
-  type SuccessionSettings,
   startRpcServer,
   systemClock,
 } from '@waiter/control'
-import {
-  DEFAULT_BROKEN_SERVICE,
-  DEFAULT_SCALE_LIMITS,
-  DEFAULT_TAKEOVER,
-  type ScalingPolicy,
-  waiterPolicy,
-} from '@waiter/scaling'
-import {
-  type ContactLimits,
-  type HostCapacity,
-  type HostScheduler,
-  readMachineSize,
-  STOP_GRACE_MS_MIN,
-} from '@waiter/schedulers'
-import { DEFAULT_JUDGE } from '@waiter/services'
+import { type ScalingPolicy, waiterPolicy } from '@waiter/scaling'
+import { type HostCapacity, type HostScheduler, readMachineSize, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import type { KeyValueStore } from '@waiter/store'
-import type { Settings } from '../config/schema.ts'
+import { toContactLimits, toLeaderSettings } from '../config/leader-settings.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { asClusterNode, followMembers, selfOf } from '../control/group-node.ts'
 import { openHostScheduler } from '../control/open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from '../control/open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from '../control/open-token-store.ts'
-import { instanceNetworkOf } from '../host.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { VERSION } from '../version.ts'
 import type { Bind, ControlStart } from './messages.ts'
 import { runChild } from './run-child.ts'
-
-/** Routers attach to a new leader within a second; until then nothing that runs is judged superfluous. */
-const SETTLE_MS = 5_000
-/** A new version is compared with the one before it for ten minutes; that one keeps its size for the first of them. */
-const SUCCESSION: SuccessionSettings = {
-  takeover: DEFAULT_TAKEOVER,
-  judge: DEFAULT_JUDGE,
-  probationMs: 600_000,
-  holdMs: 60_000,
-}
 
 /** What runs while this node leads. */
 interface LeaderReign extends Reign {
@@ -255,7 +229,7 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     ownStore,
     services: toServicesConfig(settings),
     policy: waiterPolicy as ScalingPolicy,
-    settings: toLeaderSettings(message),
+    settings: toLeaderSettings(settings, message.host),
     clock: systemClock,
     log,
   })
@@ -311,35 +285,5 @@ async function serve(
     if (!(error instanceof WaiterError) || bind.isFixed === true) throw error
     log.warn({ err: error, port: bind.port }, 'the former port is taken; another one is used')
     return await startRpcServer({ ...bind, port: 0 }, services, auth)
-  }
-}
-
-function toContactLimits({ 'scheduler-config': { hosts } }: Settings): ContactLimits {
-  return { lostAfterMs: hosts['lost-after-ms'], givenUpAfterMs: hosts['given-up-after-ms'] }
-}
-
-function toLeaderSettings({ settings, host }: ControlStart): LeaderSettings {
-  const { scaling } = settings
-  // On one machine instances pretend to run on several hosts; where there are others, each says where it is.
-  const minHosts = instanceNetworkOf(host).network === undefined ? undefined : 1
-  return {
-    decisionFloorMs: scaling['decision-floor-ms'],
-    decisionIntervalMs: scaling['autoscaler-interval-ms'],
-    routerDeadAfterMs: scaling['router-dead-after-ms'],
-    drainTimeoutMs: scaling['drain-timeout-ms'],
-    settleMs: SETTLE_MS,
-    killGraceMsMin: STOP_GRACE_MS_MIN,
-    suspectAfterFailures: settings['ejection-config']['expiry-threshold'],
-    deploymentError: {
-      minFailedInstances: settings['deployment-error-config']['min-failed-instances'],
-      minHosts: minHosts ?? settings['deployment-error-config']['min-hosts'],
-    },
-    brokenService: { ...DEFAULT_BROKEN_SERVICE, ...(minHosts === undefined ? {} : { minHosts }) },
-    succession: SUCCESSION,
-    limits: {
-      ...DEFAULT_SCALE_LIMITS,
-      quantumCpus: scaling['quanta-constraints'].cpus,
-      quantumMemMb: scaling['quanta-constraints'].mem,
-    },
   }
 }

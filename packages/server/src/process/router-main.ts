@@ -17,14 +17,13 @@ import {
   startRpcServer,
 } from '@waiter/control'
 import { type Certificates, createProxyServer, renderHeader } from '@waiter/proxy'
-import { AccessLog, LogFile, type Router, type RouterGossipSettings, startRouter } from '@waiter/router'
-import { DEFAULT_EJECTION, type EjectionConfig } from '@waiter/slots'
+import { AccessLog, LogFile, type Router, startRouter } from '@waiter/router'
 import { toEntitlements } from '../config/administrators.ts'
+import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
 import { isLoopback } from '../host.ts'
-import { listenOrExplain } from '../listening.ts'
+import { listenOrExplain, SECURE_PORT_OPTION } from '../listening.ts'
 import { openNodeAuth } from '../node-security.ts'
-import { SECURE_PORT_OPTION } from '../launcher/router-workers.ts'
 import { createPasswordFor } from '../service-password.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
@@ -139,24 +138,6 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
       directory.close()
       calls.close()
     },
-  }
-}
-
-function toGossip({ 'gossip-config': config }: RouterStart['settings']): RouterGossipSettings | undefined {
-  if (!config.enabled) return undefined
-  return {
-    loadIntervalMs: config['load-interval-ms'],
-    loadServicesMax: config['load-services-max'],
-    sharesEjections: config['share-ejections'],
-  }
-}
-
-function toEjection({ 'ejection-config': config }: RouterStart['settings']): EjectionConfig {
-  return {
-    ...DEFAULT_EJECTION,
-    baseMs: config['eject-backoff-base-time-ms'],
-    maxMs: config['max-eject-time-ms'],
-    suspectAfterFailures: config['expiry-threshold'],
   }
 }
 

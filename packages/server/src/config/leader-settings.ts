@@ -1,0 +1,49 @@
+import type { LeaderSettings, SuccessionSettings } from '@waiter/control'
+import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
+import { type ContactLimits, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
+import { DEFAULT_JUDGE } from '@waiter/services'
+import type { HostContext } from '../process/messages.ts'
+import type { Settings } from './schema.ts'
+import { instanceNetworkOf } from '../host.ts'
+
+/** Routers attach to a new leader within a second; until then nothing that runs is judged superfluous. */
+const SETTLE_MS = 5_000
+/** A new version is compared with the one before it for ten minutes; that one keeps its size for the first of them. */
+const SUCCESSION: SuccessionSettings = {
+  takeover: DEFAULT_TAKEOVER,
+  judge: DEFAULT_JUDGE,
+  probationMs: 600_000,
+  holdMs: 60_000,
+}
+
+/** When the leader counts a silent host as lost, and as dead. */
+export function toContactLimits({ 'scheduler-config': { hosts } }: Settings): ContactLimits {
+  return { lostAfterMs: hosts['lost-after-ms'], givenUpAfterMs: hosts['given-up-after-ms'] }
+}
+
+/** The leader's part of the configuration. */
+export function toLeaderSettings(settings: Settings, host: HostContext): LeaderSettings {
+  const { scaling } = settings
+  // On one machine instances pretend to run on several hosts; where there are others, each says where it is.
+  const minHosts = instanceNetworkOf(host).network === undefined ? undefined : 1
+  return {
+    decisionFloorMs: scaling['decision-floor-ms'],
+    decisionIntervalMs: scaling['autoscaler-interval-ms'],
+    routerDeadAfterMs: scaling['router-dead-after-ms'],
+    drainTimeoutMs: scaling['drain-timeout-ms'],
+    settleMs: SETTLE_MS,
+    killGraceMsMin: STOP_GRACE_MS_MIN,
+    suspectAfterFailures: settings['ejection-config']['expiry-threshold'],
+    deploymentError: {
+      minFailedInstances: settings['deployment-error-config']['min-failed-instances'],
+      minHosts: minHosts ?? settings['deployment-error-config']['min-hosts'],
+    },
+    brokenService: { ...DEFAULT_BROKEN_SERVICE, ...(minHosts === undefined ? {} : { minHosts }) },
+    succession: SUCCESSION,
+    limits: {
+      ...DEFAULT_SCALE_LIMITS,
+      quantumCpus: scaling['quanta-constraints'].cpus,
+      quantumMemMb: scaling['quanta-constraints'].mem,
+    },
+  }
+}
