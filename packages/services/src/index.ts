@@ -7,9 +7,14 @@
  * outside is `unknown` or a header until it has been validated here, and nowhere else. Nothing here stores, logs, waits
  * or authenticates, and nothing decides which instance answers.
  *
- * Reading order: `parameters`, `validate-description`, `effective-description`, `service-id`; then
- * `discover-service` → `resolve-descriptor` → `authorize-request` for a request, and `token-body` → `token-post` for a
- * token write. The rules are numbered in SPEC.md.
+ * - `description/`: parameters, validation, defaults and the service id. Start with `parameters.ts`.
+ * - `request/`: which service a request names (`discover-service`, then `resolve-descriptor`).
+ * - `tokens/`: reading and writing tokens (`token-body`, then `token-post`).
+ * - `access/`: permissions, logins, consents and CORS.
+ * - `versions/`: which version of a token serves, and when one is bad or stale.
+ * - `values/`: JSON, times, patterns and checks of single values.
+ *
+ * The rules are numbered in SPEC.md.
  */
 export {
   type AuthCookie,

@@ -13,6 +13,8 @@
  * Between routers, a `SlotLender` lends slots and a `SlotBorrower` borrows them for waiting requests. So all routers
  * together behave like one queue.
  *
+ * The leader uses `ledger/`. Routers use `reservation/` with its `queue/` and `balancing/`, and `borrowing/`.
+ *
  * Not here: how many instances there are (`@waiter/scaling`), how messages travel.
  *
  * Rules are numbered in SPEC.md.
