@@ -45,7 +45,10 @@ t.teardown(async () => {
 const port = Number(new URL(waiter.nodes[0]?.https ?? '').port)
 const send = (host: string, path: string, headers: Record<string, string> = {}, body?: string): Promise<TestResponse> =>
   request({
-    ...{ port, tls: true, path, method: body === undefined ? 'GET' : 'POST' },
+    port,
+    tls: true,
+    path,
+    method: body === undefined ? 'GET' : 'POST',
     headers: { host, ...headers },
     ...(body === undefined ? {} : { body }),
     signal: AbortSignal.timeout(60_000),

@@ -26,7 +26,10 @@ const waiter = await startWaiter({
 t.teardown(() => waiter.stop())
 
 const hers = helloService('hers', {
-  ...{ 'run-as-user': 'alice', 'permitted-user': 'alice', editor: 'carol', env: { PASSWORD: SECRET } },
+  'run-as-user': 'alice',
+  'permitted-user': 'alice',
+  editor: 'carol',
+  env: { PASSWORD: SECRET },
 })
 const post = (token: string, body: Readonly<Record<string, unknown>>): Promise<TestResponse> =>
   waiter.request({ method: 'POST', path: `/token?token=${token}`, headers: as('alice'), body: JSON.stringify(body) })
@@ -57,7 +60,8 @@ const operations: readonly Operation[] = Object.entries<Record<string, { 'x-perm
   document.paths,
 ).flatMap(([pattern, methods]) =>
   Object.entries(methods).map(([method, about]) => ({
-    ...{ method: method.toUpperCase(), pattern },
+    method: method.toUpperCase(),
+    pattern,
     permission: about['x-permission'],
   })),
 )
@@ -81,7 +85,11 @@ const BODIES: Readonly<Record<string, unknown>> = {
   },
 }
 const PARTS: Readonly<Record<string, string>> = {
-  ...{ id: serviceId, 'service-id': serviceId, iid: instance.id, 'goal-state': 'exist', path: 'x' },
+  id: serviceId,
+  'service-id': serviceId,
+  iid: instance.id,
+  'goal-state': 'exist',
+  path: 'x',
 }
 /** About the caller himself, or a host's own pages. Asynchronous requests need an address that only its client has. */
 const IS_OF_NOBODY = /^\/(?:waiter-(?:auth|consent|interstitial|async)|\.well-known|oidc)/

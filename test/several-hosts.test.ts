@@ -49,7 +49,8 @@ t.test('three hosts become one cluster, lose the leading one, go on, and have it
   for (const waiter of others) await waiter.kill9()
   const refused = await eventually(async () => {
     const answer = await router.request({
-      ...{ method: 'POST', path: '/token?token=refused' },
+      method: 'POST',
+      path: '/token?token=refused',
       headers: { 'content-type': 'application/json', accept: 'application/json' },
       body: JSON.stringify(helloService('refused')),
     })

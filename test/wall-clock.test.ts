@@ -44,7 +44,9 @@ t.test('a wall clock that is set, back and ahead, changes nothing', async t => {
       t.ok(Math.abs(Date.parse(timestamp) - Date.now() - clockMs) < HOUR_MS / 2, 'all that is shown follows it')
       for (const port of waiter.ports) {
         const answer = await waiter.request({
-          ...{ port, method: 'POST', path: `/token?token=written${id}-${port}` },
+          port,
+          method: 'POST',
+          path: `/token?token=written${id}-${port}`,
           headers: { 'content-type': 'application/json' },
           body: JSON.stringify(helloService('written')),
         })

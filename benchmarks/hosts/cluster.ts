@@ -78,7 +78,10 @@ export class Cluster {
 
   writeOnce(host: number, token: string): Promise<TestResponse> {
     return request({
-      ...{ host: this.#hosts.address(host), port: HTTP_PORT, method: 'POST', path: `/token?token=${token}` },
+      host: this.#hosts.address(host),
+      port: HTTP_PORT,
+      method: 'POST',
+      path: `/token?token=${token}`,
       headers: { 'content-type': 'application/json', accept: 'application/json' },
       body: JSON.stringify({ cmd: 'true', cpus: 1, mem: 64, version: '1' }),
       signal: AbortSignal.timeout(START_MS_MAX),

@@ -63,7 +63,8 @@ async function cutOff(): Promise<Record<string, unknown>> {
   await cluster.write(leader, 'after-heal')
   const writeCode = JSON.parse(refused.text)['waiter-error']?.details?.code
   return {
-    ...{ writableAfterCutMs, caughtUpAfterHealMs },
+    writableAfterCutMs,
+    caughtUpAfterHealMs,
     cutOff: { write: refused.status, writeCode, read: read.status },
   }
 }

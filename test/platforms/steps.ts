@@ -114,7 +114,10 @@ export class Steps implements Record<StepName, (client: ScenarioClient) => Promi
   /** Writes a version of the token, and returns the id of its service. */
   async #deploy({ waiter }: ScenarioClient, version: string, changes: Description = {}): Promise<string> {
     const description = describeService(backendCommand({ VERSION: version }), {
-      ...{ name: TOKEN, version, cpus: 0.01, mem: 32 },
+      name: TOKEN,
+      version,
+      cpus: 0.01,
+      mem: 32,
       'max-instances': this.#options.instances,
       'grace-period-secs': 120,
       'scale-up-factor': 0.99,

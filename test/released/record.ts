@@ -30,7 +30,9 @@ const PROGRAMS = [
 const SERVER: Description = {
   cmd: 'python3 -m http.server $PORT0',
   'health-check-url': '/',
-  ...{ cpus: 0.1, mem: 128, version: '1' },
+  cpus: 0.1,
+  mem: 128,
+  version: '1',
 }
 
 if (process.argv[2] !== RELEASED) {
@@ -96,7 +98,11 @@ async function writeTokens(waiter: StartedWaiter): Promise<void> {
   const corsRules = [{ 'origin-regex': 'https://pay\\.example', 'target-path-regex': '/paid', methods: ['POST'] }]
   await postToken(waiter, 'shop', { ...shop, version: '3', 'max-instances': 3, 'cors-rules': corsRules })
   await postToken(waiter, 'www.shop.example', {
-    ...{ ...SERVER, name: 'www', 'run-as-user': RECORDED_USER, 'permitted-user': '*', authentication: 'disabled' },
+    ...SERVER,
+    name: 'www',
+    'run-as-user': RECORDED_USER,
+    'permitted-user': '*',
+    authentication: 'disabled',
     'https-redirect': true,
   })
   await postToken(waiter, 'closed', { ...SERVER, name: 'closed', maintenance: { message: 'Back at noon.' } })

@@ -10,7 +10,12 @@ const OPTED_OUT = { metadata: { [OPT_OUT]: 'true' } }
 /** A token that was written by `alice` in cluster `a` at second `time`. */
 function copy(time: number, changes: Record<string, unknown> = {}): Reading {
   const body: Json = {
-    ...{ cmd: 'x', owner: 'alice', cluster: 'a', root: 'a', 'last-update-user': 'alice', previous: {} },
+    cmd: 'x',
+    owner: 'alice',
+    cluster: 'a',
+    root: 'a',
+    'last-update-user': 'alice',
+    previous: {},
     'last-update-time': new Date(time * 1_000).toISOString(),
     ...changes,
   }

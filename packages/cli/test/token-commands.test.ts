@@ -22,8 +22,14 @@ t.test('create and update by flags', async t => {
   t.match(created, { code: 0, stdout: /^Successfully created made in http/ })
   t.match(created.stderr, /made cannot run yet: cmd is missing\..*\n {2}waiter update made --cmd 'COMMAND'\n$/)
   t.match(await tokenOf('made'), {
-    ...{ cpus: 0.1, mem: 128, version: '1', name: 'made', 'min-instances': 2, 'https-redirect': false },
-    ...{ env: { COLOUR: 'red' }, metadata: { a: '7' } },
+    cpus: 0.1,
+    mem: 128,
+    version: '1',
+    name: 'made',
+    'min-instances': 2,
+    'https-redirect': false,
+    env: { COLOUR: 'red' },
+    metadata: { a: '7' },
   })
   t.match(await run(['create', 'made', ...flags, '--https-redirect', 'false', '--metadata.a=7', '-n', 'made']), {
     code: 0,
@@ -126,7 +132,12 @@ t.test('create and update by file', async t => {
 t.test('init writes a file that create and apply take', async t => {
   t.match(await run(['init', '--cpus', '0.5', '--name', 'begun', '--env.A', 'b']), { code: 0, stdout: /token\.json/ })
   t.match(JSON.parse(readFileSync(join(directory, 'token.json'), 'utf8')), {
-    ...{ name: 'begun', cpus: 0.5, mem: 2048, 'concurrency-level': 120, 'permitted-user': '*', env: { A: 'b' } },
+    name: 'begun',
+    cpus: 0.5,
+    mem: 2048,
+    'concurrency-level': 120,
+    'permitted-user': '*',
+    env: { A: 'b' },
   })
   t.match(await run(['init']), { code: 1, stderr: /There is already a file token\.json/ })
   t.match(await run(['init', '--force', '--yaml', '-F', 'token.json']), { code: 0 })

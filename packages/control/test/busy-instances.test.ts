@@ -29,8 +29,15 @@ function setUp() {
     service.loads.set(
       routerId,
       {
-        ...{ serviceId: 's', outstanding: 1, waiting: 0, total: 1, lastRequestMs: 0, finished: 0, failed: 0 },
-        ...{ latencyCounts: [], slowestSuccessMs },
+        serviceId: 's',
+        outstanding: 1,
+        waiting: 0,
+        total: 1,
+        lastRequestMs: 0,
+        finished: 0,
+        failed: 0,
+        latencyCounts: [],
+        slowestSuccessMs,
         instances: [{ instanceId: 's.1', inUse, consecutiveFailures: 0, unansweredMs }],
       },
       { nowMs: () => nowMs, wallMs: () => nowMs },

@@ -135,7 +135,12 @@ t.test('control nodes say where the others are; the latest list counts, beside w
   })
   t.teardown(() => directory.close())
   const member = ({ server }: { server: RpcServer }, id: number) => ({
-    ...{ id, nodeId: `node-${id}`, hostId: 'h', grpc: server.address, raft: '', sinceMs: 1 },
+    id,
+    nodeId: `node-${id}`,
+    hostId: 'h',
+    grpc: server.address,
+    raft: '',
+    sinceMs: 1,
   })
   one.control.say({ members: [member(one, 1), member(two, 2)], membersVersion: 7 })
   two.control.say({ term: 3, leaderId: 'node-2', address: two.server.address })

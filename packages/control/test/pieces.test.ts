@@ -68,7 +68,13 @@ function assign(joinsPieces: boolean): Assignment[] {
     return { leases: { definition, leases: [], summary }, version: 1 }
   }
   const session = new RouterSession({
-    ...{ routerId: 'r1', nodeId: 'n', worker: 1, httpUrl: 'http://r1', peerAddress: '', gossipAddress: '', term: 1 },
+    routerId: 'r1',
+    nodeId: 'n',
+    worker: 1,
+    httpUrl: 'http://r1',
+    peerAddress: '',
+    gossipAddress: '',
+    term: 1,
     joinsPieces,
     source: { leasesFor, peersOf: () => [{ routerId: 'r2', address: 'a:2', gossipAddress: '' }], awaitedRouterIds: [] },
     stream: {

@@ -183,8 +183,16 @@ t.test('a router that talks nonsense loses its stream, and the leader goes on', 
     message: {
       $case: 'hello',
       value: {
-        ...{ routerId: 'x', nodeId: 'x', worker: 1, httpUrl: '', beliefs: [] },
-        ...{ peerAddress: '', gossipAddress: '', hostId: '', startId: '', relatedRouterIds: [] },
+        routerId: 'x',
+        nodeId: 'x',
+        worker: 1,
+        httpUrl: '',
+        beliefs: [],
+        peerAddress: '',
+        gossipAddress: '',
+        hostId: '',
+        startId: '',
+        relatedRouterIds: [],
       },
     },
   })

@@ -380,7 +380,11 @@ const restartedAlone = (rules = RULES): TestNode => {
   )
 }
 const vote = (type: 'MsgPreVoteResp' | 'MsgVoteResp', from: number, term: number, reject: boolean): Message => ({
-  ...{ type, from, to: 1, term, reject },
+  type,
+  from,
+  to: 1,
+  term,
+  reject,
 })
 
 t.test('E11 who was alone before its log goes on to others is not elected without them', async t => {

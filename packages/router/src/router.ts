@@ -83,18 +83,25 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     findWithdrawals: token => withdrawals.find(token),
     entitlements: options.entitlements,
     references,
-    ...{ leader: () => link, clocks: systemClocks },
+    leader: () => link,
+    clocks: systemClocks,
   })
   const asyncRequests = createAsyncRequests(options)
   const descriptions = new KnownDescriptions({ ...options, table, leader: () => link })
   const measures = {
-    ...{ options, table, tokens, gossip, metrics: new RouterMetrics(performance.now()) },
+    options,
+    table,
+    tokens,
+    gossip,
+    metrics: new RouterMetrics(performance.now()),
     stats: () => proxy?.stats(),
     leader: () => link,
   }
   const api = createApi({
     ...measures,
-    ...{ descriptions, drain, withdrawals },
+    descriptions,
+    drain,
+    withdrawals,
     tokenService: new TokenService({ ...options, replica: tokens }),
     overrides: new OverrideService({ ...options, mirror: overrides }),
     suspensions: new SuspensionService({ ...options, mirror: suspensions }),
@@ -115,10 +122,17 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   const following = mirrors.map(mirror => mirror.run())
   await Promise.all(mirrors.map(mirror => mirror.ready))
   return {
-    ...{ table, exchange, gossip },
+    table,
+    exchange,
+    gossip,
     measure: () => measureForPrometheus(measures, performance.now()),
     answer: createAnswers({
-      ...{ nodeId: options.nodeId, table, drain, gossip, asyncRequests, findDescription: id => descriptions.find(id) },
+      nodeId: options.nodeId,
+      table,
+      drain,
+      gossip,
+      asyncRequests,
+      findDescription: id => descriptions.find(id),
       refresh: id => refresh(options.store, { overrides, suspensions }, id),
     }),
     listen: async listenOptions => (await server.listen(listenOptions)).port,

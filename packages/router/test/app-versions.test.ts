@@ -95,8 +95,14 @@ t.test('requests that an older version serves are counted at both', async t => {
   if (runtime === undefined) throw new Error('no service is known')
   const { definition } = runtime
   const lease = {
-    ...{ instanceId: `${definition.id}.1`, host: '127.0.0.1', port: (backend.address() as AddressInfo).port },
-    ...{ extraPorts: [], slots: 1, startedAtMs: 1, expired: false, logDirectory: '/data' },
+    instanceId: `${definition.id}.1`,
+    host: '127.0.0.1',
+    port: (backend.address() as AddressInfo).port,
+    extraPorts: [],
+    slots: 1,
+    startedAtMs: 1,
+    expired: false,
+    logDirectory: '/data',
   }
   const { summary } = exampleView(definition.id)
   router.table.applyAssignment({ isFull: true, upserts: [{ definition, leases: [lease], summary }], removals: [] })

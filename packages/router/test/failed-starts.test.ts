@@ -37,7 +37,9 @@ async function start(
       close: async () => undefined,
     },
     nowMs: () => performance.now(),
-    ...{ requestHeaders: [], responseHeaders: [], omittedFields: [] },
+    requestHeaders: [],
+    responseHeaders: [],
+    omittedFields: [],
   })
   const router = await startTestRouter(t, { authentication, entitlements: createSimpleEntitlements(), accessLog })
   const token = { cmd: 'serve', cpus: 1, mem: 1, version: '1', 'run-as-user': 'alice', 'permitted-user': '*' }

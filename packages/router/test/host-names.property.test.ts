@@ -49,7 +49,10 @@ class RouterOfNames {
     this.replica = new TokenReplica(store, silentLogger)
     this.tokens = new TokenService({ store, replica: this.replica, services, entitlements })
     this.#cache = new DescriptorCache({
-      ...{ config: services, tokens: this.replica, entitlements, isOneUser: false },
+      config: services,
+      tokens: this.replica,
+      entitlements,
+      isOneUser: false,
       versions: createVersions(entitlements).versions,
       findOverrides: () => undefined,
       findServiceDescription: () => undefined,
@@ -69,7 +72,12 @@ class RouterOfNames {
 }
 
 const describe = (owner: string, version: string) => ({
-  ...{ cmd: 'serve', cpus: 1, mem: 1, version, 'run-as-user': owner, 'permitted-user': '*' },
+  cmd: 'serve',
+  cpus: 1,
+  mem: 1,
+  version,
+  'run-as-user': owner,
+  'permitted-user': '*',
 })
 
 /** Tokens from before names were refused: several owners may have one. */
@@ -79,7 +87,11 @@ async function addFormerTokens(store: KeyValueStore, below: (bound: number) => n
     const owner = USERS[below(USERS.length)]!
     const record: TokenRecord = {
       ...describe(owner, `former-${name}`),
-      ...{ owner, cluster: 'waiter', root: 'waiter', 'last-update-time': 1, 'last-update-user': owner },
+      owner,
+      cluster: 'waiter',
+      root: 'waiter',
+      'last-update-time': 1,
+      'last-update-user': owner,
     }
     await store.compareAndSet(TOKEN_PREFIX + name, 0, JSON.stringify(record))
   }

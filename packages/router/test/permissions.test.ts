@@ -24,8 +24,14 @@ const USERS: Readonly<Record<Exclude<Role, 'stranger'>, string>> = {
   administrator: 'root',
 }
 const TOKEN = {
-  ...{ cmd: 'serve', cpus: 1, mem: 1, version: '1', editor: 'eve', env: { PASSWORD: SECRET } },
-  ...{ 'run-as-user': 'alice', 'permitted-user': 'pat' },
+  cmd: 'serve',
+  cpus: 1,
+  mem: 1,
+  version: '1',
+  editor: 'eve',
+  env: { PASSWORD: SECRET },
+  'run-as-user': 'alice',
+  'permitted-user': 'pat',
 }
 
 type Probe = { readonly method?: string; readonly path: string; readonly headers?: Readonly<Record<string, string>> }
@@ -63,7 +69,9 @@ interface Way {
 async function start(t: Test, { authenticator, identityProvider, as }: Way): Promise<StartedRouter> {
   const router = await startTestRouter(t, {
     authentication: {
-      ...{ authenticator, identityProvider, clusterName: 'waiter' },
+      authenticator,
+      identityProvider,
+      clusterName: 'waiter',
       secrets: ['a secret of this test'],
       cookie: { maxAgeSecs: 60, sameSite: 'lax' },
     },

@@ -20,16 +20,19 @@ const supportInfo: readonly SupportInfo[] = [
 
 t.test('links are filled in with what the error says, and shown for the errors that they are for', async t => {
   const context = {
-    ...{
-      cid: 'a b&c',
-      method: 'get',
-      host: 'h',
-      path: '/',
-      query: null,
-      accept: 'application/json',
-      contentType: undefined,
-    },
-    ...{ principal: null, serviceId: null, instanceId: null, supportInfo, timestamp: new Date(0), own: [] },
+    cid: 'a b&c',
+    method: 'get',
+    host: 'h',
+    path: '/',
+    query: null,
+    accept: 'application/json',
+    contentType: undefined,
+    principal: null,
+    serviceId: null,
+    instanceId: null,
+    supportInfo,
+    timestamp: new Date(0),
+    own: [],
   }
   const linksOf = (errorClass?: string): { label: string; link: { value: string } }[] =>
     JSON.parse(

@@ -140,7 +140,12 @@ t.test('what is done to a token, and how that is said', async t => {
   t.same(result(edited), [200, 'token-updated', 'Successfully updated app'], 'by its editor')
   const read = await ask({ method: 'GET', path: '/token?token=app&include=metadata' })
   t.match(JSON.parse(read.text), {
-    ...{ cluster: 'waiter', root: 'waiter', owner: 'alice', editor: 'bob', 'last-update-user': 'bob', version: '2' },
+    cluster: 'waiter',
+    root: 'waiter',
+    owner: 'alice',
+    editor: 'bob',
+    'last-update-user': 'bob',
+    version: '2',
     previous: { version: '1', 'last-update-user': 'alice', 'last-update-time': /^\d{4}-.*Z$/ },
   })
   t.equal(read.headers.etag, edited.headers.etag)
@@ -176,12 +181,18 @@ t.test('what is done to a token, and how that is said', async t => {
   })
   t.equal(copied.status, 200, copied.text)
   t.match(JSON.parse((await ask({ method: 'GET', path: '/token?token=app&include=metadata' })).text), {
-    ...{ owner: 'zoe', root: 'other', cluster: 'far', 'last-update-time': time, 'last-update-user': 'eve' },
+    owner: 'zoe',
+    root: 'other',
+    cluster: 'far',
+    'last-update-time': time,
+    'last-update-user': 'eve',
     previous: { version: '0' },
   })
   const hard = '/token?token=app&hard-delete=true'
   const erased = await ask({
-    ...{ method: 'DELETE', path: hard, user: 'root' },
+    method: 'DELETE',
+    path: hard,
+    user: 'root',
     headers: { 'if-match': String(copied.headers.etag) },
   })
   t.same(JSON.parse(erased.text), { delete: 'app', 'hard-delete': true, success: true })

@@ -367,7 +367,11 @@ t.test('the token service', async t => {
 
 t.test('what one owner stores is bounded, and a token can always be deleted', async t => {
   const document = (variables: number, more: object = {}) => ({
-    ...{ cmd: 'serve', cpus: 1, mem: 256, version: '1', 'run-as-user': 'alice' },
+    cmd: 'serve',
+    cpus: 1,
+    mem: 256,
+    version: '1',
+    'run-as-user': 'alice',
     env: Object.fromEntries(Array.from({ length: variables }, (_, at) => [`V${at}`, '\u4e2d'.repeat(500)])),
     ...more,
   })
@@ -377,7 +381,8 @@ t.test('what one owner stores is bounded, and a token can always be deleted', as
     const tokens = new TokenService({ store, replica, services, entitlements })
     const about = { host: 'localhost', requester: 'alice', nowMs: 1 }
     return {
-      ...{ store, replica },
+      store,
+      replica,
       post: (token: string, body: object) => tokens.post({ token, body: body as never, ...about }),
       remove: (token: string) => tokens.delete({ token, isHardDelete: false, ...about }),
     }

@@ -25,8 +25,16 @@ function world(t: Test, changes: readonly Partial<TokenRecord>[], headers: Recor
   for (const [index, change] of changes.entries()) {
     const previous = records.at(-1)
     records.push({
-      ...{ cmd: 'serve', cpus: 1, mem: 64, version: String(index + 1), 'run-as-user': 'alice', 'permitted-user': '*' },
-      ...{ cluster: 'w', root: 'w', owner: 'alice', 'last-update-user': 'alice' },
+      cmd: 'serve',
+      cpus: 1,
+      mem: 64,
+      version: String(index + 1),
+      'run-as-user': 'alice',
+      'permitted-user': '*',
+      cluster: 'w',
+      root: 'w',
+      owner: 'alice',
+      'last-update-user': 'alice',
       'last-update-time': WRITTEN_MS - (changes.length - 1 - index) * 60 * SECOND,
       ...change,
       ...(previous && { previous }),

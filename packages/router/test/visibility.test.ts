@@ -14,8 +14,14 @@ const as = (user: string): Record<string, string> => ({
 })
 const SECRET = 'hunter2'
 const TOKEN = {
-  ...{ cmd: 'serve', cpus: 1, mem: 256, version: '1', editor: 'eve' },
-  ...{ 'run-as-user': 'alice', 'permitted-user': '*', env: { PASSWORD: SECRET } },
+  cmd: 'serve',
+  cpus: 1,
+  mem: 256,
+  version: '1',
+  editor: 'eve',
+  'run-as-user': 'alice',
+  'permitted-user': '*',
+  env: { PASSWORD: SECRET },
 }
 
 const router = await startTestRouter(t, {

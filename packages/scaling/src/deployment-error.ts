@@ -74,7 +74,9 @@ export function decideDeploymentError(input: DecideDeploymentErrorInput): Deploy
   if (finding === undefined) return undefined
   const { code, message, advice, cause } = finding
   return {
-    ...{ code, message, advice },
+    code,
+    message,
+    advice,
     cause: cause?.text ?? null,
     failedInstances: failed.length,
     failedHosts: countHosts(failed),
@@ -191,7 +193,11 @@ function countHosts(instances: readonly InstanceFacts[]): number {
 function describeFailure(instance: InstanceFacts): FailureFacts {
   const { instanceId, host, endedAtMs, exitCode, message } = instance
   return {
-    ...{ instanceId, host, endedAtMs, exitCode, message },
+    instanceId,
+    host,
+    endedAtMs,
+    exitCode,
+    message,
     stderrLines: stderrLinesOf(instance),
     stdoutLines: stdoutLinesOf(instance),
   }

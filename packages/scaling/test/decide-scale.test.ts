@@ -153,17 +153,24 @@ function anySituation(seed: number): { spec: ScaleSpec; snapshot: ScaleSnapshot;
   const prng = createPrng(seed)
   const minInstances = 1 + prng.below(10)
   const spec: ScaleSpec = {
-    ...{ minInstances, maxInstances: minInstances + prng.below(100), concurrencyLevel: 1 + prng.below(5) },
-    ...{ scaleFactor: 0.1 + prng.next() * 1.9, scaleUpFactor: 0.01 + prng.next() * 0.9 },
-    ...{ scaleDownFactor: 0.001 + prng.next() * 0.9, jitterThreshold: prng.next() * 0.99 },
+    minInstances,
+    maxInstances: minInstances + prng.below(100),
+    concurrencyLevel: 1 + prng.below(5),
+    scaleFactor: 0.1 + prng.next() * 1.9,
+    scaleUpFactor: 0.01 + prng.next() * 0.9,
+    scaleDownFactor: 0.001 + prng.next() * 0.9,
+    jitterThreshold: prng.next() * 0.99,
     expiredInstanceRestartRate: 0.05 + prng.next() * 0.95,
   }
   const requested = prng.below(120)
   const healthy = prng.below(130)
   const hasExpired = prng.below(2) === 0
   const snapshot = snapshotOf({
-    ...{ outstanding: prng.below(300), requested, healthy },
-    ...{ expiredHealthy: hasExpired ? prng.below(healthy + 1) : 0, expiredUnhealthy: hasExpired ? prng.below(5) : 0 },
+    outstanding: prng.below(300),
+    requested,
+    healthy,
+    expiredHealthy: hasExpired ? prng.below(healthy + 1) : 0,
+    expiredUnhealthy: hasExpired ? prng.below(5) : 0,
   })
   const previous = prng.next() * 150
   return { spec, snapshot, previous, seconds: prng.next() * 3 }
@@ -210,7 +217,9 @@ for (const [sentence, outstanding, concurrencyLevel] of [
     const prng = createPrng(7)
     const settled = 1200
     const trace = simulate({
-      ...{ spec: { ...SPEC, concurrencyLevel }, startupSeconds: 12, seconds: settled + TEN_MINUTES },
+      spec: { ...SPEC, concurrencyLevel },
+      startupSeconds: 12,
+      seconds: settled + TEN_MINUTES,
       outstandingAt: () => outstanding,
       intervalAt: () => 0.1 + prng.next() * 1.5,
     })
@@ -222,7 +231,10 @@ for (const [sentence, outstanding, concurrencyLevel] of [
 t.test('W8 a step up is followed without overshoot, a step down down to the need', async t => {
   const spec = { ...SPEC, scaleDownFactor: 0.05 }
   const trace = simulate({
-    ...{ spec, startupSeconds: 5, seconds: 900, intervalAt: () => 1 },
+    spec,
+    startupSeconds: 5,
+    seconds: 900,
+    intervalAt: () => 1,
     outstandingAt: at => (at < 300 ? 40 : 4),
   })
   const sizeAt = (seconds: number): number => trace[seconds]!.requested

@@ -10,7 +10,12 @@ import { define, facts } from './instance-facts.ts'
 
 function errorOf(failed: readonly InstanceFacts[], more: Partial<DecideDeploymentErrorInput> = {}) {
   return decideDeploymentError({
-    ...{ definition: define(), healthy: 0, hasServed: false, failed, unhealthy: [], config: DEFAULT_DEPLOYMENT_ERROR },
+    definition: define(),
+    healthy: 0,
+    hasServed: false,
+    failed,
+    unhealthy: [],
+    config: DEFAULT_DEPLOYMENT_ERROR,
     ...more,
   })
 }

@@ -85,8 +85,14 @@ t.test('G6 G7 a service that only fails is given up after grace period and half 
 
 t.test('W1 parameters are read from the description; a stale service keeps one instance', async t => {
   const description = {
-    ...{ 'min-instances': 4, 'max-instances': 500, 'concurrency-level': 1, 'scale-factor': 1, 'scale-up-factor': 0.1 },
-    ...{ 'scale-down-factor': 0.001, 'jitter-threshold': 0.5, 'expired-instance-restart-rate': 0.1 },
+    'min-instances': 4,
+    'max-instances': 500,
+    'concurrency-level': 1,
+    'scale-factor': 1,
+    'scale-up-factor': 0.1,
+    'scale-down-factor': 0.001,
+    'jitter-threshold': 0.5,
+    'expired-instance-restart-rate': 0.1,
   } as EffectiveDescription
   t.same(scaleSpecOf(description, { isStale: false }), { ...SPEC, minInstances: 4 })
   t.same(scaleSpecOf(description, { isStale: true }), SPEC)

@@ -7,9 +7,17 @@ let sequence = 0
 export function facts(flags: readonly string[], more: Partial<InstanceFacts> = {}): InstanceFacts {
   sequence++
   return {
-    ...{ instanceId: `i${sequence}`, host: '127.0.0.7', port: 10_169, extraPorts: [10_170] },
-    ...{ startedAtMs: sequence, endedAtMs: sequence + 10, flags, exitCode: null },
-    ...{ healthCheckStatus: null, message: null, stderrTail: '' },
+    instanceId: `i${sequence}`,
+    host: '127.0.0.7',
+    port: 10_169,
+    extraPorts: [10_170],
+    startedAtMs: sequence,
+    endedAtMs: sequence + 10,
+    flags,
+    exitCode: null,
+    healthCheckStatus: null,
+    message: null,
+    stderrTail: '',
     ...more,
   }
 }

@@ -23,8 +23,12 @@ function act(facts: {
   const label = 'stable' as const
   return applyLimits({
     decision: { target: 0, scaleTo: requested + amount, amount, label, reason: 'Because.' },
-    ...{ requested, scheduled: facts.scheduled ?? requested, idle: facts.idle ?? 0 },
-    ...{ cpus: facts.cpus ?? 1, memMb: facts.memMb ?? 1024, limits: DEFAULT_SCALE_LIMITS },
+    requested,
+    scheduled: facts.scheduled ?? requested,
+    idle: facts.idle ?? 0,
+    cpus: facts.cpus ?? 1,
+    memMb: facts.memMb ?? 1024,
+    limits: DEFAULT_SCALE_LIMITS,
   })
 }
 
@@ -92,8 +96,14 @@ t.test('L3 a thousand idle instances are gone after nine decisions', async t => 
 const NOW = 1_000_000
 function candidate(instanceId: string, facts: Partial<VictimCandidate> = {}): VictimCandidate {
   return {
-    ...{ instanceId, inUse: 0, newestRequestStartedAtMs: null, startedAtMs: 0, health: 'healthy' },
-    ...{ isEjected: false, isExpired: false, isLeaving: false },
+    instanceId,
+    inUse: 0,
+    newestRequestStartedAtMs: null,
+    startedAtMs: 0,
+    health: 'healthy',
+    isEjected: false,
+    isExpired: false,
+    isLeaving: false,
     ...facts,
   }
 }
@@ -169,8 +179,11 @@ t.test('V1 V6 whatever runs, nobody busy is stopped and never too many', async t
         const prng = createPrng(seed)
         const instances = Array.from({ length: prng.below(12) }, (_, index) =>
           candidate(`i${index}`, {
-            ...{ inUse: prng.below(3), startedAtMs: prng.below(4), isEjected: prng.below(3) === 0 },
-            ...{ isExpired: prng.below(3) === 0, isLeaving: prng.below(5) === 0 },
+            inUse: prng.below(3),
+            startedAtMs: prng.below(4),
+            isEjected: prng.below(3) === 0,
+            isExpired: prng.below(3) === 0,
+            isLeaving: prng.below(5) === 0,
             newestRequestStartedAtMs: prng.below(2) === 0 ? NOW - prng.below(200_000) : null,
             health: (['healthy', 'unhealthy', 'starting'] as const)[prng.below(3)]!,
           }),

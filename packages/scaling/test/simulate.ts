@@ -43,7 +43,12 @@ export function simulate(scenario: Scenario): readonly Trace[] {
     memory = outcome.memory
     const idle = Math.max(0, healthy - Math.ceil(outstanding / spec.concurrencyLevel))
     const action = applyLimits({
-      ...{ decision: outcome.decision, requested, scheduled: requested, idle, cpus: 1, memMb: 256 },
+      decision: outcome.decision,
+      requested,
+      scheduled: requested,
+      idle,
+      cpus: 1,
+      memMb: 256,
       limits: DEFAULT_SCALE_LIMITS,
     })
     if (action.kind === 'scale-up') while (healthyAt.length < action.to) healthyAt.push(at + scenario.startupSeconds)

@@ -10,7 +10,10 @@ type Member = Parameters<Gossip['join']>[0]
 
 const messageOf = (worker: number, host = '127.0.0.1'): RouterStart =>
   ({
-    ...{ nodeId: 'n', worker, clusterSecrets: ['a secret of the tests'], settings: loadSettings(undefined) },
+    nodeId: 'n',
+    worker,
+    clusterSecrets: ['a secret of the tests'],
+    settings: loadSettings(undefined),
     host: { hostId: 'h', startId: 's', listen: '127.0.0.1', advertise: '127.0.0.1' },
     gossipBind: { host, port: 0 },
   }) as unknown as RouterStart

@@ -46,7 +46,9 @@ t.test('U4 what the owner permits is no override', async t => {
 t.test('U5 who runs somebody else’s program with other resources cannot look inside', async t => {
   for (const headers of [{ token: 'hers', mem: '512' }, { token: 'hers,sizes' }]) {
     const { core } = resolved({
-      ...{ tokens, entitlements, requester: 'bob' },
+      tokens,
+      entitlements,
+      requester: 'bob',
       with: Object.fromEntries(Object.entries(headers).map(([name, value]) => [`x-waiter-${name}`, value])),
     })
     t.match(core, { 'run-as-user': 'bob', env: { ...secret, WAITER_ENV_OWNER: 'alice' } })

@@ -17,7 +17,11 @@ for (const [routerCount, instanceCount, slots] of [
   const ledger = new SlotLedger()
   for (let index = 0; index < routerCount; index++) ledger.routerJoined(`router-${index}`)
   const instances = Array.from({ length: instanceCount }, (_, index) => ({
-    ...{ instanceId: `service-name-0123456789abcdef.instance-${index}`, host: 'h', port: 1, slots, startedAtMs: index },
+    instanceId: `service-name-0123456789abcdef.instance-${index}`,
+    host: 'h',
+    port: 1,
+    slots,
+    startedAtMs: index,
   }))
   ledger.setInstances(instances)
   const demandMax = (2 * instanceCount * slots) / routerCount

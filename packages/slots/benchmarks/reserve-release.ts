@@ -11,7 +11,10 @@ const OPERATIONS = 2_000_000
 
 function machineWith(loadBalancing: LoadBalancing, instanceCount: number, slots: number): ReservationMachine {
   const machine = new ReservationMachine({
-    ...{ loadBalancing, concurrencyLevel: 1000, maxQueueLength: 2_000_000, ejection: DEFAULT_EJECTION },
+    loadBalancing,
+    concurrencyLevel: 1000,
+    maxQueueLength: 2_000_000,
+    ejection: DEFAULT_EJECTION,
     prng: createPrng(1),
   })
   const ids = Array.from({ length: instanceCount }, (_, index) => `i${index}`)

@@ -28,7 +28,11 @@ class World {
   constructor(seed: number, loadBalancing: LoadBalancing) {
     this.prng = createPrng(seed)
     this.machine = new ReservationMachine({
-      ...{ loadBalancing, maxQueueLength: 5, concurrencyLevel: 3, prng: this.prng, ejection: DEFAULT_EJECTION },
+      loadBalancing,
+      maxQueueLength: 5,
+      concurrencyLevel: 3,
+      prng: this.prng,
+      ejection: DEFAULT_EJECTION,
     })
     this.assign()
   }
@@ -36,7 +40,11 @@ class World {
   assign(): void {
     const ids = Array.from({ length: INSTANCES }, (_, index) => index).filter(() => this.prng.below(5) > 0)
     const assignment = ids.map(index => ({
-      ...{ instanceId: `i${index}`, host: 'h', port: index, slots: this.prng.below(4), startedAtMs: index % 3 },
+      instanceId: `i${index}`,
+      host: 'h',
+      port: index,
+      slots: this.prng.below(4),
+      startedAtMs: index % 3,
       expired: this.prng.below(5) === 0,
     }))
     this.machine.update(assignment, this.nowMs)
@@ -47,7 +55,9 @@ class World {
     if (prng.below(3) === 0) this.said = this.said.filter(() => prng.below(2) === 0)
     for (let count = prng.below(4); count > 0; count--)
       this.said.push({
-        ...{ instanceId: `i${prng.below(INSTANCES)}`, accuser: `n${prng.below(4)}`, receivedAtMs: this.nowMs },
+        instanceId: `i${prng.below(INSTANCES)}`,
+        accuser: `n${prng.below(4)}`,
+        receivedAtMs: this.nowMs,
         untilMs: this.nowMs + prng.below(2 * DEFAULT_EJECTION.maxMs),
       })
     this.machine.advise(this.said, this.nowMs)

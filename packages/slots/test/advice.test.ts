@@ -7,7 +7,10 @@ const SLOTS = 2
 /** A machine with so many instances, the first the oldest, and what it says. */
 class Router {
   readonly machine = new ReservationMachine({
-    ...{ loadBalancing: 'oldest', concurrencyLevel: 10, maxQueueLength: 10, ejection: DEFAULT_EJECTION },
+    loadBalancing: 'oldest',
+    concurrencyLevel: 10,
+    maxQueueLength: 10,
+    ejection: DEFAULT_EJECTION,
     prng: createPrng(1),
   })
   nowMs = 1000

@@ -106,7 +106,10 @@ t.test(
               { instanceId: 'new', slots },
             ],
             routers: routers.map(one => ({
-              ...{ routerId: one.routerId, demand: one.lastingDemand, isStarved: one.isStarved, inUse: EMPTY },
+              routerId: one.routerId,
+              demand: one.lastingDemand,
+              isStarved: one.isStarved,
+              inUse: EMPTY,
               current: dealt.get(one) ?? one.target,
             })),
             turn: 0,

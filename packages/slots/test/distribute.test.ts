@@ -14,7 +14,9 @@ function routers(
   current: Readonly<Record<string, Shares>> = {},
 ): DistributeRouter[] {
   return Object.entries(demands).map(([routerId, demand]) => ({
-    ...{ routerId, demand, inUse: EMPTY },
+    routerId,
+    demand,
+    inUse: EMPTY,
     current: current[routerId] ?? EMPTY,
   }))
 }
@@ -93,7 +95,8 @@ t.test('D5 a router that runs full gets more, from whoever has more than its due
   const before = distribute({ instances: instances(8, 8), routers: routers({ a: 4, b: 4, c: 4 }), turn: 0 })
   const full = totals(before).a!
   const after = distribute({
-    ...{ instances: instances(8, 8), turn: 0 },
+    instances: instances(8, 8),
+    turn: 0,
     routers: routers({ a: full, b: 1, c: 1 }, Object.fromEntries(before)),
   })
   t.ok(totals(after).a! > full)

@@ -122,7 +122,13 @@ export class DumbReservations {
       if (known !== undefined) Object.assign(known, fields)
       else {
         this.instances.push({
-          ...{ id: instanceId, inUse: 0, failures: 0, suspicions: 0, refusals: 0, suspectedUntil: 0, definiteUntil: 0 },
+          id: instanceId,
+          inUse: 0,
+          failures: 0,
+          suspicions: 0,
+          refusals: 0,
+          suspectedUntil: 0,
+          definiteUntil: 0,
           ...fields,
         })
       }

@@ -42,7 +42,10 @@ class Line {
 
   constructor(maxQueueLength = 10_000) {
     this.machine = new ReservationMachine({
-      ...{ loadBalancing: 'oldest', concurrencyLevel: 1, maxQueueLength, ejection: DEFAULT_EJECTION },
+      loadBalancing: 'oldest',
+      concurrencyLevel: 1,
+      maxQueueLength,
+      ejection: DEFAULT_EJECTION,
       prng: createPrng(1),
     })
     this.machine.update([{ instanceId: 'i', slots: 1, host: 'h', port: 1, startedAtMs: 0 }], 0)

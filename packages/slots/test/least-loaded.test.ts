@@ -24,7 +24,10 @@ class World {
   constructor(slots: number, behaviours: Record<string, Behaviour>) {
     this.behaviours = behaviours
     this.machine = new ReservationMachine({
-      ...{ loadBalancing: 'least-loaded', concurrencyLevel: slots, maxQueueLength: 10, ejection: DEFAULT_EJECTION },
+      loadBalancing: 'least-loaded',
+      concurrencyLevel: slots,
+      maxQueueLength: 10,
+      ejection: DEFAULT_EJECTION,
       prng: createPrng(1),
     })
     const ids = Object.keys(behaviours)

@@ -52,7 +52,10 @@ class Twins {
     this.prng = createPrng(seed)
     const maxQueueLength = 5
     this.machine = new ReservationMachine({
-      ...{ loadBalancing, maxQueueLength, concurrencyLevel: CONCURRENCY_MAX, prng: this.prng },
+      loadBalancing,
+      maxQueueLength,
+      concurrencyLevel: CONCURRENCY_MAX,
+      prng: this.prng,
       ejection: DEFAULT_EJECTION,
     })
     this.dumb = new DumbReservations(loadBalancing, DEFAULT_EJECTION, maxQueueLength)
@@ -216,7 +219,10 @@ class World {
   constructor(seed: number, loadBalancing: LoadBalancing) {
     this.prng = createPrng(seed)
     this.machine = new ReservationMachine({
-      ...{ loadBalancing, maxQueueLength: 20, concurrencyLevel: CONCURRENCY_MAX, prng: this.prng },
+      loadBalancing,
+      maxQueueLength: 20,
+      concurrencyLevel: CONCURRENCY_MAX,
+      prng: this.prng,
       ejection: DEFAULT_EJECTION,
     })
   }

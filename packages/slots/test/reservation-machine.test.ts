@@ -13,7 +13,10 @@ import t from 'tap'
 
 function machineOf(options: Partial<ReservationMachineOptions> = {}): ReservationMachine {
   return new ReservationMachine({
-    ...{ loadBalancing: 'oldest', concurrencyLevel: 10, maxQueueLength: 1000, ejection: DEFAULT_EJECTION },
+    loadBalancing: 'oldest',
+    concurrencyLevel: 10,
+    maxQueueLength: 1000,
+    ejection: DEFAULT_EJECTION,
     prng: createPrng(1),
     ...options,
   })
@@ -22,7 +25,11 @@ function machineOf(options: Partial<ReservationMachineOptions> = {}): Reservatio
 /** Instances named by age: the first is the oldest. */
 function instances(slotsById: Readonly<Record<string, number>>, expired: readonly string[] = []): AssignedInstance[] {
   return Object.entries(slotsById).map(([instanceId, slots], index) => ({
-    ...{ instanceId, slots, host: '127.0.0.1', port: 4000 + index, startedAtMs: index },
+    instanceId,
+    slots,
+    host: '127.0.0.1',
+    port: 4000 + index,
+    startedAtMs: index,
     expired: expired.includes(instanceId),
   }))
 }

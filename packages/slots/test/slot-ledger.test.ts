@@ -5,7 +5,11 @@ const NONE: ReadonlyMap<string, number> = new Map()
 
 function instances(slotsById: Readonly<Record<string, number>>): LedgerInstance[] {
   return Object.entries(slotsById).map(([instanceId, slots]) => ({
-    ...{ instanceId, slots, host: '127.0.0.1', port: 4000, startedAtMs: 1 },
+    instanceId,
+    slots,
+    host: '127.0.0.1',
+    port: 4000,
+    startedAtMs: 1,
   }))
 }
 

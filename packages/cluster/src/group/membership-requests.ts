@@ -161,8 +161,14 @@ export class MembershipRequests {
       if (records.some(one => one.id === id)) await this.#update(id, record => ({ ...record, state: 'leaving' }))
     const id = await this.#nextId()
     const record: MemberRecord = {
-      ...{ node: nodeId, host: hostId, grpc: '', raft: '', 'since-ms': 0 },
-      ...{ release, state: 'joining', 'is-forced': false },
+      node: nodeId,
+      host: hostId,
+      grpc: '',
+      raft: '',
+      'since-ms': 0,
+      release,
+      state: 'joining',
+      'is-forced': false,
     }
     const outcome = await store.compareAndSet(keyOfMember(id), 0, JSON.stringify(record))
     if (outcome.kind === 'written') return id

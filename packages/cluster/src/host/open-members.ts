@@ -107,8 +107,13 @@ function fitting(stored: MembersFile | undefined, group: string | undefined): Me
 /** Of a host that joins a group which another one has founded. */
 function emptyFile(group: string): MembersFile {
   return {
-    ...{ format: 1, group, 'first-members': [], 'first-term': 1, 'has-first-state': false },
-    ...{ 'next-id': 1, members: [] },
+    format: 1,
+    group,
+    'first-members': [],
+    'first-term': 1,
+    'has-first-state': false,
+    'next-id': 1,
+    members: [],
   }
 }
 

@@ -200,7 +200,10 @@ export class Leader {
 
   describeRouters(): readonly RouterState[] {
     return [...this.#state.sessions.values()].map(({ routerId, nodeId, httpUrl, isDraining: drains }) => ({
-      ...{ routerId, nodeId, httpUrl, drains },
+      routerId,
+      nodeId,
+      httpUrl,
+      drains,
     }))
   }
 

@@ -116,8 +116,14 @@ export class RouterLifecycle implements SessionSource {
     const { term, leaderId, clock } = this.#state.options
     const isUnregistered = !this.#registry.has(routerId)
     const session = new RouterSession({
-      ...{ ...router, peerAddress, gossipAddress },
-      ...{ stream, source: this, term, isUnregistered, soon: task => clock.soon(task) },
+      ...router,
+      peerAddress,
+      gossipAddress,
+      stream,
+      source: this,
+      term,
+      isUnregistered,
+      soon: task => clock.soon(task),
     })
     if (!isUnregistered) this.#introduceToOthers(session)
     this.#state.sessions.set(routerId, session)

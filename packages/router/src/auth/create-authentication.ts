@@ -51,7 +51,9 @@ export function createAuthentication(
   const createIdentity = createIdentityFactory(parts.renderHeader, parts.entitlements.nameOf)
   const box = createSealedBox({ secrets, clusterName, purpose: 'auth cookie', charsMax: COOKIE_CHARS_MAX })
   const isValid = createLoginTest({
-    ...{ authenticator, oneUser: settings.oneUser, entitlements: parts.entitlements },
+    authenticator,
+    oneUser: settings.oneUser,
+    entitlements: parts.entitlements,
     hasOpenId: identityProvider?.openId !== undefined,
   })
   const cookies = new AuthCookies({ ...settings.cookie, box, createIdentity, isValid, nowMs: Date.now })

@@ -123,7 +123,9 @@ export class Pipeline {
     this.answers = new OwnAnswers({ ...options, tokens: parts.tokens, onlyPrincipal: authentication.onlyPrincipal })
     const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
     this.backendFields = new BackendFields({
-      ...{ ...options, ...parts, authentication },
+      ...options,
+      ...parts,
+      authentication,
       forwarded: new ForwardedFields(isTrustedPeer, options.log),
     })
     this.consents = new Consents({

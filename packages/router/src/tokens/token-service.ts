@@ -59,7 +59,8 @@ export class TokenService {
   async post(input: PostInput): Promise<TokenPostDecision> {
     const { services, entitlements, replica } = this.#options
     const known = {
-      ...{ entitlements, config: services },
+      entitlements,
+      config: services,
       countLiveTokens: (owner: string): number => replica.usageOf(owner).liveTokens,
       findSameHost: (token: string) => replica.findSameHost(token),
     }
@@ -95,7 +96,9 @@ export class TokenService {
     const known = replica.find(token)
     const present = known?.record.owner === record.owner ? known : undefined
     return {
-      ...{ token, record, limit: services.token.storedBytesPerOwnerMax },
+      token,
+      record,
+      limit: services.token.storedBytesPerOwnerMax,
       others: present === undefined ? usage : withToken(usage, present.record, present.bytes, -1),
       presentBytes: present === undefined || present.record.deleted === true ? 0 : present.bytes,
     }

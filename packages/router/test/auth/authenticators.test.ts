@@ -234,7 +234,9 @@ t.test('a login ends with what it was given for', async t => {
   const entitlements = createSimpleEntitlements(['root'])
   const holds = (authenticator: AuthenticatorSpec, login: Partial<Login>, hasOpenId = false): boolean =>
     createLoginTest({ authenticator, hasOpenId, oneUser: 'starter', entitlements })({
-      ...{ principal: 'alice', proof: undefined, hasWebToken: false },
+      principal: 'alice',
+      proof: undefined,
+      hasWebToken: false,
       ...login,
     })
   const byKey = { proof: keyProof(first) }

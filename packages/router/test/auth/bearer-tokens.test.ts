@@ -266,7 +266,11 @@ t.test('a verified token is remembered, for its host, until it expires or keys c
   let verified = 0
   const keys = { generation: 1 }
   const bearerTokens = new BearerTokens({
-    ...{ isForApi: true, isForServices: true, isChallengeAlways: true, keys, nowMs: () => nowMs },
+    isForApi: true,
+    isForServices: true,
+    isChallengeAlways: true,
+    keys,
+    nowMs: () => nowMs,
     createIdentity: createIdentityFactory(renderHeader),
     isHttps: () => true,
     isWaiterHost: () => true,

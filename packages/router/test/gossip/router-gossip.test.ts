@@ -49,7 +49,7 @@ class World {
   open(id: string, instances = 3): ServiceRuntime {
     const leases = Array.from({ length: instances }, (_, index): InstanceLease => {
       const instanceId = `${id}.${'abc'[index]}`
-      return { ...{ instanceId, host: 'h', port: index, extraPorts: [], slots: 1, startedAtMs: index }, ...REST }
+      return { instanceId, host: 'h', port: index, extraPorts: [], slots: 1, startedAtMs: index, ...REST }
     })
     const upserts = [{ definition: definitionOf(id), leases, summary: {} as ServiceSummary }]
     this.table.applyAssignment({ isFull: false, removals: [], upserts })
@@ -224,7 +224,9 @@ t.test('routers that the leader names are looked for, the dead are not', async t
     { routerId: 'z', address: 'c:1', gossipAddress: 'c:2' },
   ]
   world.table.applyAssignment({
-    ...{ isFull: true, upserts: [], removals: [] },
+    isFull: true,
+    upserts: [],
+    removals: [],
     peers: { isFull: true, peers, dead: [] },
   })
   world.gossip.join(world.member)
@@ -265,7 +267,10 @@ t.test('/state/gossip shows who is there and what each says', async t => {
     self: { 'router-id': 'r', node: 'n', 'http-url': 'http://h', loads: {} },
     members: {
       x: {
-        ...{ state: 'suspect', incarnation: 7, node: 'x', 'loop-delay-p99-ms': null },
+        state: 'suspect',
+        incarnation: 7,
+        node: 'x',
+        'loop-delay-p99-ms': null,
         ejected: { 's.a': { 'service-id': 's', failures: 1, 'remaining-ms': 9_000 } },
       },
     },

@@ -2,9 +2,26 @@ import type { Member, RowEntry } from '@waiter/gossip'
 import type { GossipMember, GossipMemberStatus } from '../../src/gossip/gossip-member.ts'
 
 const STATUS: GossipMemberStatus = {
-  ...{ localHealth: 0, incarnation: 1, suspicions: 0, refutations: 0, probeFailures: 0, queued: 0, viewHash: 1 },
-  ...{ rowsHash: 2, rowGaps: 0, rowsRefused: 0, viewMismatches: 0, packetsSent: 3, packetsReceived: 4, bytesSent: 5 },
-  ...{ bytesReceived: 6, packetsRefused: { key: 1 }, streams: 0, streamFailures: 0, strangers: 0, loopDelayP99Ms: 1 },
+  localHealth: 0,
+  incarnation: 1,
+  suspicions: 0,
+  refutations: 0,
+  probeFailures: 0,
+  queued: 0,
+  viewHash: 1,
+  rowsHash: 2,
+  rowGaps: 0,
+  rowsRefused: 0,
+  viewMismatches: 0,
+  packetsSent: 3,
+  packetsReceived: 4,
+  bytesSent: 5,
+  bytesReceived: 6,
+  packetsRefused: { key: 1 },
+  streams: 0,
+  streamFailures: 0,
+  strangers: 0,
+  loopDelayP99Ms: 1,
 }
 
 /** A place in a group in which the test speaks for the others. */

@@ -87,7 +87,12 @@ export async function startWithProvider(
   })
   for (const [token, changes] of Object.entries(options.tokens ?? {})) {
     const body = JSON.stringify({
-      ...{ cmd: 'serve', cpus: 1, mem: 1, version: '1', 'run-as-user': 'root', 'permitted-user': '*' },
+      cmd: 'serve',
+      cpus: 1,
+      mem: 1,
+      version: '1',
+      'run-as-user': 'root',
+      'permitted-user': '*',
       ...changes,
     })
     const headers = { authorization: `Bearer ${ROOT_KEY}` }

@@ -67,7 +67,11 @@ export function followMembers(parts: {
   tellParent()
   tellLeader()
   return new Announcer({
-    ...{ member, self, group: raft.group, calls, log },
+    member,
+    self,
+    group: raft.group,
+    calls,
+    log,
     caller: callerOf(message),
     onRemoved: () => {
       log.warn({ member: raft.id }, 'this control node has left the group: the others have let it go')

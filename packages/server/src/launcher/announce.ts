@@ -13,7 +13,13 @@ export function announceReady(
   const routers = cluster.nodes.map(node => node.http)
   if (options.isJson) {
     const nodes = cluster.nodes.map(({ id, pid, roles, http, https, workers, grpc }) => ({
-      ...{ id, pid, roles, http, https, workers, grpc },
+      id,
+      pid,
+      roles,
+      http,
+      https,
+      workers,
+      grpc,
     }))
     process.stdout.write(`${JSON.stringify({ ready: true, routers, pid: process.pid, nodes })}\n`)
     return

@@ -54,7 +54,10 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
   const access = accessOf(contextOf(host, nodeIds[0] ?? name))
   const ask = (patienceMs?: number) =>
     joinGroup({
-      ...{ seeds: () => options.join, access, nodes: [], log },
+      seeds: () => options.join,
+      access,
+      nodes: [],
+      log,
       ...(patienceMs === undefined ? {} : { patienceMs }),
     })
   let group: string | undefined

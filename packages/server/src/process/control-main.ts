@@ -81,7 +81,10 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const drains = (): boolean => departure.drains
   const capacity = readMachineSize()
   const keeper = new HostKeeper({
-    ...{ hostId, capacity, drains, log },
+    hostId,
+    capacity,
+    drains,
+    log,
     open: fence => openHostScheduler(message, log, fence),
   })
   const leadership: Leadership<LeaderReign> = new Leadership<LeaderReign>({
@@ -211,7 +214,11 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     compareAndSet: (key, expected, value) => member.store.compareAndSetAsLeader(term, { key, expected, value }),
   }
   const scheduler = await openLeaderScheduler({
-    ...{ hosts: fleet.scheduler, settings, term, signal: end.signal, log },
+    hosts: fleet.scheduler,
+    settings,
+    term,
+    signal: end.signal,
+    log,
     store: ownStore,
     group: message.raft.group,
     clusterSecret: message.clusterSecrets[0],

@@ -59,7 +59,8 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     httpsPort: () => securePort,
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store: createRemoteStore(directory, auth),
-    ...{ cluster, spoolDirectory: message.spoolDirectory },
+    cluster,
+    spoolDirectory: message.spoolDirectory,
     gossip: toGossip(settings),
     createProxyServer,
     renderHeader,
@@ -90,10 +91,18 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   router.gossip?.introduce({ routerId, nodeId, version: VERSION, httpUrl, peerAddress: peers.address })
   const agent = new RouterAgent({
     locator: directory,
-    ...{ clients, routerId, nodeId, worker, httpUrl, hostId: message.host.hostId, startId: message.host.startId },
+    clients,
+    routerId,
+    nodeId,
+    worker,
+    httpUrl,
+    hostId: message.host.hostId,
+    startId: message.host.startId,
     peerAddress: peers.address,
     gossipAddress: () => gossip?.address() ?? '',
-    ...{ host: router.table, answer: router.answer, log },
+    host: router.table,
+    answer: router.answer,
+    log,
   })
   router.connect(agent)
   parent.onRouterEnded(routerId => agent.reportEnded(routerId))

@@ -130,7 +130,8 @@ const DECLARATIONS: Declarations = {
     about: 'Variables of `env` that a request may set with `x-waiter-param-NAME`.',
   },
   authentication: {
-    ...{ ...TEXT, ...OVERRIDABLE },
+    ...TEXT,
+    ...OVERRIDABLE,
     check: checkName,
     default: 'standard',
     about: '`disabled` lets everybody use the service without a login. Then `permitted-user` must be `*`.',
@@ -159,7 +160,9 @@ const DECLARATIONS: Declarations = {
   },
   cpus: { check: checkPositive, about: 'Processors that an instance needs. They limit how many may start at once.' },
   'distribution-scheme': {
-    ...{ ...TEXT, ...OVERRIDABLE, ...NO_EFFECT },
+    ...TEXT,
+    ...OVERRIDABLE,
+    ...NO_EFFECT,
     check: oneOf(['balanced', 'simple']),
     default: 'balanced',
     about: 'Routers share the slots of all instances.',
@@ -262,7 +265,8 @@ const DECLARATIONS: Declarations = {
   'liveness-check-proto': { ...liveness('proto'), ...TEXT, check: checkProtoOrNull },
   'liveness-check-url': { ...liveness('url'), ...TEXT, check: checkUrlPath },
   'load-balancing': {
-    ...{ ...TEXT, ...OVERRIDABLE },
+    ...TEXT,
+    ...OVERRIDABLE,
     check: oneOf(LOAD_BALANCING),
     default: 'oldest',
     about: `Which instance gets a request: ${LOAD_BALANCING.map(name => `\`${name}\``).join(', ')}.`,

@@ -152,7 +152,9 @@ export function renderMembers(view: MembersView): Record<string, unknown> {
       instances,
     })),
     routers: view.routers.map(({ routerId: id, nodeId: node, httpUrl: url, drains }) => ({
-      ...{ id, node, url },
+      id,
+      node,
+      url,
       'drains?': drains,
     })),
   }
