@@ -114,7 +114,7 @@ t.test('a host that joins belongs to the group that it joins, and to no other', 
 t.test('what cannot be understood stops the start, and says how to go on', async t => {
   const paths = pathsIn(t.testdir())
   const file = join(paths.path, 'members.json')
-  for (const text of ['', '{}', '{"format":2}']) {
+  for (const text of ['', '{}', '{"format":1}']) {
     writeFileSync(file, text)
     t.throws(() => openOn(paths, 1), {
       code: 'WTR_DATA_DIR',

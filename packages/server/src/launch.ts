@@ -62,7 +62,7 @@ async function run(args: readonly string[], command: string): Promise<void> {
   if (!options.isJson) process.stdout.write(`Starting Waiter in ${data.paths.path} …\n`)
 
   let cluster: RunningCluster | undefined
-  const starting = startCluster({ options, settings, data, logTarget, log })
+  const starting = startCluster({ options, settings, data, logTarget, onOutdated: exitOutdated, log })
   // The parent was killed, so exit at once too. Instances are adopted next time.
   process.on('disconnect', () => process.exit(1))
   stopOnSignal(async () => {
@@ -90,6 +90,12 @@ async function run(args: readonly string[], command: string): Promise<void> {
   process.stderr.write('waiter: this host has left the cluster; its Waiter ends\n')
   await cluster.stop(settings['shutdown-grace-ms'])
   process.exit(0)
+}
+
+/** Routers and control processes end with this one. Instances go on, and the newer release adopts them. */
+function exitOutdated(why: string): void {
+  process.stderr.write(`waiter: ${why}\n`)
+  process.exit(1)
 }
 
 /** The first signal stops with grace; a second one, later, at once. */

@@ -1,8 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs'
-import type { Logger } from '@waiter/base'
+import { existsSync } from 'node:fs'
+import { type Logger, WaiterError } from '@waiter/base'
 import type { MemberAddress } from '@waiter/control'
 import { z } from 'zod'
 import { AddressBook } from '../decide/address-book.ts'
+import { readVersionedFile } from './read-versioned-file.ts'
 import { writeDurably } from './write-durably.ts'
 
 const MODE = 0o600
@@ -38,10 +39,11 @@ export class AddressFile {
     this.#log = log
     if (!existsSync(file)) return
     try {
-      const { version, members } = knownFile.parse(JSON.parse(readFileSync(file, 'utf8')))
+      const { version, members } = readVersionedFile(file, knownFile, 'it is ignored.')
       this.#version = version
       this.#members = members
     } catch (error) {
+      if (error instanceof WaiterError && error.code === 'WTR_NEWER_FORMAT') throw error
       log.warn({ err: error, file }, 'where the control nodes of other hosts are cannot be read; use --join to say it')
     }
   }

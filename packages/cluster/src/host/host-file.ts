@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
 import { z } from 'zod'
+import { readVersionedFile } from './read-versioned-file.ts'
 import { writeDurably } from './write-durably.ts'
 
 const ID_BYTES = 8
@@ -33,7 +34,7 @@ export interface HostIdentity {
 /**
  * The host that a data directory belongs to: it gets its id at its first start.
  *
- * @throws WaiterError WTR_DATA_DIR when it is damaged
+ * @throws WaiterError WTR_DATA_DIR when it is damaged, or WTR_NEWER_FORMAT
  */
 export function openHost(file: string): HostIdentity {
   if (!existsSync(file)) write(file, { format: 1, 'host-id': randomBytes(ID_BYTES).toString('hex') })
@@ -84,12 +85,9 @@ function write(file: string, content: z.infer<typeof hostFile>): void {
 }
 
 function read(file: string): z.infer<typeof hostFile> {
-  try {
-    return hostFile.parse(JSON.parse(readFileSync(file, 'utf8')))
-  } catch (error) {
-    throw new WaiterError(
-      `${file} is damaged: restore it from a backup. Other hosts of the cluster know this one by the id in it.`,
-      { code: 'WTR_DATA_DIR', cause: error },
-    )
-  }
+  return readVersionedFile(
+    file,
+    hostFile,
+    'restore it from a backup. Other hosts of the cluster know this one by the id in it.',
+  )
 }

@@ -1,7 +1,7 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { WaiterError } from '@waiter/base'
+import { existsSync } from 'node:fs'
 import { z } from 'zod'
 import type { MembersFile } from '../decide/plan-members.ts'
+import { readVersionedFile } from './read-versioned-file.ts'
 import { writeDurably } from './write-durably.ts'
 
 const membersFile: z.ZodType<MembersFile> = z.strictObject({
@@ -19,19 +19,15 @@ const membersFile: z.ZodType<MembersFile> = z.strictObject({
 /**
  * Reads it; undefined: there is none yet.
  *
- * @throws WaiterError WTR_DATA_DIR when it is damaged
+ * @throws WaiterError WTR_DATA_DIR when it is damaged, or WTR_NEWER_FORMAT
  */
 export function readMembersFile(file: string): MembersFile | undefined {
   if (!existsSync(file)) return undefined
-  try {
-    return membersFile.parse(JSON.parse(readFileSync(file, 'utf8')))
-  } catch (error) {
-    throw new WaiterError(
-      `${file} is damaged: restore it from a backup. It says which control nodes share the tokens; without it they ` +
-        'must not be started.',
-      { code: 'WTR_DATA_DIR', cause: error },
-    )
-  }
+  return readVersionedFile(
+    file,
+    membersFile,
+    'restore it from a backup. It says which control nodes share the tokens; without it they must not be started.',
+  )
 }
 
 /** Whole or not at all. */

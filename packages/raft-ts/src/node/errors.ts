@@ -68,6 +68,14 @@ export function logCorrupt(where: { readonly file: string; readonly offset: numb
   )
 }
 
+/** The log is intact, but only a later release can read it. Its code is that of every unreadable log. */
+export function logTooNew(file: string, format: number): RaftNodeError {
+  return new RaftNodeError(`${file} has format ${format}: a newer release wrote it. Run that release.`, {
+    code: 'RAFT_LOG_CORRUPT',
+    details: { file, offset: 0 },
+  })
+}
+
 /** Two processes on one directory would vote twice. */
 export function logInUse(directory: string, by: string | undefined): RaftNodeError {
   return new RaftNodeError(

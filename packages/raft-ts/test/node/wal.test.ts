@@ -3,6 +3,7 @@ import t from 'tap'
 import type { Entry } from '../../src/index.ts'
 import type { LogStorage, WalOptions } from '../../src/node/index.ts'
 import { openWal, type RaftNodeError } from '../../src/node/index.ts'
+import { encodeSegmentHead, RECORD, RecordWriter } from '../../src/node/wal/records.ts'
 import { FaultDisk } from './support/fault-disk.ts'
 import { entries, entry, readAll } from './support/log-storage-contract.ts'
 
@@ -29,6 +30,14 @@ const lines: string[] = []
 const log: Logger = { ...silentLogger, warn: (fields, message) => lines.push(`${message} ${JSON.stringify(fields)}`) }
 
 const lastSegment = (disk: FaultDisk): string => disk.names().findLast(name => name.endsWith('.wal'))!
+
+t.test('a log of a newer release is refused, and not called damaged', async t => {
+  const disk = new FaultDisk()
+  await (await open(disk)).close()
+  const head = encodeSegmentHead({ format: 2, sequence: 1, salt: 1, term: 0, vote: 0, commit: 0 })
+  disk.setBytes(lastSegment(disk), Buffer.from(new RecordWriter(0).add(RECORD.segmentHead, head).finish()))
+  await t.rejects(open(disk), { message: /\.wal has format 2: a newer release wrote it/ })
+})
 
 t.test('D2 a last record that is cut off anywhere is repaired, with a line in the log', async t => {
   const disk = new FaultDisk()

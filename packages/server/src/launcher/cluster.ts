@@ -53,6 +53,8 @@ export interface ClusterSpec {
   readonly settings: Settings
   readonly data: DataDirectory
   readonly logTarget: LogTarget
+  /** This release cannot read the cluster's records. It may be called during the start. */
+  readonly onOutdated: (why: string) => void
   readonly log: Logger
 }
 
@@ -101,6 +103,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       const index = routers.findIndex(seat => seat.nodeId === nodeId)
       if (index >= 0) await routers.splice(index, 1)[0]?.workers.stop(LEAVE_GRACE_MS)
     },
+    onOutdated: spec.onOutdated,
     onRetired: () => {
       if (routers.length === 0) left.resolve()
     },

@@ -29,6 +29,7 @@ export interface ControlGroupOptions {
   readonly onRemoved: (nodeId: string) => Promise<void>
   /** That has ended. */
   readonly onRetired: () => void
+  readonly onOutdated: (why: string) => void
   readonly log: Logger
 }
 
@@ -259,6 +260,9 @@ export class ControlGroup {
         return
       case 'departed':
         this.#departed.resolve(news.why)
+        return
+      case 'outdated':
+        this.#options.onOutdated(news.why)
         return
       case 'drains':
         return

@@ -8,6 +8,7 @@ import {
   Leadership,
   RaftMember,
   type Reign,
+  watchRecordFormat,
 } from '@waiter/cluster'
 import {
   type ClusterCalls,
@@ -117,6 +118,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   )
   const self = selfOf(message, { grpc: server.address, raft: member.address })
   followRaft(member, leadership, log)
+  const stopFormatWatch = watchRecordFormat(member.store, why => parent.tell({ kind: 'outdated', why }), log)
   parent.onMembers(members => member.setPeers(members))
   parent.onDrain(isDraining => departure.set(isDraining))
   const announcer = followMembers({ message, member, self, calls, parent, log })
@@ -127,6 +129,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     sinceMs: self.sinceMs,
     stop: async (graceMs, { stopsInstances }) => {
       announcer.stop()
+      stopFormatWatch()
       departure.stop()
       if (stopsInstances && (await member.handOver())) leadership.set(undefined)
       const reign = await leadership.freeze()

@@ -152,6 +152,8 @@ export type ChildNews =
   | { readonly kind: 'stops-instances'; readonly withinMs: number }
   /** The group has let this member go, for good. */
   | { readonly kind: 'removed' }
+  /** This release cannot read the cluster's records. The whole host must end. */
+  | { readonly kind: 'outdated'; readonly why: string }
   /** Where all control nodes are; of a later version counts more. */
   | { readonly kind: 'controls'; readonly members: readonly MemberAddress[]; readonly version: number }
 

@@ -9,7 +9,7 @@ import {
   MalformedBytes,
   NONE,
 } from '../../index.ts'
-import { logCorrupt, logTooShort } from '../errors.ts'
+import { logCorrupt, logTooShort, logTooNew } from '../errors.ts'
 import type { SnapshotId } from '../log-storage.ts'
 import type { FileSystem } from './file-system.ts'
 import {
@@ -279,8 +279,9 @@ function readHead(path: string, file: Buffer, sequence: number): { value: Segmen
     throw logCorrupt({ file: path, offset: 0 }, 'the head of the file was durable before the file got its name.')
   }
   const value = decodeSegmentHead(record.payload)
+  if (value.format > LOG_FORMAT) throw logTooNew(path, value.format)
   const isKnown = value.format === LOG_FORMAT && value.sequence === sequence
-  const what = `format ${value.format}, sequence ${value.sequence}: written by a newer release, or renamed by hand?`
+  const what = `format ${value.format}, sequence ${value.sequence}: was it renamed by hand?`
   if (!isKnown) throw logCorrupt({ file: path, offset: 0 }, what)
   return { value, end: record.end }
 }

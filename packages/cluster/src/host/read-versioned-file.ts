@@ -1,0 +1,27 @@
+import { readFileSync } from 'node:fs'
+import { refuseNewerFormat, WaiterError } from '@waiter/base'
+import type { z } from 'zod'
+
+/** Of the JSON files at the top of the data directory. The format of `host.json` also stands for the whole directory. */
+const FORMAT = 1
+
+/**
+ * Reads a JSON file of the data directory.
+ *
+ * @param advice what to do if it is damaged
+ * @throws WaiterError WTR_NEWER_FORMAT, or WTR_DATA_DIR if it is damaged
+ */
+export function readVersionedFile<Content extends { readonly format: typeof FORMAT }>(
+  file: string,
+  schema: z.ZodType<Content>,
+  advice: string,
+): Content {
+  try {
+    const content: unknown = JSON.parse(readFileSync(file, 'utf8'))
+    refuseNewerFormat(file, content, FORMAT)
+    return schema.parse(content)
+  } catch (error) {
+    if (error instanceof WaiterError) throw error
+    throw new WaiterError(`${file} is damaged: ${advice}`, { code: 'WTR_DATA_DIR', cause: error })
+  }
+}
