@@ -5,8 +5,12 @@ import t, { type Test } from 'tap'
 import { untilLed } from './support/control-nodes.ts'
 import { RELEASED, unpackPrograms } from './support/released.ts'
 import { helloService, postToken, serviceIdOf } from './support/services.ts'
-import { createHosts, membersOf, untilVoters } from './support/several-hosts.ts'
+import { createHosts, type Member, membersOf, untilVoters } from './support/several-hosts.ts'
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
+
+const NEXT_RELEASE = {
+  environment: { NODE_OPTIONS: `--import=${new URL('support/next-release.mjs', import.meta.url)}` },
+}
 
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>
   (await waiter.request({ headers: { 'x-waiter-token': token } })).status
@@ -52,6 +56,19 @@ async function expectBorrowing(t: Test, { lender, borrower }: Pair, token: strin
   }, what)
 }
 
+/** A new host gets all data, serves it, and writes. */
+async function expectJoined(t: Test, newcomer: StartedWaiter, seed: StartedWaiter, what: string): Promise<Member> {
+  const node = newcomer.nodes[0]?.id ?? ''
+  const member = await eventually(
+    async () => (await membersOf(seed)).find(one => one.node === node && one['active?']),
+    what,
+  )
+  t.equal(await statusOf(newcomer, 'before'), 200, what)
+  await postToken(newcomer, node, helloService('joined'))
+  t.match(await seed.api(`/token?token=${node}`), { name: 'joined' }, `${what}, and writes a token`)
+  return member
+}
+
 t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffic`, async t => {
   const programs = unpackPrograms()
   t.teardown(() => programs.remove())
@@ -59,10 +76,11 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
   const config = join(hosts.root, 'config.yaml')
   writeFileSync(config, `shutdown-notice-ms: ${NOTICE_MS}`)
   const args = ['--config', config]
+  const released = { programs: programs.path }
   const byName = new Map<string, StartedWaiter>()
-  const a = await hosts.start('a', [], args, programs.path)
+  const a = await hosts.start('a', [], args, released)
   byName.set('a', a)
-  const others = ['b', 'c'].map(async name => byName.set(name, await hosts.start(name, [a], args, programs.path)))
+  const others = ['b', 'c'].map(async name => byName.set(name, await hosts.start(name, [a], args, released)))
   await Promise.all(others)
   await untilVoters(a, ['a-1', 'b-1', 'c-1'])
   for (const role of ['control', 'router'] as const)
@@ -78,7 +96,9 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
   const { leaderId } = await untilLed(a)
   const first = leaderId.slice(0, 1)
   const [second = '', third = ''] = ['a', 'b', 'c'].filter(name => name !== first)
+  const restartsMs: number[] = []
   for (const name of [first, second, third]) {
+    const stoppedAtMs = performance.now()
     t.equal(await byName.get(name)?.interrupt('SIGTERM'), 0, `host ${name} ends in order`)
     const upgraded = await hosts.start(name, [], [...args, '--port', '0'])
     byName.set(name, upgraded)
@@ -86,6 +106,7 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
       async () => (await membersOf(upgraded)).every(member => member['active?']) || undefined,
       `host ${name} to be back in the cluster`,
     )
+    restartsMs.push(Math.round(performance.now() - stoppedAtMs))
     const all = [...byName.values()]
     if (name === first) {
       const old = byName.get(second) ?? a
@@ -106,9 +127,26 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
       for (const waiter of all)
         t.equal(await statusOf(waiter, token), 200, `once host ${name} is upgraded, every host serves ${token}`)
   }
-  const { failures, served } = await end()
+  const { failures, served, latencyMs } = await end()
   t.same(failures, [], 'no request fails during the upgrade')
   t.ok(served > 100)
+
+  const seed = byName.get(first) ?? a
+  const next = await hosts.start('d', [seed], args, NEXT_RELEASE)
+  t.match(await expectJoined(t, next, seed, 'a host of the next release joins'), { release: '99.0.0' })
+  const outdated = await eventually(
+    () => {
+      for (const { pid } of next.processes('control')) process.kill(pid, 'SIGUSR2')
+      return [...byName.values()].find(waiter => waiter.log().includes("waiter: The cluster's store has format 2"))
+    },
+    'a host to refuse newer records',
+    { everyMs: 500 },
+  )
+  t.equal(await outdated.ended(), 1, 'a host ends when the cluster moves to records that it cannot read')
+
+  const figures = { from: RELEASED, served, failed: failures.length, latencyMs, restartsMs }
+  // At the exit, so that the line follows the summary of the tests.
+  process.once('exit', () => console.log(JSON.stringify(figures)))
   // Nobody is left to whom anything could be moved.
-  await Promise.all([...byName.values()].map(waiter => waiter.kill9()))
+  await Promise.all([...byName.values(), next].map(waiter => waiter.kill9()))
 })

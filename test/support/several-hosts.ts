@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { eventually, type StartedWaiter, startGuard, startWaiter } from '@waiter/testkit'
+import { eventually, type StartedWaiter, type StartWaiterOptions, startGuard, startWaiter } from '@waiter/testkit'
 import type { Test } from 'tap'
 
 export interface Member {
@@ -32,19 +32,19 @@ export function createHosts(t: Test, { isHasty = true }: { readonly isHasty?: bo
     root,
     secretFile,
     directoryOf: (name: string) => join(root, name),
-    /** @param programs the folder with those of another release */
+    /** @param release runs another release than this one */
     start: async (
       name: string,
       seeds: readonly StartedWaiter[] = [],
       args: readonly string[] = [],
-      programs?: string,
+      release: Pick<StartWaiterOptions, 'programs' | 'environment'> = {},
     ) => {
       const join_ = seeds.flatMap(({ nodes }) => ['--join', nodes[0]?.grpc ?? ''])
       const number = 10 + 'abcdefgh'.indexOf(name)
       const secret = seeds.length > 0 ? ['--secret-file', secretFile] : []
       const waiter = await startWaiter({
         dataDirectory: join(root, name),
-        ...(programs === undefined ? {} : { programs }),
+        ...release,
         args: ['--workers', '1', '--advertise', `127.0.0.${number}`, '--name', name, ...join_, ...secret, ...args],
       })
       t.teardown(() => waiter.stop())

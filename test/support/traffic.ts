@@ -1,3 +1,4 @@
+import { createHistogram } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { request, type StartedWaiter } from '@waiter/testkit'
 
@@ -11,6 +12,8 @@ export const NOTICE_MS = 500
 /** What became of all requests. */
 export interface TrafficReport {
   readonly served: number
+  /** Of all requests, served or not. */
+  readonly latencyMs: { readonly p50: number; readonly p99: number; readonly max: number }
   /** One text for each request that did not get 200. */
   readonly failures: readonly string[]
 }
@@ -26,6 +29,7 @@ export async function startTraffic(
 ): Promise<() => Promise<TrafficReport>> {
   const ended = new AbortController()
   const failures: string[] = []
+  const latencies = createHistogram()
   let served = 0
   let up: readonly StartedWaiter[] = []
   const look = async (): Promise<void> => {
@@ -49,7 +53,9 @@ export async function startTraffic(
     for (let turn = client; !ended.signal.aborted; turn++) {
       const waiter = up[turn % up.length]
       if (waiter === undefined) throw new Error('no router is up')
+      const sentAtMs = performance.now()
       const answer = await request({ port: waiter.port, method, headers }).catch((error: Error) => error)
+      latencies.record(Math.max(1, Math.round(performance.now() - sentAtMs)))
       const who = `${method} by ${waiter.nodes[0]?.id}`
       if (answer instanceof Error) failures.push(`${who}: ${answer.message}`)
       else if (answer.status !== 200) failures.push(`${who}: ${answer.status} ${answer.text}`)
@@ -62,6 +68,10 @@ export async function startTraffic(
   return async () => {
     ended.abort()
     await running
-    return { served, failures }
+    return {
+      served,
+      failures,
+      latencyMs: { p50: latencies.percentile(50), p99: latencies.percentile(99), max: latencies.max },
+    }
   }
 }
