@@ -8,6 +8,8 @@ import { SteadyLoad } from '../../test/support/steady-load.ts'
 import { repeat } from './repeat.ts'
 
 const WRITE_PAUSE_MS = 500
+/** With fewer nodes, nobody can replace a leader. */
+const NODES_FOR_ELECTION = 3
 const POLLING = { everyMs: 200 }
 
 /** Two Waiter clusters on the same Redis, under traffic. */
@@ -25,11 +27,11 @@ export class Clusters {
     for (const load of this.#loads) load.start()
   }
 
-  static async start({ masterName, sentinel }: SentinelGroup, perSecond: number): Promise<Clusters> {
+  static async start({ masterName, sentinel }: SentinelGroup, perSecond: number, eastNodes: string): Promise<Clusters> {
     const kv = { kind: 'redis', redis: { sentinel: { 'master-name': masterName, addresses: [sentinel.address] } } }
     const start = (name: string, nodes: string) =>
       startWaiter({ args: ['--nodes', nodes], config: { 'cluster-config': { name }, 'kv-config': kv } })
-    const all = await Promise.all([start('east', '3'), start('west', '1')])
+    const all = await Promise.all([start('east', eastNodes), start('west', '1')])
     for (const token of ['steady', 'cold', 'changing'])
       await postToken(all[0], token, helloService(token, { 'max-instances': 1 }))
     return new Clusters(all, perSecond)
@@ -60,9 +62,11 @@ export class Clusters {
     const stopWriting = this.keepWriting([503])
     await pause(durationMs / 2)
     const [east] = this.#all
-    const { leaderId, term } = await untilLed(east)
-    process.kill(controlPidOf(east, leaderId), 'SIGKILL')
-    await untilLed(east, term)
+    if (east.nodes.length >= NODES_FOR_ELECTION) {
+      const { leaderId, term } = await untilLed(east)
+      process.kill(controlPidOf(east, leaderId), 'SIGKILL')
+      await untilLed(east, term)
+    }
     const { status } = await east.request({ headers: { 'x-waiter-token': 'cold' } })
     if (status !== 200) this.violations.push(`a cold start without Redis got ${status}`)
     await pause(durationMs / 2)

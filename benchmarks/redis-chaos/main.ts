@@ -10,12 +10,13 @@ import { KEY_PREFIX, runRound } from './run-round.ts'
 
 const WRITERS = 3
 const MINUTE_MS = 60_000
-const USAGE = 'usage: npm run chaos:redis -- [--minutes 5] [--outage-minutes 10] [--rate 10]'
+const USAGE = 'usage: npm run chaos:redis -- [--minutes 5] [--outage-minutes 10] [--rate 10] [--nodes 3]'
 
 const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '5' },
     'outage-minutes': { type: 'string', default: '10' },
+    nodes: { type: 'string', default: '3' },
     rate: { type: 'string', default: '10' },
   },
 })
@@ -28,7 +29,7 @@ if (problem !== false) {
 }
 
 const group = await startSentinelGroup({ config: ['appendonly yes', 'appendfsync always'], downAfterMs: DOWN_AFTER_MS })
-const clusters = await Clusters.start(group, rate)
+const clusters = await Clusters.start(group, rate, values.nodes)
 const target = { server: { masterName: group.masterName, addresses: [group.sentinel.address] } }
 const stores = await Promise.all(
   Array.from({ length: WRITERS }, () => openRedisStore({ target, keyPrefix: KEY_PREFIX, log: silentLogger })),
