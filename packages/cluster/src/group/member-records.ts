@@ -1,7 +1,6 @@
 import type { Logger } from '@waiter/base'
 import type { MemberAddress } from '@waiter/control'
 import type { Change, KeyValueStore, Version } from '@waiter/store'
-import { z } from 'zod'
 
 /** Where the store keeps who the control nodes are: one record for each, under its id. */
 export const MEMBER_PREFIX = 'members/'
@@ -10,22 +9,22 @@ export const NEXT_ID_KEY = 'next-member-id'
 /** A lost watch is opened anew after this. */
 const RETRY_MS = 200
 
-const memberRecord = z.object({
-  node: z.string(),
-  host: z.string(),
-  /** Empty until the member has announced itself. */
-  grpc: z.string(),
-  raft: z.string(),
-  'since-ms': z.number(),
-  release: z.string(),
-  /** `joining`: has an id, and is to be taken in; `member`: belongs to the group; `leaving`: is to be let go. */
-  state: z.enum(['joining', 'member', 'leaving']),
-  /** It is removed without waiting for it or for a replacement. */
-  'is-forced': z.boolean(),
-})
+const STATES = ['joining', 'member', 'leaving'] as const
 
 /** A control node as the store knows it. */
-export type MemberRecord = z.infer<typeof memberRecord>
+export interface MemberRecord {
+  readonly node: string
+  readonly host: string
+  /** Empty until the member has announced itself. */
+  readonly grpc: string
+  readonly raft: string
+  readonly 'since-ms': number
+  readonly release: string
+  /** `joining`: has an id, and is to be taken in; `member`: belongs to the group; `leaving`: is to be let go. */
+  readonly state: (typeof STATES)[number]
+  /** It is removed without waiting for it or for a replacement. */
+  readonly 'is-forced': boolean
+}
 
 /** A record with what it takes to replace it. */
 export interface StoredRecord {
@@ -136,7 +135,11 @@ export class MemberRecords {
 /** Undefined for what no release so far has written. */
 function parseRecord(text: string): MemberRecord | undefined {
   try {
-    return memberRecord.parse(JSON.parse(text))
+    // Checked by hand: zod would add 95 modules to every control process for this one record.
+    const { node, host, grpc, raft, release, state, 'since-ms': sinceMs, 'is-forced': isForced } = JSON.parse(text)
+    if (![node, host, grpc, raft, release].every(field => typeof field === 'string')) return undefined
+    if (!Number.isFinite(sinceMs) || !STATES.includes(state) || typeof isForced !== 'boolean') return undefined
+    return { node, host, grpc, raft, 'since-ms': sinceMs, release, state, 'is-forced': isForced }
   } catch {
     return undefined
   }
