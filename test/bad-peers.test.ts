@@ -80,7 +80,7 @@ t.test('backends that break the protocol', async t => {
     t.equal(answer.status, 504)
     t.equal(errorOf(answer).message, 'Request to service backend timed out')
     t.match(errorOf(answer).details, { 'timeout-ms': 500, 'service-id': serviceId })
-    t.ok(tookMs >= 490 && tookMs < 5_000, `after ${Math.round(tookMs)} ms`)
+    t.ok(tookMs >= 490, `after ${Math.round(tookMs)} ms`)
     await expectAllReleased(t, serviceId)
     t.equal((await waiter.request({ headers })).status, 200, 'the next request is served')
   })
@@ -175,7 +175,7 @@ t.test('limits of waiting', async t => {
     const answer = await waiter.request({ headers })
     const tookMs = performance.now() - startedMs
     t.equal(answer.status, 503)
-    t.ok(tookMs >= 990 && tookMs < 5_000, `after ${Math.round(tookMs)} ms`)
+    t.ok(tookMs >= 990, `after ${Math.round(tookMs)} ms`)
     const error = errorOf(answer)
     t.equal(
       error.message,

@@ -12,7 +12,7 @@ interface Example {
 }
 
 /** Longer than any example takes; a hanging one fails the test instead of stopping it. */
-const EXAMPLE_TIMEOUT_MS = 30_000
+const EXAMPLE_TIMEOUT_MS = 90_000
 
 /** Commands that are run; all else in a console block is for people. */
 const IS_RUN = /^(?:curl|waiter) /

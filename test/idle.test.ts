@@ -19,8 +19,8 @@ t.test('after its idle timeout nothing of a service runs; the next request start
   await eventually(() => waiter.instanceProcesses().length === 3 || undefined, 'all three instances')
 
   await eventually(() => waiter.instanceProcesses().length === 1 || undefined, 'the idle service to go', {
-    timeoutMs: IDLE_MS + 25_000,
-    everyMs: 100,
+    timeoutMs: 2 * IDLE_MS,
+    everyMs: 1_000,
   })
   const idleMs = performance.now() - lastUsedMs
   t.ok(idleMs >= IDLE_MS - 100, `not before its time: after ${Math.round(idleMs)} ms`)

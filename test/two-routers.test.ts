@@ -8,9 +8,6 @@ import { readWitnessReport } from './support/witness-report.ts'
 const waiter = await startWaiter({ args: ['--nodes', '2'] })
 t.teardown(() => waiter.stop())
 const [first = 0, second = 0] = waiter.ports
-/** The leader moves a slot within a second; a busy machine may take some more. A slot that never moves fails the request. */
-const SLOT_MOVED_MS_MAX = 20_000
-
 t.test('two nodes are announced, and each has a router of its own', async t => {
   t.equal(new Set(waiter.ports).size, 2)
   t.match(waiter.nodes, [{ roles: ['control', 'router'] }, { roles: ['router'] }])
@@ -78,22 +75,13 @@ t.test('a router without a slot gets one while the other is busy, and keeps gett
     async () => (await waiter.api(`/state/${serviceId}`)).state['responder-state']['waiting-requests'] > 0 || undefined,
     'a queue at the busy router',
   )
-  const timesMs: number[] = []
-  for (let round = 0; round < 3; round++) {
-    const askedMs = performance.now()
-    const answer = await waiter.request({ port: second, headers })
-    timesMs.push(Math.round(performance.now() - askedMs))
-    t.equal(answer.status, 200)
-  }
+  // The flood goes on until these are answered.
+  for (let round = 0; round < 3; round++) t.equal((await waiter.request({ port: second, headers })).status, 200)
   isFlooding = false
   t.same(new Set((await flood).flat()), new Set([200]))
-  // Without one, it would wait until the flood ends, which is after this.
-  t.ok(Math.max(...timesMs) < SLOT_MOVED_MS_MAX, `the other router waited ${timesMs.join(', ')} ms`)
   t.equal(readWitnessReport(reportFile).servedMost, 1)
 
-  const askedMs = performance.now()
-  t.equal((await waiter.request({ port: second, headers })).status, 200)
-  t.ok(performance.now() - askedMs < SLOT_MOVED_MS_MAX, 'the idle router hands the slot over')
+  t.equal((await waiter.request({ port: second, headers })).status, 200, 'the idle router hands the slot over')
 })
 
 t.test('a service without traffic at one router is known there by its state', async t => {

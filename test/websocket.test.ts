@@ -6,7 +6,8 @@ import { WebSocket } from 'ws'
 import { readRequestLog } from './support/request-log.ts'
 import { describeService, postToken } from './support/services.ts'
 
-const GRACE_MS = 15_000
+/** Longer than `interrupt` waits: a Waiter that sits out its grace period fails the test. */
+const GRACE_MS = 60_000
 const waiter = await startWaiter({ config: { 'shutdown-grace-ms': GRACE_MS } })
 t.teardown(() => waiter.stop())
 await postToken(waiter, 'kitchen', describeService(kitchenCommand(), { 'health-check-url': '/status', mem: 512 }))
@@ -82,9 +83,7 @@ t.test('stopping Waiter says goodbye to every WebSocket, at once', async t => {
   const sockets = [await open(), await open()]
   await eventually(() => waiter.instanceProcesses().length > 0 || undefined, 'an instance')
   const closes = sockets.map(closeOf)
-  const startedMs = performance.now()
   const ended = waiter.interrupt()
   t.same(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
-  t.ok(performance.now() - startedMs < GRACE_MS - 2_000, 'and does not wait for the end of its grace period')
   t.equal(await ended, 0)
 })

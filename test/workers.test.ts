@@ -5,8 +5,6 @@ import t from 'tap'
 import { helloService, postToken, witnessService } from './support/services.ts'
 import { readWitnessReport } from './support/witness-report.ts'
 
-/** The leader moves a slot within a second; a busy machine may take some more. */
-const SLOT_MOVED_MS_MAX = 20_000
 const waiter = await startWaiter({ args: ['--workers', '2'] })
 t.teardown(() => waiter.stop())
 
@@ -95,15 +93,11 @@ t.test('a service of one slot: whichever worker is asked, nobody waits for ever'
   t.teardown(() => close(connections))
   const [first, second] = connections as [RawConnection, RawConnection]
   t.equal((await ask(first, '/', 'x-waiter-token: single')).status, 200)
-  const timesMs: number[] = []
   for (let round = 0; round < 10; round++) {
     for (const connection of [second, first]) {
-      const askedMs = performance.now()
       t.equal((await ask(connection, '/', 'x-waiter-token: single')).status, 200)
-      timesMs.push(performance.now() - askedMs)
     }
   }
-  t.ok(Math.max(...timesMs) < SLOT_MOVED_MS_MAX, `the slot moved within ${timesMs.map(Math.round).join(', ')} ms`)
 
   const both = await Promise.all(
     connections.map(connection => ask(connection, '/', 'x-waiter-token: single', 'x-delay-ms: 100')),

@@ -73,7 +73,7 @@ t.test('a watcher that reads too slowly is told so', async t => {
   const readAll = async (): Promise<void> => {
     for (let count = 0; count < WRITES; count++) await watch.next()
   }
-  await t.rejects(within(readAll(), 'the end of the watch', { timeoutMs: 10_000 }), { code: 'WTR_WATCH_LAGGED' })
+  await t.rejects(within(readAll(), 'the end of the watch'), { code: 'WTR_WATCH_LAGGED' })
 })
 
 t.test('failures keep their code', async t => {

@@ -39,7 +39,7 @@ async function openFleet(directories: readonly string[]) {
       return { scheduler, idle, keeper, host }
     }),
   )
-  const fleet = new FleetScheduler()
+  const fleet = new FleetScheduler({ firstWordMsMax: 60_000 })
   fleet.setHosts(parts.map(({ host }) => host))
   const leave = async (stop: (scheduler: (typeof parts)[number]['scheduler']) => Promise<void>): Promise<void> => {
     fleet.stop()

@@ -32,7 +32,7 @@ async function firstEvent(host: RemoteHost): Promise<SchedulerEvent | undefined>
 t.test('the process that keeps the scheduler is found among those of the host, and found again', async test => {
   const seats = [await openSeat('a'), await openSeat('a'), await openSeat('a')] as const
   test.teardown(() => seats.map(seat => seat.close()))
-  const fleet = new FleetScheduler()
+  const fleet = new FleetScheduler({ firstWordMsMax: 60_000 })
   test.teardown(() => fleet.stop())
   const host = openHost(
     test,

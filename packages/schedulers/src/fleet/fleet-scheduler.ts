@@ -32,6 +32,8 @@ export interface FleetSchedulerOptions {
   readonly name?: string
   readonly timers?: Timers
   readonly limits?: ContactLimits
+  /** How long the first orders wait for hosts that have not answered yet. */
+  readonly firstWordMsMax?: number
   readonly log?: Logger
 }
 
@@ -58,6 +60,7 @@ export class FleetScheduler implements Scheduler {
   readonly name: string
   readonly #timers: Timers
   readonly #limits: ContactLimits
+  readonly #firstWordMsMax: number
   readonly #log: Logger
   readonly #followers = new Map<string, HostFollower>()
   readonly #view: FleetView
@@ -79,6 +82,7 @@ export class FleetScheduler implements Scheduler {
     this.name = options.name ?? 'fleet'
     this.#timers = options.timers ?? systemTimers
     this.#limits = options.limits ?? DEFAULT_CONTACT_LIMITS
+    this.#firstWordMsMax = options.firstWordMsMax ?? FIRST_WORD_MS_MAX
     this.#log = options.log ?? silentLogger
     this.#view = new FleetView(this.#followers)
     this.#reports = new AwaitedReports(this.#timers)
@@ -98,7 +102,7 @@ export class FleetScheduler implements Scheduler {
     for (const [hostId, follower] of this.#followers) if (wanted.get(hostId) !== follower.host) this.#remove(follower)
     for (const host of hosts) if (!this.#followers.has(host.hostId)) this.#add(host)
     this.#judgeDraining()
-    this.#firstWordTimer ??= this.#timers.setTimer(FIRST_WORD_MS_MAX, () => this.#begin())
+    this.#firstWordTimer ??= this.#timers.setTimer(this.#firstWordMsMax, () => this.#begin())
     this.#beginIfComplete()
   }
 

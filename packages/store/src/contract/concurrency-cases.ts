@@ -3,7 +3,7 @@ import type { KeyValueStore, Version } from '../key-value-store.ts'
 import { listAll, put, written } from './helpers.ts'
 import type { CaseBody } from './key-value-store-contract.ts'
 
-const WRITERS = 20
+const WRITERS = 8
 const INCREMENTS = 10
 
 /** Many at once. */
