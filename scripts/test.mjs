@@ -11,7 +11,7 @@ import { ensureInstalled, ROOT } from './lib/install.mjs'
 import { runTestFile } from './lib/run-test-file.mjs'
 
 /** More than there are cores here (2): many tests wait for other processes, or for time to pass. */
-const JOBS = 4
+const JOBS = 5
 /** A file takes a quarter of a minute at most where nothing else runs; where much else does, ten times that. */
 const TIMEOUT_SECS = 240
 
@@ -28,7 +28,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => i
 let passed = 0
 let failed = 0
 let allCpuSeconds = 0
-await Promise.all(Array.from({ length: options.jobs }, work))
+await Promise.all(Array.from({ length: options.jobs }, (_, job) => work(job)))
 if (passed + failed === 0) {
   console.log('no test ran')
   failed += 1
@@ -37,8 +37,10 @@ console.log(`${process.uptime().toFixed(0)} s, ${allCpuSeconds.toFixed(0)} s of 
 console.log(`${passed} passed, ${failed} failed`)
 process.exit(failed === 0 ? 0 : 1)
 
-async function work() {
-  for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
+async function work(job) {
+  // The end-to-end tests at the front of the list often wait. The second job fills that time with unit tests from its end.
+  const take = () => (job === 1 ? waiting.pop() : waiting.shift())
+  for (let file = take(); file !== undefined; file = take()) {
     const run = runTestFile(file, { timeoutMs: options.timeout * 1000 })
     running.add(run)
     const { counts, report, problem, seconds, cpuSeconds } = await run.ended

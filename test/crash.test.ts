@@ -34,6 +34,9 @@ t.test('kill -9 of the whole node: tokens are there, instances are adopted and s
 
 t.test('kill -9 of the launcher alone takes router and control process with it, but no instance', async t => {
   const dead = await start(t)
+  await postToken(dead, 'mortal', helloService('mortal'))
+  const before = await hello(dead, 'mortal')
+  const [mortal] = pidsOf(dead)
   await postToken(dead, 'one', helloService('one'))
   t.equal((await hello(dead, 'one')).status, 200)
   const pids = pidsOf(dead)
@@ -43,23 +46,23 @@ t.test('kill -9 of the launcher alone takes router and control process with it, 
   await eventually(() => own.every(pid => !isRunning(pid)) || undefined, 'the processes of the node to end')
   await dead.kill9()
   t.same(pidsOf(dead), pids)
+  process.kill(mortal as number, 'SIGKILL')
   const waiter = await startAgain(t, dead)
   t.equal((await hello(waiter, 'one')).status, 200)
-  t.same(pidsOf(waiter), pids)
-})
+  const ofOne = waiter
+    .instanceProcesses()
+    .filter(({ serviceId }) => serviceId !== before.headers['x-waiter-service-id'])
+  t.same(
+    ofOne.map(({ pid }) => pid),
+    pids.filter(pid => pid !== mortal),
+  )
 
-t.test('an instance that died while Waiter was dead is replaced when it is asked for', async t => {
-  const dead = await start(t)
-  await postToken(dead, 'one', helloService('one'))
-  const before = await hello(dead, 'one')
-  const [pid] = pidsOf(dead)
-  await dead.kill9()
-  process.kill(pid as number, 'SIGKILL')
-  const waiter = await startAgain(t, dead)
-  const after = await hello(waiter, 'one')
-  t.equal(after.status, 200)
-  t.not(after.headers['x-waiter-backend-id'], before.headers['x-waiter-backend-id'])
-  await expectNoOrphans(t, waiter)
+  await t.test('an instance that died while Waiter was dead is replaced when it is asked for', async t => {
+    const after = await hello(waiter, 'mortal')
+    t.equal(after.status, 200)
+    t.not(after.headers['x-waiter-backend-id'], before.headers['x-waiter-backend-id'])
+    await expectNoOrphans(t, waiter)
+  })
 })
 
 t.test('kill -9 while instances are being started leaves no orphan', async t => {

@@ -1,8 +1,8 @@
 import { rmSync, writeFileSync } from 'node:fs'
-import { eventually, type StartedWaiter } from '@waiter/testkit'
+import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { hello, start } from './support/lives.ts'
-import { describeService, postToken } from './support/services.ts'
+import { describeService, postToken, serviceIdOf } from './support/services.ts'
 
 /** Checks as often as is allowed, and one failure is enough, but for what a start takes. */
 const STRICT = { 'health-check-interval-secs': 5, 'health-check-max-consecutive-failures': 1, 'grace-period-secs': 8 }
@@ -12,15 +12,16 @@ const node = (program: string): string => `exec '${process.execPath}' -e '${prog
 const serve = (body: string): string =>
   node(`require("node:http").createServer((q,r)=>{${body}}).listen(process.env.PORT)`)
 
+const waiter = await start(t)
+
 // biome-ignore lint/suspicious/noExplicitAny: a wrong guess about the shape fails the test.
-async function instancesOf(waiter: StartedWaiter): Promise<{ active: any[]; failed: any[] }> {
-  const [app] = await waiter.api('/apps')
-  const { instances } = await waiter.api(`/apps/${app['service-id']}`)
+async function instancesOf(token: string): Promise<{ active: any[]; failed: any[] }> {
+  const id = await serviceIdOf(waiter, { 'x-waiter-token': token })
+  const { instances } = await waiter.api(`/apps/${id}`)
   return { active: instances['active-instances'], failed: instances['failed-instances'] }
 }
 
 t.test('applications without a page /status serve as they are', async t => {
-  const waiter = await start(t)
   for (const [story, body] of [
     ['not found, as Express says', 'r.statusCode=q.url==="/"?200:404;r.end("hello")'],
     ['a redirection to a login', 'if(q.url!=="/")r.writeHead(302,{location:"/login"});r.end("hello")'],
@@ -33,15 +34,14 @@ t.test('applications without a page /status serve as they are', async t => {
 })
 
 t.test('an instance that hangs after it has served is replaced, and others are not started beside it', async t => {
-  const waiter = await start(t)
   await postToken(waiter, 'hangs', describeService(serve('r.end("hello")'), { ...STRICT, 'max-instances': 1 }))
   const first = await hello(waiter, 'hangs')
   t.equal(first.status, 200)
-  const { active } = await instancesOf(waiter)
+  const { active } = await instancesOf('hangs')
   process.kill(active[0]['shell-scheduler/pid'], 'SIGSTOP')
   let most = 0
   const failed = await eventually(async () => {
-    const seen = await instancesOf(waiter)
+    const seen = await instancesOf('hangs')
     most = Math.max(most, seen.active.length)
     return seen.failed[0]
   }, 'the end of the one that hangs')
@@ -53,13 +53,12 @@ t.test('an instance that hangs after it has served is replaced, and others are n
 })
 
 t.test('an instance whose health page fails gets no requests until it passes again', async t => {
-  const waiter = await start(t)
   const file = `${waiter.dataDirectory}/sick`
   const body = `r.statusCode=q.url==="/status"&&require("node:fs").existsSync("${file}")?503:200;r.end("hello")`
   const changes = { ...STRICT, 'health-check-max-consecutive-failures': 36 }
   await postToken(waiter, 'sick', describeService(serve(body), changes))
   const first = await hello(waiter, 'sick')
-  const isHealthy = async (): Promise<boolean> => (await instancesOf(waiter)).active[0]['healthy?']
+  const isHealthy = async (): Promise<boolean> => (await instancesOf('sick')).active[0]['healthy?']
   t.equal(await isHealthy(), true)
   writeFileSync(file, '')
   await eventually(async () => !(await isHealthy()) || undefined, 'it to be out of service')
@@ -69,18 +68,16 @@ t.test('an instance whose health page fails gets no requests until it passes aga
 })
 
 t.test('a server that does one thing at a time is not replaced while it works', async t => {
-  const waiter = await start(t)
   const work = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)),0,0,20000)'
   const cmd = serve(`if(q.url==="/work")${work};r.end("done")`)
   await postToken(waiter, 'busy', describeService(cmd, { ...STRICT, 'grace-period-secs': 5 }))
   t.equal((await hello(waiter, 'busy')).status, 200)
   const answer = await waiter.request({ path: '/work', headers: { 'x-waiter-token': 'busy' } })
   t.match(answer, { status: 200, text: 'done' })
-  t.match(await instancesOf(waiter), { active: { length: 1 }, failed: { length: 0 } })
+  t.match(await instancesOf('busy'), { active: { length: 1 }, failed: { length: 0 } })
 })
 
 t.test('a ping finds a health page wherever it listens', async t => {
-  const waiter = await start(t)
   const body = 'const http=require("node:http"),{PORT0,PORT1,HOST}=process.env'
   const app = 'http.createServer((q,r)=>r.end("hello")).listen(PORT0,HOST)'
   const page = 'http.createServer((q,r)=>r.end("fine")).listen(PORT1,"127.0.0.1")'

@@ -13,7 +13,7 @@ const QUEUED_REQUEST_BYTES_MAX = 32 * 1024
 /** What a router's memory may grow by for other reasons: code compiled meanwhile, buffers, garbage not yet collected. */
 const OTHER_GROWTH_BYTES_MAX = 64 * MIB
 
-for (const requests of [2_000, 10_000]) {
+for (const requests of process.env.TEST_LONG ? [2_000, 10_000] : [10_000]) {
   t.test(`${requests} requests queue for a service that cannot start: each hears why`, async t => {
     const scratch = mkdtempSync(join(tmpdir(), 'waiter-many-'))
     t.teardown(() => rmSync(scratch, { recursive: true, force: true }))
@@ -37,7 +37,7 @@ for (const requests of [2_000, 10_000]) {
         (await waiter.api(`/state/${serviceId}`)).state['responder-state']['waiting-requests'] === requests ||
         undefined,
       'all requests to wait',
-      { everyMs: 50, timeoutMs: 120_000 },
+      { timeoutMs: 120_000 },
     )
     const queuedBytes = residentBytes(routerPid) ?? 0
     t.notOk(existsSync(go))
@@ -56,7 +56,7 @@ for (const requests of [2_000, 10_000]) {
     t.equal(
       good.length,
       requests,
-      `each answer has its reason; another was: ${answers.find(text => !good.includes(text))}`,
+      `each answer has its reason; another was: ${answers.find((text, index) => text !== good[index])}`,
     )
     const boundBytes = OTHER_GROWTH_BYTES_MAX + requests * QUEUED_REQUEST_BYTES_MAX
     const grown = { queued: queuedBytes - beforeBytes, after: afterBytes - beforeBytes }

@@ -139,7 +139,18 @@ t.test('a configuration that is not right is refused with file, line and key', a
 t.test('a certificate that is not there is named, and nothing else is printed', async t => {
   const file = join(scratch, 'no-certificate.yaml')
   writeFileSync(file, 'server-options: {ssl-port: 0, certificates: [{cert: /no/such.pem, key: /no/such.key}]}\n')
-  const args = ['--nodes', '1', '--port', '0', '--data-dir', join(scratch, 'no-certificate'), '--config', file]
+  const args = [
+    '--nodes',
+    '1',
+    '--workers',
+    '1',
+    '--port',
+    '0',
+    '--data-dir',
+    join(scratch, 'no-certificate'),
+    '--config',
+    file,
+  ]
   const { code, stderr } = await runWaiter(args)
   t.equal(code, 1)
   t.match(stderr, /^waiter: [^\n]*\/no\/such\.pem[^\n]*\n$/)

@@ -200,7 +200,7 @@ t.test('what cannot be served is said at the start', async t => {
     const file = join(directory, 'bad.yaml')
     writeFileSync(file, JSON.stringify({ 'server-options': { 'ssl-port': 0, certificates: [certificate] } }))
     const { code, stderr } = await runWaiter([
-      '--json',
+      ...['--json', '--nodes', '1', '--workers', '1'],
       '--port',
       '0',
       '--data-dir',

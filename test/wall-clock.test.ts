@@ -63,7 +63,11 @@ t.test('a wall clock that is set, back and ahead, changes nothing', async t => {
       await postToken(
         waiter,
         `busy${id}`,
-        witnessService(`busy${id}`, join(scratch, 'report'), { 'concurrency-level': 1, 'scale-up-factor': 0.9 }),
+        witnessService(`busy${id}`, join(scratch, 'report'), {
+          'concurrency-level': 1,
+          'scale-up-factor': 0.9,
+          'max-instances': 2,
+        }),
       )
       const busy = { 'x-waiter-token': `busy${id}`, 'x-delay-ms': '500' }
       await eventually(async () => {

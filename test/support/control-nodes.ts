@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { eventually, type StartedWaiter } from '@waiter/testkit'
 
 /** Who leads, as the router at this port believes. */
@@ -35,11 +36,12 @@ export async function untilAllKnown(waiter: StartedWaiter, count = waiter.ports.
     }, `all ${count} routers to be known at port ${port}`)
 }
 
-/** The control process that a node was announced with. */
+/** The latest control process of a node, by the log: a killed one is started again. */
 export function controlPidOf(waiter: StartedWaiter, nodeId: string): number {
-  const node = waiter.nodes.find(({ id }) => id === nodeId)
-  if (node === undefined) throw new Error(`no node ${nodeId}`)
-  return node.pid
+  const line = new RegExp(`"pid":(\\d+),"hostname":"[^"]*","name":"${nodeId}-control"`, 'g')
+  const pid = [...waiter.log().matchAll(line)].at(-1)?.[1]
+  if (pid === undefined) throw new Error(`the control process of ${nodeId} has logged nothing`)
+  return Number(pid)
 }
 
 /** Requests to all routers in turn, several at a time, until told to stop. */
@@ -49,6 +51,8 @@ export function keepAsking(
 ): { readonly answered: () => number; stop(): Promise<number[]> } {
   const ASKERS = 3
   const BROKEN = 0
+  // Without a pause the traffic takes all the CPU time that there is, also that of the election.
+  const PAUSE_MS = 30
   let isAsking = true
   const statuses: number[] = []
   const askers = Array.from({ length: ASKERS }, async (_, asker) => {
@@ -57,6 +61,7 @@ export function keepAsking(
       // A connection that breaks is a failure to be seen at the end, not one that nobody waits for.
       const answer = await waiter.request({ port, headers: { 'x-waiter-token': token } }).catch(() => undefined)
       statuses.push(answer?.status ?? BROKEN)
+      await delay(PAUSE_MS)
     }
   })
   return {

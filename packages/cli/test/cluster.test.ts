@@ -7,7 +7,7 @@ import { createCommandLine } from './support/command-line.ts'
 
 t.test('control nodes are listed, and another one leads when it is told to', async t => {
   const waiter = await startWaiter({ args: ['--nodes', '3'] })
-  const { run, remove } = createCommandLine(waiter.url)
+  const { runHere: run, remove } = createCommandLine(waiter.url)
   t.teardown(async () => {
     remove()
     await waiter.stop()
@@ -53,22 +53,34 @@ t.test('a snapshot is taken, and restored elsewhere', async t => {
       body: JSON.stringify({ cmd: 'true', cpus: 1, mem: 64, version: '1', name: `${token} \u{1F600}` }),
     })
   for (const token of ['kept-1', 'kept-2']) t.equal((await post(token)).status, 200)
-  t.match(await from.run(['cluster', 'snapshot', file]), { code: 0, stdout: /^2 entries of / })
+  t.match(await from.runHere(['cluster', 'snapshot', file]), { code: 0, stdout: /^2 entries of / })
   t.equal(statSync(file).mode & 0o777, 0o600)
-  t.match(await to.run(['cluster', 'restore', file]), { code: 0, stdout: /^2 entries of cluster waiter as of 20/ })
+  t.match(await to.runHere(['cluster', 'restore', file]), { code: 0, stdout: /^2 entries of cluster waiter as of 20/ })
   t.equal((await other.api('/token?token=kept-1')).name, 'kept-1 \u{1F600}')
-  t.match(await to.run(['cluster', 'restore', file]), { code: 1, stderr: /The cluster is not empty: it has 2 entries/ })
+  t.match(await to.runHere(['cluster', 'restore', file]), {
+    code: 1,
+    stderr: /The cluster is not empty: it has 2 entries/,
+  })
   await post('later')
-  t.match(await from.run(['cluster', 'restore', file, '--force']), { code: 0, stdout: /; 1 others were removed\.$/m })
+  t.match(await from.runHere(['cluster', 'restore', file, '--force']), {
+    code: 0,
+    stdout: /; 1 others were removed\.$/m,
+  })
   t.equal((await one.request({ path: '/token?token=later' })).status, 404)
 
   const damaged = readFileSync(file)
   damaged[40] = (damaged[40] as number) ^ 1
   writeFileSync(file, damaged)
   const said = /The snapshot cannot be used: its checksum does not fit/
-  t.match(await to.run(['cluster', 'restore', file, '--force']), { code: 1, stderr: said })
-  t.match(await to.run(['cluster', 'restore', join(directory, 'absent')]), { code: 1, stderr: /cannot read .*absent/ })
-  t.match(await from.run(['cluster', 'snapshot', join(directory, 'no', 'file')]), { code: 1, stderr: /cannot write/ })
+  t.match(await to.runHere(['cluster', 'restore', file, '--force']), { code: 1, stderr: said })
+  t.match(await to.runHere(['cluster', 'restore', join(directory, 'absent')]), {
+    code: 1,
+    stderr: /cannot read .*absent/,
+  })
+  t.match(await from.runHere(['cluster', 'snapshot', join(directory, 'no', 'file')]), {
+    code: 1,
+    stderr: /cannot write/,
+  })
   const direct = await other.request({ method: 'POST', path: '/cluster/restore?force=true', body: damaged.toString() })
   t.equal(direct.status, 400, 'whoever sends it')
 })

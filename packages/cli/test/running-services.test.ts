@@ -5,11 +5,11 @@ import { eventually, startWaiter, waitForLine } from '@waiter/testkit'
 import t from 'tap'
 import { BIN, createCommandLine, HELLO } from './support/command-line.ts'
 
-/** The command line as people run it, against a Waiter as people run it. */
+/** Commands about running services. Most run in this process; command-line.test.ts starts the program itself. */
 const waiter = await startWaiter()
 t.teardown(() => waiter.stop())
 const commandLine = createCommandLine(waiter.url)
-const { run, file, directory, environment } = commandLine
+const { run: runApart, runHere: run, file, directory, environment } = commandLine
 t.teardown(() => commandLine.remove())
 
 t.test('logs --follow until the instance has ended', async t => {
@@ -119,12 +119,12 @@ t.test('waiter up starts it, Ctrl-C stops it, whatever Node the machine has', as
   const own = machinesNode()
   const child = spawn(
     own ?? process.execPath,
-    [BIN, 'up', '--port', '0', '--data-dir', join(directory, 'data'), '--json'],
+    [BIN, 'up', '--nodes', '1', '--workers', '1', '--port', '0', '--data-dir', join(directory, 'data'), '--json'],
     {
       cwd: directory,
       env: environment,
       detached: true,
-      stdio: ['ignore', 'pipe', 'inherit'],
+      stdio: ['ignore', 'pipe', 'ignore'],
     },
   )
   t.teardown(() => {
@@ -132,7 +132,10 @@ t.test('waiter up starts it, Ctrl-C stops it, whatever Node the machine has', as
   })
   const ended = endOf(child)
   const ready = JSON.parse((await waitForLine(child.stdout, /^\{.*/))[0])
-  const tokens = await run(['tokens', '--all'], { url: ready.routers[0], ...(own === undefined ? {} : { node: own }) })
+  const tokens = await runApart(['tokens', '--all'], {
+    url: ready.routers[0],
+    ...(own === undefined ? {} : { node: own }),
+  })
   t.match(tokens, { code: 1, stderr: /there are no tokens/ })
   process.kill(-(child.pid as number), 'SIGINT')
   t.equal((await ended).code, 0)

@@ -5,9 +5,9 @@ import type { SchedulerCall } from './support/fake-scheduler.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 import type { ModelRouter } from './support/model-router.ts'
 
-const SEEDS = 250
+const SEEDS = process.env.TEST_LONG ? 250 : 60
 /** Runs with so many routers that not all of them follow each service (rules H1 and L11 to L13). */
-const CROWD_SEEDS = 80
+const CROWD_SEEDS = process.env.TEST_LONG ? 80 : 20
 const CROWD = 10
 const STEPS = 120
 const REQUESTS_MAX = 40

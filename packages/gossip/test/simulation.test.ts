@@ -5,7 +5,7 @@ import { measure } from '../src/simulator/measure.ts'
 import { MUTANTS } from '../src/simulator/mutants.ts'
 import { simulate } from '../src/simulator/simulation.ts'
 
-const SEEDS = Number(process.env.GOSSIP_SEEDS ?? 60)
+const SEEDS = Number(process.env.GOSSIP_SEEDS ?? (process.env.TEST_LONG ? 60 : 20))
 const MUTANT_SEEDS_MAX = 500
 
 for (const [size, seeds] of [

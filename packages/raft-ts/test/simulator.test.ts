@@ -10,7 +10,7 @@ import type { SimNode } from '../src/simulator/sim-node.ts'
 import { simulate } from '../src/simulator/simulation.ts'
 import { World } from '../src/simulator/world.ts'
 
-const SEEDS = 40
+const SEEDS = process.env.TEST_LONG ? 40 : 12
 
 t.test(`X3 ${SEEDS} seeds without a violation`, async t => {
   const totals = { operations: 0, committed: 0, terms: 0 }

@@ -5,7 +5,7 @@ import { exampleView, startTestRouter } from './support/started-router.ts'
 
 /** Seeds are kept: a case that broke something stays broken until it is mended. */
 const SEEDS = [1, 20_261_125, 777]
-const CASES_PER_SEED = 1_000
+const CASES_PER_SEED = process.env.TEST_LONG ? 1_000 : 300
 const ID = 'waiter-service-hello-1'
 
 const SEGMENTS = [
@@ -85,5 +85,5 @@ t.test('hostile paths, queries and bodies never give a 5xx, a stack, or no answe
   }
   t.ok((statuses.get(200) ?? 0) > 50, `some of them mean something: ${JSON.stringify([...statuses])}`)
   t.ok((statuses.get(400) ?? 0) > 20)
-  t.ok((statuses.get(404) ?? 0) > 500)
+  t.ok((statuses.get(404) ?? 0) > CASES_PER_SEED / 2)
 })

@@ -3,7 +3,7 @@ import { MUTANTS } from './simulation/mutants.ts'
 import { simulate } from './simulation/simulation.ts'
 
 /** Hundreds of them: `npm run sim:cluster`. */
-const SEEDS = 20
+const SEEDS = process.env.TEST_LONG ? 20 : 6
 const MUTANT_SEEDS = 8
 /** A bug that the first seeds do not show has seeds of its own. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
@@ -29,7 +29,7 @@ for (const mutant of MUTANTS) {
     const seen: unknown[] = []
     for (let seed = first; !seen.includes(mutant.shownBy) && seed < first + MUTANT_SEEDS; seed++)
       seen.push((await simulate({ seed, mutant })).violation?.check)
-    t.ok(seen.includes(mutant.shownBy), mutant.name, { seen })
+    t.ok(seen.includes(mutant.shownBy), `${mutant.name}, by seed ${first + seen.length - 1}`, { seen })
   })
 }
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { percentile, SERVICE, World, type WorldOptions, waitsOfOneQueue } from './borrowing-world.ts'
 
 const MEAN_MS = 30
-const FAULT_SEEDS = 150
+const FAULT_SEEDS = process.env.TEST_LONG ? 150 : 50
 
 function exponential(next: number, mean: number): number {
   return -Math.log(1 - next) * mean

@@ -4,7 +4,8 @@ import { fileURLToPath } from 'node:url'
 
 /** With a user id behind it, the compile cache of backends. Instances may run as another user than the test. */
 export const CACHE_PREFIX: string = join(tmpdir(), 'waiter-backend-cache-')
-const FLUSH_CACHE = fileURLToPath(new URL('flush-compile-cache.cjs', import.meta.url))
+/** For `node --require`: writes the compile cache soon after the start. */
+export const FLUSH_CACHE: string = fileURLToPath(new URL('flush-compile-cache.cjs', import.meta.url))
 
 /** A Bash command line that runs a TypeScript file with a compile cache, so that its types are stripped only once. */
 export function backendCommand(file: string): string {

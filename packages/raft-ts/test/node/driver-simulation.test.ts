@@ -7,7 +7,7 @@ const SEEDS = Number(RAFT_DRIVER_SEEDS ?? 20)
 const FIRST = Number(RAFT_DRIVER_FIRST_SEED ?? 1)
 const STEPS = 700
 
-t.setTimeout(SEEDS > 20 ? 600_000 : 100_000)
+if (SEEDS > 20) t.setTimeout(600_000)
 
 async function live(seed: number) {
   const world = new DriverWorld(seed)

@@ -1,5 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
+/** `PF_KTHREAD`. Most processes of a quiet machine are threads of the kernel. */
+const KERNEL_THREAD = 0x20_00_00
+
 /** One process of this machine, as `/proc` shows it. */
 export interface ListedProcess {
   readonly pid: number
@@ -14,7 +17,7 @@ export interface ListedProcess {
   readonly words: readonly string[]
 }
 
-/** All processes that still run (no zombies). Linux only. */
+/** All processes that still run (no zombies, no threads of the kernel). Linux only. */
 export function listProcesses(): ListedProcess[] {
   return readdirSync('/proc')
     .filter(name => /^\d+$/.test(name))
@@ -35,8 +38,9 @@ export function residentBytes(pid: number): number | undefined {
 function readProcess(pid: number): ListedProcess | undefined {
   const stat = readText(`/proc/${pid}/stat`)
   // The name in parentheses may contain anything, so fields are counted from its end.
-  const [state, parent, group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  const [state, parent, group, , , , flags] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   if (stat === '' || state === 'Z' || state === 'X') return undefined
+  if (Number(flags) & KERNEL_THREAD) return undefined
   const variables = readText(`/proc/${pid}/environ`).split('\0')
   const readVariable = (name: string) =>
     variables.find(variable => variable.startsWith(`${name}=`))?.slice(name.length + 1)

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { FLUSH_CACHE } from '../backend-command.ts'
 import { request, type TestRequest, type TestResponse } from '../request.ts'
 import { eventually, within } from '../wait.ts'
 import { type ClaimedPorts, claimPorts } from './claim-ports.ts'
@@ -181,7 +182,7 @@ function spawnWaiter(
     env: {
       ...(programs === ROOT
         ? { ...process.env, ...guestEnvironment(ROOT) }
-        : { ...process.env, NODE_COMPILE_CACHE: undefined }),
+        : { ...process.env, NODE_COMPILE_CACHE: undefined, NODE_OPTIONS: `--require="${FLUSH_CACHE}"` }),
       _: undefined,
       ...environment,
     },
