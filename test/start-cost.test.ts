@@ -1,0 +1,46 @@
+import { execFileSync, spawnSync } from 'node:child_process'
+import t from 'tap'
+
+/** Every module costs time and memory in every process, and one careless import adds a hundred of them. */
+const OPTIONAL = /\/(kubernetes|@kubernetes|mesos|marathon|composite|redis|ioredis)\//
+
+for (const [program, unwanted] of [
+  ['server/src/launch.ts', /\/(@grpc|hono|raft-ts|proxy|fleet)\//],
+  ['server/src/process/control-main.ts', /\/(zod|yaml|hono|proxy)\//],
+  ['server/src/process/router-main.ts', /\/(yaml|raft-ts|schedulers)\//],
+  ['cli/src/program.ts', /\/(zod|yaml|server)\//],
+] as const) {
+  t.test(`${program} loads no module that it does not need`, async t => {
+    const loaded = listModules(`./packages/${program}`)
+    t.ok(loaded.includes('/packages/base/src/index.ts'))
+    t.same(
+      loaded.filter(path => unwanted.test(path) || OPTIONAL.test(path)),
+      [],
+    )
+  })
+}
+
+t.test('the waiter command keeps a compile cache without being told to', async t => {
+  const env = { NODE_DEBUG_NATIVE: 'COMPILE_CACHE' }
+  const { stderr } = spawnSync(process.execPath, ['packages/cli/bin/waiter.mjs', '--version'], {
+    env,
+    encoding: 'utf8',
+  })
+  t.ok(stderr.includes('packages/cli/src/program.ts'))
+})
+
+/** What an import of this file loads, as paths within the checkout. */
+function listModules(file: string): readonly string[] {
+  const script = `
+    const urls = new Set()
+    require('node:module').registerHooks({
+      resolve(specifier, context, next) {
+        const found = next(specifier, context)
+        urls.add(found.url)
+        return found
+      },
+    })
+    import('${file}').then(() => console.log([...urls].join('\\n')))`
+  const root = new URL('..', import.meta.url).href
+  return execFileSync(process.execPath, ['-e', script], { encoding: 'utf8' }).replaceAll(root, '/').split('\n')
+}
