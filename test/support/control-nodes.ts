@@ -20,7 +20,8 @@ export async function untilLed(waiter: StartedWaiter, termAbove = 0): Promise<Se
     const seen = await Promise.all(waiter.ports.map(port => seeLeader(waiter, port)))
     const [first] = seen
     const isAgreed = seen.every(({ isConnected, term }) => isConnected && term === first?.term && term > termAbove)
-    return isAgreed ? first : undefined
+    if (!isAgreed) throw new Error(`the routers see ${JSON.stringify(seen)}`)
+    return first
   }, `all routers to follow a leader of a term above ${termAbove}`)
 }
 
