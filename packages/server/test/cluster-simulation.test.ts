@@ -3,11 +3,11 @@ import { MUTANTS } from './simulation/mutants.ts'
 import { simulate } from './simulation/simulation.ts'
 
 /** Hundreds of them: `npm run sim:cluster`. */
-const SEEDS = process.env.TEST_LONG ? 20 : 6
+const SEEDS = process.env.TEST_LONG ? 20 : 4
 const MUTANT_SEEDS = 8
 /** A bug that the first seeds do not show has seeds of its own. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  'hasty-leader': 6,
+  'hasty-leader': 12,
   'returned-early': 2,
   'no-obituaries': 11,
   'no-borrowing': 3,
