@@ -1,0 +1,33 @@
+/** How Waiter presents itself to Mesos. */
+export interface FrameworkSettings {
+  readonly name: string
+  readonly roles: readonly string[]
+  readonly principal?: string | undefined
+  /** How long Mesos keeps the tasks while no leader is subscribed. */
+  readonly failoverTimeoutSecs: number
+}
+
+/** If Waiter crashes before it has stored a new framework id, Mesos removes the empty framework after this time. */
+const UNSTORED_FAILOVER_SECS = 60
+
+const CAPABILITIES = ['MULTI_ROLE', 'PARTITION_AWARE', 'TASK_KILLING_STATE', 'GPU_RESOURCES']
+
+/** The framework starts with suppressed offers. Without `frameworkId` the call registers a new framework. */
+export function createSubscribeCall(settings: FrameworkSettings, frameworkId: string | undefined): object {
+  const { name, roles, principal, failoverTimeoutSecs } = settings
+  const id = frameworkId === undefined ? undefined : { value: frameworkId }
+  const framework_info = {
+    id,
+    name,
+    roles,
+    principal,
+    // Each task names its own user.
+    user: 'nobody',
+    // Tasks survive a restart of their agent.
+    checkpoint: true,
+    failover_timeout: id === undefined ? UNSTORED_FAILOVER_SECS : failoverTimeoutSecs,
+    capabilities: CAPABILITIES.map(type => ({ type })),
+  }
+  // The master requires the id in both places.
+  return { type: 'SUBSCRIBE', framework_id: id, subscribe: { framework_info, suppressed_roles: roles } }
+}
