@@ -117,7 +117,7 @@ t.test('mistakes are named with their line', async t => {
       /^3: scheduler-config\.process\.port-range/,
     ],
     ['a wrong item of a list', 'hostname:\n  - a\n  - 7\n', /^[13]: hostname/],
-    ['a scheduler that there is not', 'scheduler-config:\n  kind: mesos\n', /^2: scheduler-config\.kind: .*process/],
+    ['a scheduler that there is not', 'scheduler-config:\n  kind: abacus\n', /^2: scheduler-config\.kind: .*process/],
     [
       'a prefix that no id can have',
       'cluster-config:\n  service-prefix: A_\n',

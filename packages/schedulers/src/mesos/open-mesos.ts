@@ -1,0 +1,73 @@
+import { readFileSync } from 'node:fs'
+import { WaiterError } from '@waiter/base'
+import { computeInstanceEnvironment } from '@waiter/services'
+import type { Scheduler } from '../scheduler.ts'
+import type { Credentials } from './api/http-client.ts'
+import { MesosScheduler, type MesosSchedulerOptions } from './mesos-scheduler.ts'
+import type { TaskSettings } from './tasks/task-info.ts'
+
+/** The block `scheduler-config.mesos` of the configuration. */
+export interface MesosSettings {
+  readonly masters: readonly string[]
+  readonly roles: readonly string[]
+  readonly credentials?: Credentials | undefined
+  readonly 'agent-credentials'?: Credentials | undefined
+  readonly 'ca-file'?: string | undefined
+  readonly 'failover-timeout-secs': number
+  readonly containerizer: TaskSettings['containerizer']
+  readonly user?: string | undefined
+}
+
+export interface MesosContext extends Omit<MesosSchedulerOptions, 'masters' | 'framework' | 'taskSettings'> {
+  readonly clusterName: string
+}
+
+/** @throws WaiterError `WTR_CONFIG` if no leader could work with these settings */
+export function checkMesosSettings(settings: MesosSettings): void {
+  if (settings.masters.length === 0)
+    throw configError('mesos.masters is empty. List the masters, for example [http://mesos.example.com:5050].')
+  readAuthorities(settings)
+}
+
+/** Opens the scheduler of a leader. It does not wait for the network. */
+export function openMesosScheduler(settings: MesosSettings, context: MesosContext): Scheduler {
+  const { masters, roles, credentials, containerizer, user, 'failover-timeout-secs': failoverTimeoutSecs } = settings
+  const { clusterName, passwordFor } = context
+  const ca = readAuthorities(settings)
+  return new MesosScheduler({
+    ...context,
+    masters,
+    masterAccess: { ca, credentials },
+    agentAccess: { ca, credentials: settings['agent-credentials'] },
+    framework: {
+      name: clusterName,
+      roles: [...new Set(roles)],
+      principal: credentials?.principal,
+      failoverTimeoutSecs,
+    },
+    taskSettings: {
+      containerizer,
+      user,
+      environmentFor: (definition, ports) =>
+        computeInstanceEnvironment({
+          definition,
+          ports,
+          clusterName,
+          password: passwordFor(definition.id),
+          home: undefined,
+        }),
+    },
+  })
+}
+
+function readAuthorities({ 'ca-file': path }: MesosSettings): string | undefined {
+  try {
+    return path && readFileSync(path, 'utf8')
+  } catch (error) {
+    throw configError(`mesos.ca-file cannot be read: ${(error as Error).message}.`)
+  }
+}
+
+function configError(problem: string): WaiterError {
+  return new WaiterError(problem, { code: 'WTR_CONFIG' })
+}
