@@ -42,13 +42,58 @@ const kubernetes = section('Instances as pods.', {
     ),
 })
 
+const mesosCredentials = z.strictObject({
+  principal: z
+    .string()
+    .regex(/^[^:]{1,256}$/, 'a name without a colon')
+    .describe('The name to log in with.'),
+  secret: z.string().min(1).max(4_096).describe('Its password.').meta({ secret: true }),
+})
+
+const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
+  masters: z
+    .array(
+      z
+        .string()
+        .refine(
+          url => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
+          'a URL without a password, such as http://mesos.example.com:5050',
+        ),
+    )
+    .max(16)
+    .default([])
+    .describe('The URLs of the masters.'),
+  roles: z.array(z.string().min(1).max(256)).min(1).max(16).default(['*']).describe('The roles of the framework.'),
+  credentials: mesosCredentials.optional().describe('The login of the framework at the masters.'),
+  'agent-credentials': mesosCredentials.optional().describe('The login at the agents, to read logs.'),
+  'ca-file': z
+    .string()
+    .min(1)
+    .optional()
+    .describe('Certificate (PEM) of the authority that signs the certificates of masters and agents.'),
+  'failover-timeout-secs': z
+    .int()
+    .min(60)
+    .max(31_536_000)
+    .default(604_800)
+    .describe('How long Mesos keeps the tasks while Waiter is down.'),
+  containerizer: z.enum(['mesos', 'docker']).default('mesos').describe('The containerizer that runs images.'),
+  user: z
+    .string()
+    .min(1)
+    .max(256)
+    .optional()
+    .describe('The account of all tasks. Default: the `run-as-user` of each service.'),
+})
+
 /** Which driver runs a platform, and the settings of each driver. */
 const platformKeys = {
   kind: z
-    .enum(['process', 'kubernetes'])
+    .enum(['process', 'kubernetes', 'mesos'])
     .default('process')
     .describe('The kind of [platform](platforms.md) that runs services. `process`: the hosts of Waiter.'),
   kubernetes,
+  mesos,
 }
 
 const platformName = z

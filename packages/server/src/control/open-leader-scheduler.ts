@@ -47,6 +47,11 @@ const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
       (await import('@waiter/schedulers/kubernetes')).openKubernetesConnection(kubernetes),
     open: openKubernetes,
   },
+  mesos: {
+    runsImages: true,
+    check: async ({ mesos }) => (await import('@waiter/schedulers/mesos')).checkMesosSettings(mesos),
+    open: openMesos,
+  },
 }
 
 /**
@@ -113,5 +118,14 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
         password: passwordFor(definition.id),
         home: undefined,
       }),
+  })
+}
+
+async function openMesos({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
+  const { openMesosScheduler } = await import('@waiter/schedulers/mesos')
+  return openMesosScheduler(settings['scheduler-config'].mesos, {
+    ...options,
+    clusterName: settings['cluster-config'].name,
+    passwordFor: createPasswordFor(clusterSecret),
   })
 }
