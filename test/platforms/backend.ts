@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import type { Behaviour } from '@waiter/schedulers/contract'
 
 /** One line without comments and needless spaces: a `cmd` may have 1,200 characters. */
 const PROGRAM = readFileSync(new URL('backend.pl', import.meta.url), 'utf8')
@@ -9,4 +10,15 @@ const PROGRAM = readFileSync(new URL('backend.pl', import.meta.url), 'utf8')
 export function backendCommand(variables: Readonly<Record<string, string>> = {}): string {
   const assignments = Object.entries(variables).map(([name, value]) => `export ${name}=${value};`)
   return `${assignments.join('')}exec perl -e '${PROGRAM}'`
+}
+
+/** The commands of the scheduler contract on a real cluster. */
+export const CONTRACT_COMMANDS: Readonly<Record<Behaviour, string>> = {
+  healthy: backendCommand(),
+  fails: 'exit 3',
+  silent: 'exec sleep 1000',
+  stubborn: backendCommand({ IGNORE_SIGTERM: '1' }),
+  hiccups: backendCommand({ STATUSES: '200,503,200' }),
+  sickens: backendCommand({ STATUSES: '200,503' }),
+  pageless: backendCommand({ STATUSES: '404' }),
 }
