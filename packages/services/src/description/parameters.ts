@@ -176,7 +176,8 @@ const DECLARATIONS: Declarations = {
   },
   gpus: {
     check: checkPodParameter('gpus'),
-    about: '[GPUs](kubernetes-pods.md#gpus) (`nvidia.com/gpu`) that each pod gets.',
+    about:
+      '[GPUs](kubernetes-pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
   },
   'grace-period-secs': {
     ...OVERRIDABLE,
@@ -233,7 +234,7 @@ const DECLARATIONS: Declarations = {
   image: {
     ...TEXT,
     check: nameText(1024),
-    about: 'The container image, with Kubernetes. Services that run as processes have none.',
+    about: 'The container image, with Kubernetes or Mesos. Services that run as processes have none.',
   },
   'instance-expiry-mins': {
     ...OVERRIDABLE,
