@@ -51,7 +51,7 @@ export function explainStart(instance: InstanceFacts, definition: ServiceDefinit
   return (
     explainMemory(instance, definition) ??
     explainSignal(instance) ??
-    explainExit(instance) ??
+    explainExit(instance, definition) ??
     explainSilence(instance, definition)
   )
 }
@@ -89,7 +89,8 @@ function signalOfCode(instance: InstanceFacts): string | undefined {
 }
 
 /** Of a command that ended by itself. */
-function explainExit(instance: InstanceFacts): StartCause | undefined {
+function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition): StartCause | undefined {
+  const hasImage = effective.image !== undefined
   const { exitCode, findings, stderrTail } = instance
   const output = stderrTail || (findings?.stdoutTail ?? '')
   if (!hasExited(instance)) return undefined
@@ -109,7 +110,9 @@ function explainExit(instance: InstanceFacts): StartCause | undefined {
   if (exitCode === NOT_FOUND)
     return {
       text: 'The shell did not find the command (exit code 127).',
-      advice: 'Check the names and paths in cmd; its working directory is a new, empty one.',
+      advice: hasImage
+        ? 'Check that the image has the programs that cmd names.'
+        : 'Check the names and paths in cmd; its working directory is a new, empty one.',
       isCertain: true,
     }
   if (exitCode === NOT_EXECUTABLE)
@@ -127,9 +130,10 @@ function explainExit(instance: InstanceFacts): StartCause | undefined {
     }
   return {
     text: `The command exited with code ${exitCode}${durationOf(instance)}.`,
-    advice:
-      'Read what it wrote, or run cmd by hand. If that works, it may miss files: its working directory is new and empty ' +
-      '(begin cmd with cd DIR), and so is HOME (set it in env).',
+    advice: hasImage
+      ? 'Read what it wrote. Check cmd, env and the files that the image expects.'
+      : 'Read what it wrote, or run cmd by hand. If that works, it may miss files: its working directory is new and empty ' +
+        '(begin cmd with cd DIR), and so is HOME (set it in env).',
     isCertain: isAtOnce(instance) && output.trim() !== '' && !MAY_PASS.test(output),
   }
 }
@@ -173,9 +177,13 @@ function explainNothingListens(
 ): StartCause {
   const variable = variableOf(definition)
   const where = IS_LOOPBACK.test(host) ? `${variable} (${port})` : `${host}, port ${port} (${variable})`
-  const listening = IS_LOOPBACK.test(host)
+  const asProcess = IS_LOOPBACK.test(host)
     ? `listen on the port in ${variable.slice(1)}`
     : `listen on the port in ${variable.slice(1)} at the address in HOST, or at all addresses`
+  const listening =
+    definition.effective.image === undefined
+      ? asProcess
+      : `listen on 0.0.0.0, port ${port}. In Kubernetes, env.PORT chooses another port`
   if (endedAtMs === null)
     return {
       text: `Nothing listens on ${where} yet.`,

@@ -43,6 +43,15 @@ const ROWS: readonly Row[] = [
     isCertain: true,
   },
   {
+    story: 'an image listens on a port of its own',
+    flags: [GIVEN_UP],
+    instance: { host: '10.0.0.7', exitCode: null, findings: { check: check({ port: 8080, problem: 'refused' }) } },
+    service: { image: 'nginx' },
+    text: 'The service was still starting when its grace period ended: nothing listened on 10.0.0.7, port 8080 ($PORT0).',
+    advice: /env.PORT chooses another port/,
+    isCertain: false,
+  },
+  {
     story: 'ended with code 0',
     instance: { exitCode: 0 },
     text: 'The command exited with code 0 instead of serving.',
