@@ -14,11 +14,13 @@ import type {
   SchedulerEvent,
 } from '../scheduler.ts'
 import { computeStopGraceMs } from '../stop-grace.ts'
+import { pause, type Timers } from '../timers.ts'
 import type { ApiClient } from './api/api-client.ts'
 import { ApiError } from './api/api-error.ts'
 import { listPodLogs, type PodRun, readPodLog } from './pod-logs.ts'
 import type { ClusterWatch } from './state/cluster-watch.ts'
 import { type KubeService, ownPods } from './state/kube-service.ts'
+import { BACKGROUND_DELAY_MS } from './times.ts'
 import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
 import { dropUnstarted } from './write/scale-down.ts'
 
@@ -28,6 +30,8 @@ const LISTING_MS_MAX = 30_000
 export interface KubernetesParts extends RemovalsOptions {
   readonly api: ApiClient
   readonly watch: ClusterWatch
+  readonly timers: Timers
+  readonly signal: AbortSignal
 }
 
 /** Runs instances as pods, with one ReplicaSet for each service. `openKubernetesScheduler` creates it. */
@@ -94,8 +98,10 @@ export class KubernetesScheduler implements Scheduler {
     if (deleted !== undefined) await inventory.until(deleted.isGone, deleted.graceMs + GONE_MS_MAX)
   }
 
-  update(definition: ServiceDefinition, fence: Fence): Promise<void> {
-    return this.#order(definition.id, fence, async service => {
+  async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    // The leader records the result of a service's first health check this way, while the first request still waits.
+    await pause(this.#parts.timers, BACKGROUND_DELAY_MS, this.#parts.signal)
+    await this.#order(definition.id, fence, async service => {
       if (service?.definition === undefined) return
       await this.#parts.sets.redefine(service, definition, fence)
       if (service.set === undefined) service.definition = definition

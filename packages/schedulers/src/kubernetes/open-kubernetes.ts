@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { Logger, ServiceId, Term } from '@waiter/base'
+import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { Inventory } from '../platform/inventory.ts'
 import { KeyedLock } from '../platform/keyed-lock.ts'
 import { systemTimers, type Timers } from '../timers.ts'
@@ -21,6 +22,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly namespace?: string | undefined
   /** Absent: nothing is granted. */
   readonly access?: readonly AccessRule[]
+  /** Absent: there are no profiles. */
+  readonly servicesConfig?: ServicesConfig
   /** How long a service may wait for a node or for quota before that is a deployment error. Absent: not at all. */
   readonly capacityWaitMs?: number
   /** The leader's term, and the Raft group that elected it. */
@@ -43,10 +46,10 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
  * @throws WaiterError `WTR_CONFIG` without a usable kubeconfig
  */
 export async function openKubernetesScheduler(options: KubernetesOptions): Promise<KubernetesScheduler> {
-  const { signal, log, clusterName, group, passwordFor } = options
+  const { signal, log, clusterName, group, passwordFor, servicesConfig = createServicesConfig() } = options
   const { timers = systemTimers, platform = 'kubernetes', access = [], capacityWaitMs = 0 } = options
   const connection = await openConnection(options)
-  const policy = { namespace: options.namespace ?? connection.namespace, access }
+  const policy = { namespace: options.namespace ?? connection.namespace, access, servicesConfig }
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)
   const api = new ApiClient({ connection, timers, signal })
@@ -73,5 +76,5 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const upkeep = new Upkeep({ ...common, cache, watch, pods, confirmTerm })
   watch.start()
   void upkeep.run()
-  return new KubernetesScheduler({ api, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock(), log })
+  return new KubernetesScheduler({ ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() })
 }

@@ -25,3 +25,6 @@ export const TIMES: Times = {
   upkeepMs: 1_000,
   eventsMs: 3_000,
 }
+
+/** Writes that no request waits for are delayed this long, so that they do not slow down a cold start. */
+export const BACKGROUND_DELAY_MS = 50

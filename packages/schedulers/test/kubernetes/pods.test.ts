@@ -183,7 +183,7 @@ t.test('with a pattern the whole cluster is watched, and copies in other namespa
   const [hers, his] = [webOf('alice', { namespace: 'alice' }), webOf('bob', { namespace: 'bob' })]
   await start(hers, 1)
   const { metadata, spec } = cluster.replicaSets()[0]!
-  const idle = webOf('alice', { version: '2' })
+  const idle = webOf('bob', { profile: 'in-the-default-namespace' })
   const claims = [hers, { ...his, id: idle.id }, { ...idle, effective: his.effective }, { ...his, core: null }]
   for (const [index, claim] of claims.entries()) {
     const annotations = { 'waiter/definition': JSON.stringify(claim) }

@@ -5,6 +5,7 @@ import type { KeyValueStore } from '@waiter/store'
 import { listPlatforms } from '../config/platforms.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
+import { toServicesConfig } from '../config/services-config.ts'
 import { createPasswordFor } from '../service-password.ts'
 
 /** The cluster's store. It refuses writes once this node has stopped leading. */
@@ -110,6 +111,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     namespace: kubernetes.namespace,
     defaultImage: kubernetes['default-image'],
     requiresNonRoot: kubernetes['require-non-root'],
+    servicesConfig: toServicesConfig(settings),
     access: kubernetes.access,
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>

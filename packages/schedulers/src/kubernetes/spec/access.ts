@@ -1,10 +1,12 @@
 import {
+  computeEffectiveDescription,
   computeServiceId,
   type EffectiveDescription,
   envOwnersOf,
   type GrantKind,
   inspectPodParameters,
   type ServiceDefinition,
+  type ServicesConfig,
 } from '@waiter/services'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { DNS_LABEL } from './names.ts'
@@ -21,6 +23,11 @@ export interface AccessPolicy {
   /** Every user may run pods here. */
   readonly namespace: string
   readonly access: readonly AccessRule[]
+}
+
+export interface AdoptionPolicy extends AccessPolicy {
+  /** A profile may choose the namespace. */
+  readonly servicesConfig: ServicesConfig
 }
 
 const USER = '{user}'
@@ -57,21 +64,14 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
  * Whether a ReplicaSet in this namespace may run the service that it claims to run. Teams can often write to their own
  * namespace, and must not receive the requests of other teams' services that way.
  */
-export function belongsIn(
-  namespace: string,
-  { id, core, effective }: ServiceDefinition,
-  policy: AccessPolicy,
-): boolean {
+export function belongsIn(namespace: string, { id, core }: ServiceDefinition, policy: AdoptionPolicy): boolean {
   if (namespace === policy.namespace) return true
-  // The id is a hash of `core`, so only `core` can be verified. A profile may supply what it lacks.
-  const claimed = core.profile === undefined ? core : { ...effective, ...core }
-  const user = effective['run-as-user']
+  // The id is a hash of `core`. The stored effective description cannot be verified, so it is computed again.
+  const effective = computeEffectiveDescription(core, policy.servicesConfig)
   return (
     id.endsWith(computeServiceId(core, '')) &&
-    claimed['run-as-user'] === user &&
-    claimed.namespace === effective.namespace &&
     namespaceOf(effective, policy) === namespace &&
-    findRules(user, namespace, policy).length > 0
+    findRules(effective['run-as-user'], namespace, policy).length > 0
   )
 }
 

@@ -2,7 +2,7 @@ import type { Logger, Millis, ServiceId } from '@waiter/base'
 import type { Timers } from '../../timers.ts'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
-import { type AccessPolicy, belongsIn } from '../spec/access.ts'
+import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
 import { countRequested, createService, findTrouble, type KubeService } from './kube-service.ts'
 import { readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
@@ -13,7 +13,7 @@ import { isLackOfRoom, toStartError } from './trouble.ts'
 const TOMBSTONES_MAX = 10_000
 
 export interface ClusterCacheOptions extends InstanceContext {
-  readonly policy: AccessPolicy
+  readonly policy: AdoptionPolicy
   readonly capacityWaitMs: number
   readonly timers: Timers
   readonly log: Logger

@@ -81,7 +81,10 @@ function parseDefinition(text: string): ServiceDefinition | undefined {
   try {
     const definition = JSON.parse(text) as ServiceDefinition
     const { id, core, effective } = definition
-    computeServiceId(core, '') // throws unless `core` is a description
+    // These fields of `core` decide whether the ReplicaSet is adopted.
+    const names = [core.name, core.namespace, core.profile, core['run-as-user']]
+    if (names.some(name => name !== undefined && typeof name !== 'string')) return undefined
+    computeServiceId(core, '') // throws if it cannot be hashed
     const isComplete = Object.entries(NEEDED_TYPES).every(
       ([name, type]) => typeof Reflect.get(effective, name) === type,
     )

@@ -10,13 +10,11 @@ import type { ClusterWatch } from '../state/cluster-watch.ts'
 import { activePods, isRemoved, type KubeService, type PodEntry } from '../state/kube-service.ts'
 import { renderHealthy } from '../state/read-pod.ts'
 import { readEventTrouble } from '../state/trouble.ts'
-import type { Times } from '../times.ts'
+import { BACKGROUND_DELAY_MS, type Times } from '../times.ts'
 import type { Pods } from './pods.ts'
 
 /** Leaves most connections free for calls that requests wait for. */
 const CALLS_AT_ONCE_MAX = 4
-/** Lets a cold start finish first, and collects changes that come together. */
-const SETTLE_MS = 50
 /** The server scans all events of a namespace for each query, so a round asks about few pods. */
 const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
@@ -62,7 +60,7 @@ export class Upkeep {
       if (failures === 1 && !signal.aborted)
         log.warn({ err: error }, 'cannot update pods or read their events; retrying')
       await pause(timers, times.upkeepMs, this.#wake.signal)
-      await pause(timers, failures === 0 ? SETTLE_MS : computeRetryDelayMs(failures), signal)
+      await pause(timers, failures === 0 ? BACKGROUND_DELAY_MS : computeRetryDelayMs(failures), signal)
     }
   }
 
