@@ -1,22 +1,77 @@
-import { startFakeCluster, startWaiter } from '@waiter/testkit'
+import { KubernetesClient, startFakeCluster } from '@waiter/testkit'
 import t from 'tap'
+import { measureColdStarts } from '../benchmarks/kubernetes/cold-starts.ts'
+import { fillCluster, measureLargeCluster } from '../benchmarks/kubernetes/large-cluster.ts'
+import { runOutage } from '../benchmarks/kubernetes/outage.ts'
+import { askPod, callService, IMAGES, startWaiterOn } from '../benchmarks/kubernetes/setup.ts'
 
-const SERVER =
-  'require("node:http").createServer((q,r)=>r.end(process.env.POD_NAME||"pod")).listen(process.env.PORT,process.env.POD_IP)'
+const cluster = await startFakeCluster({ images: { ...IMAGES, shell: { command: [] } } })
+const admin = new KubernetesClient(cluster.kubeconfigPath)
+cluster.createNamespace('team')
+const access = [{ users: ['*'], namespaces: ['team'], secrets: ['db'] }]
+const waiter = await startWaiterOn(cluster, { access, 'capacity-wait-secs': 0 })
+t.teardown(async () => {
+  admin[Symbol.dispose]()
+  await waiter.stop().finally(() => cluster[Symbol.asyncDispose]())
+})
 
-t.test('a request starts a pod, and the pod goes with its service', async t => {
-  await using cluster = await startFakeCluster({ images: { web: { command: [process.execPath, '-e', SERVER] } } })
-  await using waiter = await startWaiter({
-    config: { 'scheduler-config': { kind: 'kubernetes', kubernetes: { kubeconfig: cluster.kubeconfigPath } } },
+t.test('a token runs in a granted namespace, and its pod goes with its service', async t => {
+  await admin.call('POST', '/api/v1/namespaces/team/secrets', { metadata: { name: 'db' } })
+  const token = { image: 'web', cpus: 0.1, mem: 64, version: '1', namespace: 'team', secrets: [{ name: 'db' }] }
+  const post = (body: object) =>
+    waiter.request({ method: 'POST', path: '/token?token=web', body: JSON.stringify(body) })
+  t.match(await post({ ...token, 'pod-template': { spec: { hostNetwork: true } } }), {
+    status: 400,
+    text: /hostNetwork is not allowed/,
   })
-  const body = JSON.stringify({ image: 'web', cpus: 0.1, mem: 64, version: '1', 'health-check-url': '/' })
-  const made = await waiter.request({ method: 'POST', path: '/token?token=web', body })
-  t.equal(made.status, 200, made.text)
-  const answer = await waiter.request({ path: '/', headers: { 'x-waiter-token': 'web' } })
-  t.equal(answer.status, 200, answer.text)
-  t.equal(cluster.pods().length, 1)
+  t.match(await post(token), { status: 200 })
+  const { text } = await waiter.request({ headers: { 'x-waiter-token': 'web' } })
+  t.same(
+    cluster.pods('team').map(pod => pod.metadata.name),
+    [text],
+  )
   const [app] = await waiter.api('/apps')
-  const gone = await waiter.request({ method: 'DELETE', path: `/apps/${app['service-id']}` })
-  t.equal(gone.status, 200, gone.text)
+  t.match(await waiter.request({ method: 'DELETE', path: `/apps/${app['service-id']}` }), { status: 200 })
   await cluster.until(() => cluster.pods().length === 0, 'the pod to go')
+})
+
+t.test('a request learns why its service cannot start', async t => {
+  const cases: [parameters: object, text: RegExp][] = [
+    [{ image: 'typo' }, /imagePullSecrets.*Deployment error: .*ErrImagePull: failed to pull/],
+    [{ gpus: 1 }, /Deployment error: Unschedulable: .*Insufficient nvidia.com\/gpu/],
+    [{ secrets: [{ name: 'db' }] }, /Deployment error: User \S+ may not use secrets\/db in namespace default/],
+    [{ image: 'shell', cmd: 'echo no such flag; exit 3' }, /Check cmd, env.*no such flag.*Invalid startup command/],
+  ]
+  for (const [parameters, text] of cases)
+    t.match(await callService(waiter, 'broken', parameters), { status: 503, text })
+})
+
+t.test('a service recovers when somebody deletes its ReplicaSet', async t => {
+  const before = await askPod(waiter, 'deleted')
+  await admin.call('DELETE', `/apis/apps/v1/namespaces/default/replicasets/${before.replace(/-\w+$/, '')}`)
+  const { metadata } = await cluster.until(
+    () =>
+      cluster
+        .pods()
+        .find(
+          ({ metadata: { name, annotations } }) =>
+            name.startsWith('deleted') && name !== before && annotations?.['waiter/healthy'],
+        ),
+    'a new pod',
+  )
+  t.equal(await askPod(waiter, 'deleted'), metadata.name)
+})
+
+t.test('without the API, running services answer and others say why', async t => {
+  const result = await runOutage({ cluster, waiter }, 0, 20)
+  t.match(result, { failed: 0, podsLost: 0, coldAnswer: /Kubernetes did not answer/ })
+  t.ok(result.requests > 0)
+})
+
+t.test('the benchmark runs: a new Waiter lists all pods, and its router leaves terminating ones', async t => {
+  t.ok((await measureColdStarts({ cluster, waiter }, 2)).every(({ coldMs }) => coldMs > 0))
+  await fillCluster({ cluster, waiter }, 10)
+  await waiter.stop()
+  const { listingMs, peakMb, changeMs } = await measureLargeCluster(cluster, 10, 3)
+  t.equal([listingMs, peakMb, ...changeMs].filter(Number.isFinite).length, 5)
 })

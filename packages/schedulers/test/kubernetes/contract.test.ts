@@ -1,26 +1,24 @@
+import type { RequestListener } from 'node:http'
 import t from 'tap'
 import { startFakeCluster } from '@waiter/testkit'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/contract.ts'
-import { answeringCommand, healthyCommand, SILENT } from '../support/commands.ts'
 import { openScheduler } from './open-scheduler.ts'
 
-/** Pods have addresses of their own, and all ports of them. */
-const POD_COMMANDS: Readonly<Record<Behaviour, string>> = {
-  healthy: healthyCommand(),
-  fails: 'exit 3',
-  silent: SILENT,
-  stubborn: healthyCommand('0.0.0.0', 'process.on("SIGTERM",()=>{})'),
-  hiccups: answeringCommand('n===2?503:200'),
-  sickens: answeringCommand('n===1?200:503'),
-  pageless: answeringCommand('404'),
+/** A server that chooses the status of its n-th response. */
+const answering = (statusOf: (n: number) => number) => (): RequestListener => {
+  let n = 0
+  return (_, response) => response.writeHead(statusOf(++n)).end()
 }
 
-const images = Object.fromEntries(
-  Object.entries(POD_COMMANDS).map(([name, command]) => {
-    const bound = command.replace('"0.0.0.0"', 'process.env.POD_IP').replace('PORT0)', 'PORT0,process.env.POD_IP)')
-    return [name, { command: ['/bin/bash', '-c', bound] }]
-  }),
-)
+const images = {
+  healthy: { serve: answering(() => 200) },
+  fails: { command: ['/bin/sh', '-c', 'exit 3'] },
+  silent: { serve: () => undefined },
+  stubborn: { serve: answering(() => 200), ignoresSigterm: true },
+  hiccups: { serve: answering(n => (n === 2 ? 503 : 200)) },
+  sickens: { serve: answering(n => (n === 1 ? 200 : 503)) },
+  pageless: { serve: answering(() => 404) },
+} satisfies Record<Behaviour, unknown>
 
 const cases = schedulerContract({
   open: async () => {
