@@ -1,6 +1,7 @@
 // Runs on the machine's own Node (20 or newer), before anything is installed: plain JavaScript, no dependencies.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -48,8 +49,13 @@ export function ensureInstalled({ dev }) {
 
 /** The Node that the project pins; else the one that runs us, when it is new enough. */
 export function pinnedNode() {
-  const pinned = join(ROOT, 'node_modules', `node-${process.platform}-${process.arch}`, 'bin', 'node')
-  if (existsSync(pinned)) return pinned
+  const name = `node-${process.platform}-${process.arch}`
+  // npm may put the dependencies of an installed package beside it.
+  const pinned = createRequire(import.meta.url)
+    .resolve.paths(name)
+    .map(folder => join(folder, name, 'bin', 'node'))
+    .find(existsSync)
+  if (pinned !== undefined) return pinned
   const [major, minor] = process.versions.node.split('.').map(Number)
   if (major > OLDEST_NODE[0] || (major === OLDEST_NODE[0] && minor >= OLDEST_NODE[1])) return process.execPath
   console.error(

@@ -22,7 +22,7 @@
  * The rules are numbered in SPEC.md; `rules.ts` holds those that decide safety.
  */
 
-export { crc32c } from '@waiter/base'
+export { crc32c, createPrng, type Prng } from '@waiter/base'
 export {
   applyConfChange,
   changeSimple,

@@ -21,7 +21,6 @@ t.test('the example of the README runs, and its group can grow', async t => {
   const example = /```ts\n([\s\S]*?)```/.exec(readme)?.[1] ?? ''
   const source = example
     .replace("'raft-ts'", `'${new URL('../src/index.ts', import.meta.url).href}'`)
-    .replace("'@waiter/base'", `'${import.meta.resolve('@waiter/base')}'`)
   const folder = t.testdir({ 'example.ts': source + GROWTH })
   const output = execFileSync(process.execPath, [join(folder, 'example.ts')], { encoding: 'utf8' })
   t.equal(output.match(/value: 'hello', version: 1/g)?.length, 3, output)

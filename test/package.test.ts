@@ -1,0 +1,114 @@
+/** Packs a copy of the checkout, and uses the result as another user on the machine's own Node. */
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { claimPorts, isOpenToAll, request, startGuard, waitForLine } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { readJson, writeJson } from '../scripts/package/workspaces.ts'
+import { startLocalRegistry } from './support/local-registry.ts'
+import { MAY_ISOLATE, OtherUser } from './support/other-user.ts'
+
+// Installations write many thousands of files.
+const SLOW = { timeout: 900_000 }
+t.setTimeout(SLOW.timeout)
+
+const home = mkdtempSync(join(tmpdir(), 'waiter-package-'))
+startGuard(home, true)
+const registry = await startLocalRegistry()
+t.teardown(() => registry.close())
+const { version } = readJson('package.json')
+const ports = await claimPorts()
+copyCheckout(join(home, 'source'))
+writeJson(join(home, 'config.json'), { 'scheduler-config': { process: { 'port-range': [ports.first, ports.last] } } })
+writeJson(join(home, 'hello.json'), {
+  ...{ token: 'hello', cpus: 0.1, mem: 128, version: '1' },
+  cmd: 'echo hello starts; echo hello > index.html; exec python3 -m http.server --bind 127.0.0.1 $PORT',
+})
+const searchPath = (process.env.PATH ?? '')
+  .split(':')
+  .filter(folder => folder.startsWith('/') && !folder.includes('node_modules') && existsSync(folder))
+  .filter(folder => !MAY_ISOLATE || isOpenToAll(folder))
+const user = new OtherUser(home, {
+  PATH: searchPath.join(':'),
+  npm_config_registry: registry.url,
+  npm_config_prefix: join(home, 'prefix'),
+  npm_config_audit: 'false',
+  npm_config_update_notifier: 'false',
+})
+
+t.test('npm pack in a fresh clone makes one file, with compiled code and without tests', SLOW, async t => {
+  await user.run(`cd source; git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm test`)
+  t.equal(await user.run('cd source; npm pack --pack-destination ..'), `waiter-${version}.tgz\n`)
+  t.equal(await user.run('cd source; git status --porcelain'), '', 'the checkout is unchanged')
+  const files = (await user.run(`tar -tf waiter-${version}.tgz`)).split('\n')
+  for (const end of ['js', 'js.map', 'd.ts']) t.ok(files.includes(`package/dist/cli/src/main.${end}`), end)
+  t.same(
+    files.filter(file => /\/(?:test|testkit|benchmarks|simulator|node_modules)\/|(?<!\.d)\.ts$/.test(file)),
+    [],
+  )
+})
+
+t.test('npm install -g', SLOW, async t => {
+  await user.run(`npm install -g ./waiter-${version}.tgz`)
+  t.notOk(existsSync(join(home, 'prefix/lib/node_modules/waiter/node_modules/typescript')))
+  await serveHello(t, 'prefix/bin/waiter')
+})
+
+t.test('npm install git+file:, and npx', SLOW, async t => {
+  await user.run('mkdir project; cd project; echo {} > package.json; npm install "git+file://$HOME/source"')
+  t.equal(await user.run('cd project; npx waiter --version'), `${version}\n`)
+  await serveHello(t, 'project/node_modules/.bin/waiter')
+})
+
+t.test('each library runs the example of its README alone', SLOW, async t => {
+  await user.run('cd source; npm run pack:libraries -- ../libraries')
+  for (const [name, file, output] of [
+    ['raft-ts', 'raft-ts', /(?:value: 'hello'.*){3}/s],
+    ['@waiter/proxy', 'waiter-proxy', /^hello from \/greeting\n$/],
+    ['@waiter/gossip', 'waiter-gossip', /^router-1 has load 3\n$/],
+  ] as const) {
+    await user.run(`mkdir ${file}; cd ${file}; echo {} > package.json; npm install ../libraries/${file}-*.tgz`)
+    const readme = readFileSync(join(home, file, 'node_modules', name, 'README.md'), 'utf8')
+    writeFileSync(join(home, file, 'example.mts'), /```ts\n(.*?)```/s.exec(readme)?.[1] ?? '')
+    t.match(await user.run(`PATH=source/node_modules/.bin:$PATH node ${file}/example.mts`), output, name)
+  }
+  const check = 'tsc --noEmit --module nodenext --typeRoots source/node_modules/@types --types node --strict false'
+  t.equal(await user.run(`source/node_modules/.bin/${check} --skipLibCheck waiter-*/example.mts`), '', 'with types')
+})
+
+async function serveHello(t: Test, waiter: string): Promise<void> {
+  const data = join(home, 'data')
+  const up = user.start(`exec ${waiter} up --json --nodes 1 --workers 1 --port 0 --config config.json --data-dir ${data}`)
+  const log = text(up.stderr)
+  const ended = once(up, 'close')
+  try {
+    const [url, port] = await waitForLine(up.stdout, /http:\/\/127\.0\.0\.1:(\d+)/, { timeoutMs: 120_000 })
+    await user.run(`${waiter} --url ${url} apply -f hello.json`)
+    t.match(await request({ port: Number(port), headers: { host: 'hello' } }), { status: 200, text: 'hello\n' })
+    t.match(await user.run(`${waiter} --url ${url} logs hello`), 'hello starts')
+  } finally {
+    up.kill()
+    t.same(await ended, [0, null], 'it stops in order', { log: await log })
+    rmSync(data, { recursive: true, force: true })
+  }
+}
+
+/** The copy has only those development tools that packing needs: installing all of them twice would take minutes. */
+function copyCheckout(target: string): void {
+  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { encoding: 'utf8' })
+  for (const file of files.split('\0').filter(existsSync)) cpSync(file, join(target, file))
+  const manifest = readJson('package.json')
+  const { typescript, '@types/node': types } = manifest.devDependencies
+  const devDependencies = { typescript, '@types/node': types }
+  writeJson(join(target, 'package.json'), { ...manifest, devDependencies })
+  const lock = readJson('package-lock.json')
+  for (const [path, entry] of Object.entries<{ dev?: boolean; integrity?: string }>(lock.packages)) {
+    // The local registry packs its own archives.
+    delete entry.integrity
+    if (entry.dev && !(path.replace('node_modules/', '') in devDependencies)) delete lock.packages[path]
+  }
+  writeJson(join(target, 'package-lock.json'), lock)
+}

@@ -1,0 +1,35 @@
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+
+/** Only root can switch users and create namespaces, and not in every container. */
+export const MAY_ISOLATE = process.getuid?.() === 0 && spawnSync('unshare', ['--mount', '--net', 'true']).status === 0
+const NOBODY = 65_534
+
+/** Runs shell commands as `nobody`, with the checkout hidden. Without `MAY_ISOLATE` only home and environment differ. */
+export class OtherUser {
+  readonly #home: string
+  readonly #environment: Readonly<Record<string, string>>
+
+  /** @param home is handed over to the user, with everything in it */
+  constructor(home: string, environment: Readonly<Record<string, string>>) {
+    this.#home = home
+    this.#environment = { ...environment, HOME: home }
+    if (MAY_ISOLATE) spawnSync('chown', ['-R', `${NOBODY}:${NOBODY}`, home])
+  }
+
+  start(script: string): ChildProcessWithoutNullStreams {
+    const options = { cwd: this.#home, env: this.#environment }
+    if (!MAY_ISOLATE) return spawn('sh', ['-ec', script], options)
+    const enter = `mount -t tmpfs none "$0" && exec setpriv --reuid=${NOBODY} --regid=${NOBODY} --clear-groups sh -ec "$1"`
+    return spawn('unshare', ['--mount', 'sh', '-c', enter, process.cwd(), script], options)
+  }
+
+  /** @returns stdout; throws if the script fails */
+  async run(script: string): Promise<string> {
+    const child = this.start(script)
+    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+    if (code !== 0) throw new Error(`${script}\nended with ${code}:\n${stdout}${stderr}`)
+    return stdout
+  }
+}
