@@ -1,4 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { AdoptedClient } from './adopted-client.ts'
 import { ClientConnection } from './client/client-connection.ts'
 import type { ClientPeer, ConnectionOwner } from './client/connection-owner.ts'
@@ -30,6 +31,7 @@ const LISTEN_BACKLOG = 4096
  * milliseconds, would let new clients wait for seconds while old ones are served.
  */
 const ACCEPTORS = 8
+const LINGER_CHECK_MS = 100
 
 const plainError: RenderError = (status, message) => ({
   headers: [['content-type', 'text/plain; charset=utf-8']],
@@ -111,10 +113,24 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     for (const listener of this.#tlsListeners) listener.setCertificates(certificates)
   }
 
+  async stopAccepting(lingerMs: number): Promise<void> {
+    this.#closePorts()
+    const hasClients = (): boolean =>
+      this.#connections.size > 0 || [...this.#tlsListeners].some(({ pending }) => pending > 0)
+    for (let waitedMs = 0; waitedMs < lingerMs && hasClients(); waitedMs += LINGER_CHECK_MS)
+      await delay(LINGER_CHECK_MS)
+  }
+
+  #closePorts(): void {
+    this.context.refusesKeepAlive = true
+    for (const server of this.#servers) server.close()
+    this.#servers.clear()
+  }
+
   drain(): void {
     if (this.context.isDraining) return
     this.context.isDraining = true
-    for (const server of this.#servers) server.close()
+    this.#closePorts()
     for (const listener of this.#tlsListeners) listener.close()
     for (const connection of [...this.#connections]) connection.drain()
     this.#closeUpstreams('idle')

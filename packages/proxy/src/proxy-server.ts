@@ -78,6 +78,11 @@ export interface ProxyServer {
   listen(options: ListenOptions): Promise<{ readonly port: number }>
   /** Replaces the certificates of TLS listeners, for new connections. */
   setCertificates(certificates: Certificates): void
+  /**
+   * Leaves shared ports to another process, before `close`. Unlike `drain` it cuts no handshake and no idle connection, where a
+   * request may be on its way. Responses say `connection: close`. Resolves when all clients have left, or after `lingerMs`.
+   */
+  stopAccepting(lingerMs: number): Promise<void>
   /** Stops accepting, closes resting connections, and answers what is in flight with `connection: close`. */
   drain(): void
   /** Drains, waits at most `deadlineMs`, then cuts what is left. Resolves when every socket is closed. */

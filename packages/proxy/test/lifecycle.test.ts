@@ -27,6 +27,20 @@ t.test('drain closes what rests, finishes what runs with connection: close, and 
   t.match(harness.proxy.stats(), { clientConnections: 0, upstreamConnections: 0, activeExchanges: 0 })
 })
 
+t.test('stopAccepting closes the port, and still serves one request on an idle connection', async t => {
+  const harness = await createHarness(t)
+  const client = await harness.client()
+  await settled(() => harness.proxy.stats().clientConnections === 1)
+  const left = harness.proxy.stopAccepting(600_000)
+  await t.rejects(dial(harness.port), { code: 'ECONNREFUSED' })
+  client.write(get('/'))
+  ;(await harness.nextExchange()).respond({ status: 200, headers: [], body: 'last' })
+  t.match(await client.until('last'), /connection: close\r\n/)
+  client.socket.end()
+  await left
+  t.equal(harness.proxy.stats().clientConnections, 0)
+})
+
 t.test('a slow client gets the rest of its answer, in drain and beyond the idle timeout', async t => {
   for (const deed of ['drain', 'idle'] as const) {
     const harness = await createHarness(t, { lingerTimeoutMs: 1_000, clientIdleTimeoutMs: 1_000 })

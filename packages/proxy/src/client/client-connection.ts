@@ -189,7 +189,7 @@ export class ClientConnection implements SocketListener {
    * about to be written says it.
    */
   settleKeepAlive(isFramed: boolean): boolean {
-    if (!isFramed || this.context.isDraining || !this.body.canBeSkipped()) this.keepAlive = false
+    if (!isFramed || this.context.refusesKeepAlive || !this.body.canBeSkipped()) this.keepAlive = false
     return this.keepAlive
   }
 
