@@ -125,7 +125,7 @@ module.exports = {
       comment: '`waiter up` starts the server: the command line may name its entry, and nothing else of it.',
       severity: 'error',
       from: { path: '^packages/([^/]+)/src' },
-      to: { path: '^packages/(server|cli)/', pathNot: '^packages/$1/|^packages/server/src/index\\.ts$' },
+      to: { path: '^packages/(server|cli)/', pathNot: '^packages/$1/|^packages/server/src/(reload/|)index\\.ts$' },
     },
     {
       name: 'only-the-command-line-imports-the-server',

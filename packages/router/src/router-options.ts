@@ -28,6 +28,8 @@ export interface RouterOptions {
   readonly consentMaxAgeSecs: number
   /** Addresses and networks of proxies in front of Waiter that say how clients came (`x-forwarded-proto`). */
   readonly trustedProxies: readonly string[]
+  /** `/metrics` needs a login. */
+  readonly hasPrivateMetrics?: boolean
   /** Where this router itself serves https, if it does. */
   readonly httpsPort?: () => number | undefined
   readonly store: KeyValueStore

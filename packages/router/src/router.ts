@@ -46,6 +46,8 @@ export interface Router {
   connect(link: LeaderLink): void
   /** Its node is about to stop, or goes on after all. */
   setDraining(isDraining: boolean): void
+  /** Leaves its ports to other routers; see `ProxyServer`. */
+  stopAccepting(lingerMs: number): Promise<void>
   /** Finishes what runs within `graceMs`. */
   stop(graceMs: number): Promise<void>
 }
@@ -142,6 +144,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       table.connect(leaderLink)
     },
     setDraining: isDraining => drain.set(isDraining),
+    stopAccepting: lingerMs => server.stopAccepting(lingerMs),
     stop: async graceMs => {
       for (const part of [drain, gossip, asyncRequests, pipeline.authentication.identityProvider]) part?.stop()
       api.close()

@@ -17,9 +17,13 @@ export function isLoopback(address: string): boolean {
 }
 
 /** This start of a host. */
-export function createHostContext(hostId: string, { 'cluster-config': config }: Settings): HostContext {
+export function createHostContext(
+  hostId: string,
+  { 'cluster-config': config }: Settings,
+  startId: string = randomUUID(),
+): HostContext {
   const { advertise } = config
-  return { hostId, startId: randomUUID(), listen: config.host ?? advertise, advertise }
+  return { hostId, startId, listen: config.host ?? advertise, advertise }
 }
 
 /** How other hosts reach instances of this one: nothing, unless another address than the usual one is advertised. */

@@ -10,6 +10,7 @@ import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory
 import { createLogger, type LogTarget } from './logging.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
+import type { SupervisorLink } from './reload/supervisor-link.ts'
 
 /** A signal that comes again this soon is the same Ctrl-C, passed on by npm or the shell. */
 const SAME_SIGNAL_MS = 500
@@ -20,18 +21,21 @@ const EXIT_USAGE = 2
 export interface LaunchOptions {
   /** For example `npm start --`. */
   readonly command: string
+  /** Only under `waiter supervise`. */
+  readonly supervisor?: SupervisorLink
 }
 
 /**
  * `npm start`, `waiter up`: a cluster on this machine, in the foreground, until Ctrl-C. Takes over the process: its
  * signals, its output, its end. The one place of the server that prints to people.
  */
-export async function launch(args: readonly string[], { command }: LaunchOptions): Promise<void> {
+export async function launch(args: readonly string[], { command, supervisor }: LaunchOptions): Promise<void> {
   try {
-    await run(args, command)
+    await run(args, command, supervisor)
   } catch (error) {
     if (error instanceof WaiterError) {
       process.stderr.write(`waiter: ${error.message}\n`)
+      await supervisor?.fail(error.message)
       process.exit(error.code === 'WTR_USAGE' ? EXIT_USAGE : 1)
     }
     process.stderr.write('waiter: a bug kept Waiter from starting\n')
@@ -40,7 +44,7 @@ export async function launch(args: readonly string[], { command }: LaunchOptions
   }
 }
 
-async function run(args: readonly string[], command: string): Promise<void> {
+async function run(args: readonly string[], command: string, supervisor: SupervisorLink | undefined): Promise<void> {
   const options = parseOptions(args, command)
   if (options === 'help') {
     process.stdout.write(renderUsage(command))
@@ -50,6 +54,7 @@ async function run(args: readonly string[], command: string): Promise<void> {
   if (isNewDataDirectory(options.dataDirectory)) refuseOpenAccess(settings)
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
   if (options.roles !== 'router') requireMachine()
+  const predecessor = await supervisor?.waitForTurn(settings, options.port ?? settings.port)
   const data = openDataDirectory(options.dataDirectory, {
     secretFile: options.secretFile,
     isShared: options.join.length > 0 && !hasSecret,
@@ -62,7 +67,7 @@ async function run(args: readonly string[], command: string): Promise<void> {
   if (!options.isJson) process.stdout.write(`Starting Waiter in ${data.paths.path} …\n`)
 
   let cluster: RunningCluster | undefined
-  const starting = startCluster({ options, settings, data, logTarget, onOutdated: exitOutdated, log })
+  const starting = startCluster({ options, settings, data, logTarget, onOutdated: exitOutdated, log, predecessor })
   // The parent was killed, so exit at once too. Instances are adopted next time.
   process.on('disconnect', () => process.exit(1))
   stopOnSignal(async () => {
@@ -75,6 +80,7 @@ async function run(args: readonly string[], command: string): Promise<void> {
     await cluster.stop(settings['shutdown-grace-ms'])
   })
   cluster = await starting
+  supervisor?.serve(cluster.handover, data.paths.path)
   announceReady(cluster, { isJson: options.isJson, data: data.paths })
   for (const problem of findIdleAdministrators(settings)) {
     log.warn({}, problem)

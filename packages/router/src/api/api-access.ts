@@ -44,12 +44,17 @@ export type Entry =
     }
 
 /** What a call must pass before its handler sees it: no foreign page, a user where one is needed. */
-export async function enterApi(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): Promise<Entry> {
+export async function enterApi(
+  pipeline: Pipeline,
+  exchange: Exchange,
+  headers: WaiterHeaders,
+  hasPrivateMetrics = false,
+): Promise<Entry> {
   const { head } = exchange
   const foreign = await refuseForeignCall(pipeline, exchange, headers)
   if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
   const cors = await corsHeaders(pipeline, exchange)
-  const access = accessOf(head.path)
+  const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
   const isOpen = access === 'ticket' && pipeline.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
   if (access === 'token') {

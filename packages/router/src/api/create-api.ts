@@ -68,7 +68,7 @@ export function createApi(parts: ApiParts): Api {
       answerError(exchange, plain, refusal)
       return undefined
     }
-    const entry = await enterApi(pipeline, exchange, waiterHeaders)
+    const entry = await enterApi(pipeline, exchange, waiterHeaders, parts.options.hasPrivateMetrics)
     const { answerHeaders } = entry
     if (entry.isRefused) {
       if (!exchange.isFinished) answerError(exchange, { ...plain, answerHeaders }, entry.error)

@@ -88,6 +88,7 @@ const authenticator = section('How Waiter recognises users ([security.md](securi
     .describe(
       'How Waiter recognises users: everybody is the same user, or by API keys, by a proxy in front, or by an identity provider.',
     ),
+  'public-metrics': z.boolean().default(true).describe('Whether `/metrics` can be read without a login.'),
   'one-user': section('Everybody is the same user.', {
     'run-as-user': userName.optional().describe('This user. Default: the user who started Waiter.'),
     'allow-remote-access': z
@@ -242,6 +243,13 @@ const server = z
       .describe(
         'Entries `{cert, key, names}` with two PEM files: the certificate with its chain, and its key. `names` are host names; by ' +
           'default those in the certificate. The first entry also serves all other names. Waiter reads changed files again.',
+      ),
+    'acme-webroot': z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        'Directory in which an ACME client puts `.well-known/acme-challenge`. Waiter serves these files for every host.',
       ),
     'ssl-min-version': z.enum(['TLSv1.2', 'TLSv1.3']).default('TLSv1.2').describe('Oldest accepted version of TLS.'),
     'handshake-timeout-ms': positive(10_000, 'Longest TLS handshake.'),

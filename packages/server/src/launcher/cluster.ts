@@ -15,6 +15,9 @@ import type { LogTarget } from '../logging.ts'
 import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
 import type { StartOptions } from './options.ts'
 import type { ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
+import type { Predecessor } from '../reload/protocol.ts'
+import type { Handover } from '../reload/supervisor-link.ts'
+import { createHandover, seatOffsetAfter } from './handover.ts'
 import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 
 /** What runs on a node that leaves may take so long to end. */
@@ -45,6 +48,7 @@ export interface RunningCluster {
   readonly left: Promise<void>
   /** How long a stop may take until what runs here runs on other hosts; 0: there are none. */
   readonly moveMs: number
+  readonly handover: Handover
   stop(graceMs: number): Promise<void>
 }
 
@@ -56,6 +60,8 @@ export interface ClusterSpec {
   /** This release cannot read the cluster's records. It may be called during the start. */
   readonly onOutdated: (why: string) => void
   readonly log: Logger
+  /** In a reload: the launcher whose routers still serve. */
+  readonly predecessor?: Predecessor | undefined
 }
 
 interface HostSpec extends ClusterSpec {
@@ -114,7 +120,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     await Promise.all(routers.map(({ workers }) => workers.stop(graceMs)))
     await controls.stop(graceMs)
   }
-  for (const { workers } of routers) await workers.requireFreePorts()
+  for (const { workers } of routers) await workers.requireFreePorts(spec.predecessor?.ports)
   await controls.start()
   try {
     const seats = [...routers]
@@ -128,6 +134,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     return {
       nodes,
       left: left.promise,
+      handover: createHandover({ ...spec, routers, controls, addresses, noteRouterEnded: onEnd }),
       get moveMs() {
         return moveMsOf(departure)
       },
@@ -137,6 +144,8 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       },
     }
   } catch (error) {
+    // The old routers still use the instances.
+    if (spec.predecessor !== undefined) await controls.suspend(0)
     await stop(0)
     throw error
   }
@@ -211,6 +220,7 @@ function createRouters(
       return {
         ...contextOf(spec, nodeId, role),
         shownSettings: showSettings(settings),
+        seat: seatOffsetAfter(spec.predecessor) + worker,
         requestLogFile: requestLogFileOf(spec, nodeId, role),
         spoolDirectory: spec.data.paths.logs,
         controls: controls().members,

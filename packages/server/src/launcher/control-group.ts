@@ -99,10 +99,11 @@ export class ControlGroup {
    * @throws WaiterError if one fails to start; none is left running then
    */
   async start(): Promise<void> {
+    this.#isStopping = false
     try {
       await Promise.all([...this.#seats.values()].map(({ child }) => child.start()))
     } catch (error) {
-      await this.#kill()
+      await this.suspend(0)
       throw error
     }
     this.#options.members.haveStarted()
@@ -188,9 +189,10 @@ export class ControlGroup {
     if (this.#options.known.take(members, version)) this.#announce()
   }
 
-  async #kill(): Promise<void> {
+  /** Stops all, and leaves the instances running. `start` may follow. */
+  async suspend(graceMs: number): Promise<void> {
     this.#isStopping = true
-    await Promise.all([...this.#seats.values()].map(({ child }) => child.stop(0)))
+    await Promise.all([...this.#seats.values()].map(({ child }) => child.stop(graceMs)))
   }
 
   #createSeat(id: number, nodeId: string): Seat {

@@ -26,6 +26,8 @@ export interface DataDirectory {
   readonly clusterSecret: string
   /** Gives the directory back to the next start. */
   release(): void
+  /** Takes it again after `release`. */
+  retake(): void
 }
 
 const SECRET_BYTES = 32
@@ -60,7 +62,13 @@ export function openDataDirectory(path: string, terms: SecretTerms = {}): DataDi
       },
       host: openHost(join(path, 'host.json')),
       clusterSecret: openSecret(join(path, 'cluster-secret'), terms),
-      release,
+      release: () => {
+        release?.()
+        release = undefined
+      },
+      retake: () => {
+        release = lockDirectory(path)
+      },
     }
   } catch (error) {
     release?.()

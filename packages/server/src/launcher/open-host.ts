@@ -43,7 +43,7 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
   const isJoining = options.join.length > 0 && (stored === undefined || data.host.hasLeft)
   const hasNodes = stored !== undefined && !data.host.hasLeft
   const { hostId, name, hasJoined } = nameHost(data.paths.host, options.name, { isJoining, hasNodes })
-  const host = createHostContext(hostId, settings)
+  const host = createHostContext(hostId, settings, spec.predecessor?.startId)
   const nodeIds = Array.from(
     { length: options.nodes ?? (hasJoined ? 1 : NODES_DEFAULT) },
     (_, index) => `${name}-${index + 1}`,

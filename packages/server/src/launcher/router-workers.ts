@@ -12,6 +12,8 @@ import type {
 import { SupervisedChild } from '../process/supervised-child.ts'
 
 const TICKET_SECRET_BYTES = 32
+/** Enough for a TLS handshake and a request over a slow network. */
+const LINGER_MS = 5_000
 
 /** Where the routers of a node serve. */
 export interface RouterAddresses {
@@ -71,13 +73,14 @@ export class RouterWorkers {
   /**
    * Makes sure that nobody else uses its ports. To be asked before anything is started.
    *
+   * @param inherited the ports of the routers that these replace
    * @throws WaiterError WTR_LISTEN_FAILED
    */
-  async requireFreePorts(): Promise<void> {
+  async requireFreePorts(inherited: readonly number[] = []): Promise<void> {
     const { count, bind, securePort } = this.#options
     if (!isPortShared(count)) return
-    await requireFreePort(bind)
-    if (securePort !== undefined) await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_OPTION)
+    if (!inherited.includes(bind.port)) await requireFreePort(bind)
+    if (securePort !== undefined && !inherited.includes(securePort)) await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_OPTION)
   }
 
   /**
@@ -121,6 +124,16 @@ export class RouterWorkers {
 
   async stop(graceMs: number): Promise<void> {
     await Promise.all(this.#children.map(child => child.stop(graceMs)))
+  }
+
+  /** Stops them while new routers serve the same port, and reports each one that has ended. */
+  async retire(graceMs: number, onEnd: (routerId: string) => void): Promise<void> {
+    await Promise.all(
+      this.#children.map(async child => {
+        await child.stop(graceMs, false, LINGER_MS)
+        if (child.addresses?.routerId !== undefined) onEnd(child.addresses.routerId)
+      }),
+    )
   }
 
   /** Tells each where the others are. */

@@ -63,8 +63,8 @@ export async function keepGossip(message: RouterStart, gossip: RouterGossip, log
 }
 
 /** The seat of a router process: the next one on it takes the place of this one at once. */
-function seatOf({ nodeId, worker }: RouterStart): string {
-  return `${nodeId}-worker-${worker}`
+function seatOf({ nodeId, seat }: RouterStart): string {
+  return `${nodeId}-worker-${seat}`
 }
 
 function nodeOptionsOf(message: RouterStart) {

@@ -56,6 +56,8 @@ export interface RouterStart extends ChildContext {
   readonly kind: 'start-router'
   /** Which of the node's workers, from 1. */
   readonly worker: number
+  /** Its number for the leader and for gossip. It differs from that of the worker that it replaces in a reload. */
+  readonly seat: number
   /** How many the node has. */
   readonly workers: number
   readonly bind: Bind & {
@@ -91,6 +93,8 @@ export interface StopMessage {
   readonly graceMs: number
   /** To a control process: no other one runs, and what it started goes with it. */
   readonly stopsInstances: boolean
+  /** To a router that is replaced: before the grace begins, open connections get this long to send a last request. */
+  readonly lingerMs: number
 }
 
 /** The list of control processes. It is sent again whenever members or addresses change. */

@@ -25,6 +25,7 @@ import { isLoopback } from '../host.ts'
 import { listenOrExplain, SECURE_PORT_OPTION } from '../listening.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { createPasswordFor } from '../service-password.ts'
+import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
@@ -56,13 +57,15 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     cors: toCors(settings),
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
     trustedProxies: settings['trusted-proxies'],
+    hasPrivateMetrics: !settings['authenticator-config']['public-metrics'],
     httpsPort: () => securePort,
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store: createRemoteStore(directory, auth),
     cluster,
     spoolDirectory: message.spoolDirectory,
     gossip: toGossip(settings),
-    createProxyServer,
+    createProxyServer: options =>
+      createProxyServer(withAcmeChallenges(options, settings['server-options']['acme-webroot'])),
     renderHeader,
     ejection: toEjection(settings),
     connectTimeoutMs: settings['instance-request-properties']['connection-timeout-ms'],
@@ -94,7 +97,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     clients,
     routerId,
     nodeId,
-    worker,
+    worker: message.seat,
     httpUrl,
     hostId: message.host.hostId,
     startId: message.host.startId,
@@ -114,7 +117,8 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     secureAddress: httpsUrl,
     peerAddress: peers.address,
     routerId,
-    stop: async graceMs => {
+    stop: async (graceMs, { lingerMs }) => {
+      if (lingerMs > 0) await router.stopAccepting(lingerMs)
       tls?.files.stop()
       await end(graceMs)
       peers.close()

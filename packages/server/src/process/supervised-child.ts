@@ -79,6 +79,7 @@ export class SupervisedChild {
    * @throws WaiterError if the child fails to start
    */
   async start(): Promise<string> {
+    this.#isStopping = false
     this.#address = await this.#launch()
     this.#superviseCurrent()
     return this.#address
@@ -88,15 +89,16 @@ export class SupervisedChild {
    * Asks the child to stop within `graceMs`; kills it if it does not. Resolves when it is gone.
    *
    * @param stopsInstances see `StopMessage`
+   * @param lingerMs likewise
    */
-  async stop(graceMs: number, stopsInstances = false): Promise<void> {
+  async stop(graceMs: number, stopsInstances = false, lingerMs = 0): Promise<void> {
     this.#isStopping = true
     clearTimeout(this.#restartTimer)
     const child = this.#process
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
     const gone = new Promise<void>(resolve => child.once('exit', () => resolve()))
-    this.#setDeadline(child, graceMs)
-    if (child.connected) child.send({ kind: 'stop', graceMs, stopsInstances } satisfies ToChild)
+    this.#setDeadline(child, lingerMs + graceMs)
+    if (child.connected) child.send({ kind: 'stop', graceMs, stopsInstances, lingerMs } satisfies ToChild)
     else child.kill('SIGKILL')
     await gone
     clearTimeout(this.#deadline)

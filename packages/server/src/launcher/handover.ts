@@ -1,0 +1,47 @@
+import { WORKERS_MAX } from '../count-workers.ts'
+import type { HostContext } from '../process/messages.ts'
+import type { Predecessor } from '../reload/protocol.ts'
+import type { Handover } from '../reload/supervisor-link.ts'
+import type { DataDirectory } from './data-directory.ts'
+import type { DepartureParts } from './departure.ts'
+import { portOf, type RouterAddresses } from './router-workers.ts'
+
+interface HandoverParts extends DepartureParts, Pick<Handover, 'noteRouterEnded'> {
+  readonly host: HostContext
+  readonly data: DataDirectory
+  readonly addresses: readonly RouterAddresses[]
+  readonly predecessor?: Predecessor | undefined
+}
+
+/** At most two launchers run at a time, so they alternate between two ranges of seats. */
+export function seatOffsetAfter(predecessor: Predecessor | undefined): number {
+  return predecessor?.seatOffset === 0 ? WORKERS_MAX : 0
+}
+
+/** What this host does when its supervisor replaces it. */
+export function createHandover(parts: HandoverParts): Handover {
+  const { routers, controls, data, log, noteRouterEnded } = parts
+  const graceMs = parts.settings['shutdown-grace-ms']
+  return {
+    self: {
+      startId: parts.host.startId,
+      seatOffset: seatOffsetAfter(parts.predecessor),
+      ports: parts.addresses.flatMap(({ http, https }) => [portOf(http), portOf(https)]),
+    },
+    noteRouterEnded,
+    suspend: async () => {
+      log.info({}, 'a reload begins: the control processes stop')
+      await controls.suspend(graceMs)
+      data.release()
+    },
+    resume: async () => {
+      log.warn({}, 'the reload failed: the former control processes start again')
+      data.retake()
+      await controls.start()
+    },
+    retire: async onRouterEnded => {
+      log.info({ graceMs }, 'the new routers serve, and the old routers finish their requests')
+      await Promise.all(routers.map(({ workers }) => workers.retire(graceMs, onRouterEnded)))
+    },
+  }
+}

@@ -1,0 +1,57 @@
+import { type ChildProcess, fork } from 'node:child_process'
+import type { FromLauncher, Order, Release, Started, ToLauncher } from './protocol.ts'
+
+/** Longer than a start waits for its first leader. A launcher that takes longer hangs. */
+const ORDER_MS_MAX = 180_000
+
+/** The supervisor's handle of one launcher. */
+export class LauncherProcess {
+  /** Resolves with the exit code. */
+  readonly ended: Promise<number>
+  readonly #child: ChildProcess
+  #answer: PromiseWithResolvers<Started | undefined> | undefined
+  #successor: LauncherProcess | undefined
+
+  constructor({ node, entry }: Release, args: readonly string[]) {
+    // In its own process group, so that Ctrl-C reaches only the supervisor, which may be in the middle of a reload.
+    this.#child = fork(entry, args, { execPath: node, execArgv: [], detached: true, stdio: ['ignore', 1, 2, 'ipc'] })
+    this.ended = new Promise(resolve => {
+      this.#child.once('close', code => resolve(code ?? 1))
+    })
+    this.#child.on('error', error => this.#answer?.reject(error))
+    this.#child.on('message', (message: FromLauncher) => {
+      if (message.kind === 'done') this.#answer?.resolve(message.started)
+      else if (message.kind === 'failed') this.#answer?.reject(new Error(message.message))
+      else if (this.#successor !== undefined) this.#successor.#send(message)
+    })
+  }
+
+  /** Gives one order at a time. Rejects when the launcher fails, ends or hangs. */
+  async ask(order: Order): Promise<Started | undefined> {
+    const answer = Promise.withResolvers<Started | undefined>()
+    this.#answer = answer
+    void this.ended.then(code => answer.reject(new Error(`the launcher ended with code ${code}: see Waiter's log`)))
+    const timer = setTimeout(() => {
+      answer.reject(new Error(`the launcher did not ${order.kind} within ${ORDER_MS_MAX / 1_000} s`))
+      this.kill('SIGKILL')
+    }, ORDER_MS_MAX)
+    this.#send(order)
+    return await answer.promise.finally(() => clearTimeout(timer))
+  }
+
+  /** Resolves when it has ended. It kills routers that exceed `shutdown-grace-ms`. */
+  async retire(successor: LauncherProcess): Promise<void> {
+    this.#successor = successor
+    this.#send({ kind: 'retire' })
+    await this.ended
+  }
+
+  kill(signal: NodeJS.Signals): void {
+    this.#child.kill(signal)
+  }
+
+  #send(message: ToLauncher): void {
+    // Sending fails only if it has ended, which `ended` reports.
+    if (this.#child.connected) this.#child.send(message, () => undefined)
+  }
+}

@@ -1,0 +1,76 @@
+import { WaiterError } from '@waiter/base'
+import type { Settings } from '../config/schema.ts'
+import { planNodePorts } from '../host.ts'
+import type { FromLauncher, Predecessor, Started, ToLauncher } from './protocol.ts'
+
+/** The steps of a reload in a running host. `protocol.ts` explains them. */
+export interface Handover {
+  readonly self: Predecessor
+  suspend(): Promise<void>
+  resume(): Promise<void>
+  retire(onRouterEnded: (routerId: string) => void): Promise<void>
+  noteRouterEnded(routerId: string): void
+}
+
+/** The launcher's end of the channel to its supervisor. */
+export class SupervisorLink {
+  /**
+   * Confirms the configuration, and waits until the data directory is free.
+   *
+   * @throws WaiterError WTR_RELOAD when old and new routers cannot run side by side
+   */
+  async waitForTurn(settings: Settings, port: number): Promise<Predecessor | undefined> {
+    const order = await receive()
+    const predecessor = order.kind === 'prepare' ? order.predecessor : undefined
+    const obstacle = predecessor && findObstacle(settings, port)
+    if (obstacle !== undefined) throw new WaiterError(obstacle, { code: 'WTR_RELOAD' })
+    void send({ kind: 'done' })
+    await receive()
+    return predecessor
+  }
+
+  /** Reports the start, and follows orders from now on. */
+  serve(handover: Handover, dataDirectory: string): void {
+    process.on('message', (message: ToLauncher) => {
+      follow(message, handover).catch(error => this.fail((error as Error).message))
+    })
+    const started: Started = { dataDirectory, self: handover.self }
+    void send({ kind: 'done', started })
+  }
+
+  fail(message: string): Promise<void> {
+    return send({ kind: 'failed', message })
+  }
+}
+
+function findObstacle(settings: Settings, port: number): string | undefined {
+  if (port === 0 || settings['server-options']['ssl-port'] === 0)
+    return 'with port 0 the new routers would listen elsewhere: configure a fixed port'
+  if (planNodePorts(settings).isFixed)
+    return 'a host with cluster ports cannot reload: restart one host after the other (docs/clusters.md)'
+  return undefined
+}
+
+async function follow(message: ToLauncher, handover: Handover): Promise<void> {
+  switch (message.kind) {
+    case 'suspend':
+    case 'resume':
+      await handover[message.kind]()
+      return await send({ kind: 'done' })
+    case 'router-ended':
+      return handover.noteRouterEnded(message.routerId)
+    case 'retire':
+      await handover.retire(routerId => void send({ kind: 'router-ended', routerId }))
+      // Waits until the earlier messages are sent.
+      await send({ kind: 'done' })
+      process.exit(0)
+  }
+}
+
+function receive(): Promise<ToLauncher> {
+  return new Promise(resolve => process.once('message', message => resolve(message as ToLauncher)))
+}
+
+function send(message: FromLauncher): Promise<void> {
+  return new Promise(resolve => process.send?.(message, () => resolve()))
+}

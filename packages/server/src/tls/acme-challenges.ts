@@ -1,0 +1,39 @@
+import { readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Exchange, ProxyServerOptions } from '@waiter/proxy'
+
+/** The name of a challenge is base64url (RFC 8555, section 8.3), so it cannot lead out of its directory. */
+const CHALLENGE_PATH = /^\/\.well-known\/acme-challenge\/[\w-]{1,200}$/
+/** A real answer has about 90 bytes. */
+const ANSWER_BYTES_MAX = 1_024
+
+/**
+ * Answers HTTP-01 challenges for every host, from the files that an ACME client puts below `webroot`. Without such a file the
+ * request takes its usual way, because a service may have an ACME client of its own.
+ */
+export function withAcmeChallenges(options: ProxyServerOptions, webroot: string | undefined): ProxyServerOptions {
+  if (webroot === undefined) return options
+  const answer = async (exchange: Exchange): Promise<void> => {
+    const body = await readAnswer(join(webroot, exchange.head.path)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') options.log.warn({ err: error }, 'cannot read the answer to an ACME challenge')
+      return undefined
+    })
+    if (exchange.isFinished) return
+    if (body === undefined) options.onExchange(exchange)
+    else exchange.respond({ status: 200, headers: [['content-type', 'application/octet-stream']], body })
+  }
+  const onExchange = (exchange: Exchange): void => {
+    if (exchange.head.method !== 'GET' || !CHALLENGE_PATH.test(exchange.head.path)) options.onExchange(exchange)
+    else
+      answer(exchange).catch(error => {
+        options.log.error({ err: error }, 'a request for an ACME challenge failed')
+        exchange.abort()
+      })
+  }
+  return { ...options, onExchange }
+}
+
+async function readAnswer(file: string): Promise<Buffer | undefined> {
+  const found = await stat(file)
+  return found.isFile() && found.size <= ANSWER_BYTES_MAX ? await readFile(file) : undefined
+}
