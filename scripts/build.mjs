@@ -13,5 +13,9 @@ delete process.env.npm_config_dry_run
 delete process.env._PACOTE_NO_PREPARE_
 ensureInstalled({ dev: true })
 const [name, ...args] = process.argv.slice(2)
-const { status } = spawnSync(pinnedNode(), [join(ROOT, 'scripts/package', `${name}.ts`), ...args], { stdio: 'inherit' })
+// The compiler runs briefly and allocates much. These flags save a third of its processor time.
+const flags = ['--no-opt', '--single-threaded-gc', '--min-semi-space-size=128', '--max-semi-space-size=128']
+const { status } = spawnSync(pinnedNode(), [...flags, join(ROOT, 'scripts/package', `${name}.ts`), ...args], {
+  stdio: 'inherit',
+})
 process.exit(status ?? 1)

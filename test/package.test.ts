@@ -1,5 +1,5 @@
 /** Packs a copy of the checkout, and uses the result as another user on the machine's own Node. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +10,7 @@ import t, { type Test } from 'tap'
 import { readJson, writeJson } from '../scripts/package/workspaces.ts'
 import { startLocalRegistry } from './support/local-registry.ts'
 import { MAY_ISOLATE, OtherUser } from './support/other-user.ts'
+import { missing } from './support/programs.ts'
 
 // Installations write many thousands of files.
 const SLOW = { timeout: 900_000 }
@@ -39,10 +40,20 @@ const user = new OtherUser(home, {
   npm_config_update_notifier: 'false',
 })
 
-t.test('npm pack in a fresh clone makes one file, with compiled code and without tests', SLOW, async t => {
-  await user.run(`cd source; git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm test`)
-  t.equal(await user.run('cd source; npm pack --pack-destination ..'), `waiter-${version}.tgz\n`)
-  t.equal(await user.run('cd source; git status --porcelain'), '', 'the checkout is unchanged')
+t.test('npm install git+file:, and npx', SLOW, async t => {
+  await user.run('cd source; git init -q; git add .; git -c user.name=t -c user.email=t@localhost commit -qm test')
+  await user.run('mkdir project; cd project; echo {} > package.json; npm install "git+file://$HOME/source"')
+  t.equal(await user.run('cd project; npx waiter --version'), `${version}\n`)
+  await serveHello(t, 'project/node_modules/.bin/waiter')
+})
+
+t.test('npm pack makes one file, with compiled code and without tests', SLOW, async t => {
+  // Compiling is slow, so `npm test` packs what the installation from Git has compiled. `npm run test:package` packs a clone.
+  const pack = process.argv.includes('--fresh')
+    ? 'cd source; npm pack'
+    : 'cd project/node_modules/waiter; npm pack --ignore-scripts'
+  t.equal(await user.run(`${pack} --silent --pack-destination "$HOME"`), `waiter-${version}.tgz\n`)
+  t.equal(await user.run('cd source; git status --porcelain'), '', 'the clone is unchanged')
   const files = (await user.run(`tar -tf waiter-${version}.tgz`)).split('\n')
   for (const end of ['js', 'js.map', 'd.ts']) t.ok(files.includes(`package/dist/cli/src/main.${end}`), end)
   t.same(
@@ -57,14 +68,22 @@ t.test('npm install -g', SLOW, async t => {
   await serveHello(t, 'prefix/bin/waiter')
 })
 
-t.test('npm install git+file:, and npx', SLOW, async t => {
-  await user.run('mkdir project; cd project; echo {} > package.json; npm install "git+file://$HOME/source"')
-  t.equal(await user.run('cd project; npx waiter --version'), `${version}\n`)
-  await serveHello(t, 'project/node_modules/.bin/waiter')
-})
+t.test(
+  'waiter setup copies an installed package with its dependencies',
+  { ...SLOW, skip: !MAY_ISOLATE || missing('systemctl') },
+  async t => {
+    const root = join(home, 'image')
+    execFileSync(join(home, 'project/node_modules/.bin/waiter'), ['setup', '--root', root, '--yes'])
+    t.match(readFileSync(join(root, 'etc/passwd'), 'utf8'), /^waiter:/m)
+    const plan = execFileSync(join(root, 'opt/waiter/current/bin/waiter'), ['setup', '--root', root], {
+      encoding: 'utf8',
+    })
+    t.notMatch(plan, /copy|write|remove/, 'the copy finds itself installed')
+  },
+)
 
 t.test('each library runs the example of its README alone', SLOW, async t => {
-  await user.run('cd source; npm run pack:libraries -- ../libraries')
+  execFileSync('npm', ['run', 'pack:libraries', '--', join(home, 'libraries')])
   for (const [name, file, output] of [
     ['raft-ts', 'raft-ts', /(?:value: 'hello'.*){3}/s],
     ['@waiter/proxy', 'waiter-proxy', /^hello from \/greeting\n$/],
@@ -73,15 +92,22 @@ t.test('each library runs the example of its README alone', SLOW, async t => {
     await user.run(`mkdir ${file}; cd ${file}; echo {} > package.json; npm install ../libraries/${file}-*.tgz`)
     const readme = readFileSync(join(home, file, 'node_modules', name, 'README.md'), 'utf8')
     writeFileSync(join(home, file, 'example.mts'), /```ts\n(.*?)```/s.exec(readme)?.[1] ?? '')
-    t.match(await user.run(`PATH=source/node_modules/.bin:$PATH node ${file}/example.mts`), output, name)
+    t.match(await user.run(`PATH=project/node_modules/.bin:$PATH node ${file}/example.mts`), output, name)
   }
-  const check = 'tsc --noEmit --module nodenext --typeRoots source/node_modules/@types --types node --strict false'
-  t.equal(await user.run(`source/node_modules/.bin/${check} --skipLibCheck waiter-*/example.mts`), '', 'with types')
+  const examples = ['proxy', 'gossip'].map(name => join(home, `waiter-${name}/example.mts`))
+  const check = '--ignoreConfig --noEmit --skipLibCheck --module nodenext --lib es2024 --types node'.split(' ')
+  t.match(
+    spawnSync('node_modules/.bin/tsc', [...check, ...examples], { encoding: 'utf8' }),
+    { status: 0, stdout: /^$/ },
+    'with types',
+  )
 })
 
 async function serveHello(t: Test, waiter: string): Promise<void> {
   const data = join(home, 'data')
-  const up = user.start(`exec ${waiter} up --json --nodes 1 --workers 1 --port 0 --config config.json --data-dir ${data}`)
+  const up = user.start(
+    `exec ${waiter} up --json --nodes 1 --workers 1 --port 0 --config config.json --data-dir ${data}`,
+  )
   const log = text(up.stderr)
   const ended = once(up, 'close')
   try {
@@ -98,7 +124,9 @@ async function serveHello(t: Test, waiter: string): Promise<void> {
 
 /** The copy has only those development tools that packing needs: installing all of them twice would take minutes. */
 function copyCheckout(target: string): void {
-  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { encoding: 'utf8' })
+  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
+    encoding: 'utf8',
+  })
   for (const file of files.split('\0').filter(existsSync)) cpSync(file, join(target, file))
   const manifest = readJson('package.json')
   const { typescript, '@types/node': types } = manifest.devDependencies

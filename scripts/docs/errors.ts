@@ -77,6 +77,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
   },
   'Starting Waiter': {
     WTR_USAGE: 'The command line is wrong. The message names the option.',
+    WTR_RELOAD: 'A reload failed. The message says why, and whether the old Waiter goes on.',
     WTR_CONFIG: 'The configuration is wrong. The message names the file, the line and the key.',
     WTR_MACHINE: 'The machine lacks something that Waiter needs ([requirements.md](requirements.md)).',
     WTR_DATA_DIR: 'The data directory is in use, damaged or not writable.',
@@ -119,6 +120,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_CLI_AUTHENTICATION: 'The cluster does not accept your login.',
     WTR_CLI_REFUSED: 'The cluster refused the call. The message has its reason.',
     WTR_CLI_NOT_FOUND: 'There is no such token, service or instance.',
+    WTR_CLI_SETUP: '`waiter setup` cannot go on. Fix what the message names, and repeat the command.',
     WTR_CLI_NOT_DONE: 'It was not done in time.',
     WTR_CLI_CONFIG: 'The configuration file of `waiter` is wrong.',
     WTR_CLI_DOCUMENT: 'A file with tokens is wrong. The message names the line.',

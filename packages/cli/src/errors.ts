@@ -13,6 +13,7 @@ export const ERRORS = {
   refused: 'WTR_CLI_REFUSED',
   notFound: 'WTR_CLI_NOT_FOUND',
   notDone: 'WTR_CLI_NOT_DONE',
+  setup: 'WTR_CLI_SETUP',
 } as const
 
 /** An error whose message says what, where and how to fix it. */

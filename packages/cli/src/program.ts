@@ -5,6 +5,7 @@ import { createContext, type GlobalOptions } from './context.ts'
 import { EXIT } from './errors.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
+import { addServerCommands } from './server-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
 import { addMaintenance, addTokenCommands } from './token-commands.ts'
 import { VERSION } from './version.ts'
@@ -84,7 +85,7 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
     addGlobals(command)
   addCluster(program, add)
   addOwnLogs(program, io, finish)
-  addUp(program)
+  addServerCommands(program, io)
   return program
 }
 
@@ -219,22 +220,6 @@ function addOwnLogs(program: Command, io: Io, finish: (exitCode: number) => void
     .action(async (files: string[], options: OwnLogsOptions) => {
       const { showOwnLogs } = await import('./commands/own-logs.ts')
       finish(await showOwnLogs(io, files, options))
-    })
-}
-
-/** Everything behind `up` is the server's; its own option parser explains it. */
-function addUp(program: Command): void {
-  program
-    .command('up')
-    .description('start Waiter on this machine, in the foreground')
-    .usage('[options]   (waiter up --help lists them)')
-    .argument('[options...]')
-    .helpOption(false)
-    .allowUnknownOption()
-    .passThroughOptions()
-    .action(async (args: string[]) => {
-      const { launch } = await import('@waiter/server')
-      await launch(args, { command: 'waiter up' })
     })
 }
 

@@ -19,8 +19,7 @@ console.log('node 4 knows', nodes[3].raw.status().conf.voters.join(), nodes[3].m
 t.test('the example of the README runs, and its group can grow', async t => {
   const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
   const example = /```ts\n([\s\S]*?)```/.exec(readme)?.[1] ?? ''
-  const source = example
-    .replace("'raft-ts'", `'${new URL('../src/index.ts', import.meta.url).href}'`)
+  const source = example.replace("'raft-ts'", `'${new URL('../src/index.ts', import.meta.url).href}'`)
   const folder = t.testdir({ 'example.ts': source + GROWTH })
   const output = execFileSync(process.execPath, [join(folder, 'example.ts')], { encoding: 'utf8' })
   t.equal(output.match(/value: 'hello', version: 1/g)?.length, 3, output)

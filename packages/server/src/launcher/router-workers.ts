@@ -80,7 +80,8 @@ export class RouterWorkers {
     const { count, bind, securePort } = this.#options
     if (!isPortShared(count)) return
     if (!inherited.includes(bind.port)) await requireFreePort(bind)
-    if (securePort !== undefined && !inherited.includes(securePort)) await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_OPTION)
+    if (securePort !== undefined && !inherited.includes(securePort))
+      await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_OPTION)
   }
 
   /**

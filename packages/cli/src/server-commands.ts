@@ -1,0 +1,47 @@
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import type { Io } from './io.ts'
+import type { SetupOptions } from './setup/setup.ts'
+
+/** Commands that run Waiter on this machine. They do not use the API. */
+export function addServerCommands(program: Command, io: Io): void {
+  addStart(program, 'up', 'start Waiter on this machine, in the foreground').action(async (args: string[]) => {
+    const { launch } = await import('@waiter/server')
+    await launch(args, { command: 'waiter up' })
+  })
+  addStart(program, 'supervise', 'the same as up, and waiter reload works').action(async (args: string[]) => {
+    const { supervise } = await import('@waiter/server/reload')
+    await supervise(args)
+  })
+  program
+    .command('reload')
+    .description('switch a supervised Waiter to this release and read its configuration again; requests go on')
+    .option('--data-dir <dir>', 'its data directory', '.waiter')
+    .action(async ({ dataDir }: { dataDir: string }) => {
+      const { requestReload } = await import('@waiter/server/reload')
+      await requestReload(resolve(io.workingDirectory, dataDir))
+      io.out('Waiter is reloaded.')
+    })
+  program
+    .command('setup')
+    .description('install or upgrade Waiter as a service of systemd; without --yes it only prints its plan')
+    .option('-y, --yes', 'carry out the plan')
+    .option('--undo', 'remove the service and its programs; data, configuration and backups stay')
+    .option('--root <dir>', 'work below this directory, for example in an image, and start nothing', '/')
+    .action(async (options: SetupOptions) => {
+      const { setUp } = await import('./setup/setup.ts')
+      await setUp(io, options)
+    })
+}
+
+/** All options are the server's; its own parser explains them. */
+function addStart(program: Command, name: string, description: string): Command {
+  return program
+    .command(name)
+    .description(description)
+    .usage(`[options]   (waiter ${name} --help lists them)`)
+    .argument('[options...]')
+    .helpOption(false)
+    .allowUnknownOption()
+    .passThroughOptions()
+}

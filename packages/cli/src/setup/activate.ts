@@ -1,0 +1,49 @@
+import { lstatSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { execute, type Machine, type Step } from './machine.ts'
+
+export const CURRENT = '/opt/waiter/current'
+export const PREVIOUS = '/opt/waiter/previous'
+/** The supervisor creates it anew when Waiter is ready. */
+const RELOAD_SOCKET = '/var/lib/waiter/run/reload'
+/** A start waits half as long for its first leader. */
+const START_MS_MAX = 60_000
+const LOOK_MS = 250
+
+/** Switches to a release. If Waiter does not start with it, the link goes back, so that a reboot starts what worked. */
+export function activationStep(machine: Machine, release: string): Step {
+  const former = machine.readLink(CURRENT)
+  return {
+    text: `point ${CURRENT} to ${release}${machine.isBooted ? ', and start or reload Waiter' : ''}`,
+    run: async () => {
+      if (former !== undefined && former !== release) machine.link(PREVIOUS, former)
+      machine.link(CURRENT, release)
+      try {
+        if (machine.isBooted) await startOrReload()
+      } catch (error) {
+        if (former !== undefined) machine.link(CURRENT, former)
+        throw new Error(`${(error as Error).message.trim()}\njournalctl -u waiter shows the reason.`, { cause: error })
+      }
+    },
+  }
+}
+
+async function startOrReload(): Promise<void> {
+  if (isActive()) {
+    execute('systemctl', 'reload', 'waiter.service')
+    return
+  }
+  const lookAtSocket = (): number | undefined => lstatSync(RELOAD_SOCKET, { throwIfNoEntry: false })?.ctimeMs
+  const stale = lookAtSocket()
+  execute('systemctl', 'restart', 'waiter.service')
+  for (let waitedMs = 0; waitedMs < START_MS_MAX && isActive(); waitedMs += LOOK_MS) {
+    if ((lookAtSocket() ?? stale) !== stale) return
+    await delay(LOOK_MS)
+  }
+  throw new Error('Waiter did not become ready.')
+}
+
+function isActive(): boolean {
+  const state = execute('systemctl', 'show', '--property=ActiveState', '--value', 'waiter.service').trim()
+  return state === 'active' || state === 'reloading'
+}

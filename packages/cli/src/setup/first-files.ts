@@ -1,0 +1,32 @@
+/** Files that are written once, and belong to the operator afterwards. */
+import { createHash, randomBytes } from 'node:crypto'
+import { execute, type Machine, type Step } from './machine.ts'
+import { readTemplate } from './release.ts'
+
+export const ADMIN_CONFIG = '/etc/waiter/admin.json'
+const SERVER_CONFIG = '/etc/waiter/waiter.yaml'
+const CERTIFICATE = '/etc/waiter/tls/site.pem'
+const KEY_BYTES = 32
+const SELF_SIGNED =
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 365 -subj /CN=localhost ' +
+  '-addext subjectAltName=DNS:localhost -keyout -'
+
+export function planFirstFiles(machine: Machine): readonly Step[] {
+  const create = (path: string, what: string, mode: number, render: () => string): Step[] =>
+    machine.has(path) ? [] : [{ text: `write ${path}: ${what}`, run: () => machine.write(path, render(), mode) }]
+  // An existing configuration would neither know a new key nor need this certificate.
+  if (machine.has(SERVER_CONFIG)) return []
+  return [
+    ...create(CERTIFICATE, 'a self-signed certificate', 0o640, () => execute('openssl', ...SELF_SIGNED.split(' '))),
+    ...create(ADMIN_CONFIG, "the administrator's key, for root only", 0o600, renderAdminConfig),
+    ...create(SERVER_CONFIG, 'ports 80 and 443 on all addresses; the API needs a key', 0o644, () => {
+      const { key } = JSON.parse(machine.read(ADMIN_CONFIG) ?? '').clusters[0].auth.bearer
+      return readTemplate('waiter.yaml').replace('SHA256_OF_THE_KEY', createHash('sha256').update(key).digest('hex'))
+    }),
+  ]
+}
+
+function renderAdminConfig(): string {
+  const auth = { type: 'bearer', bearer: { key: randomBytes(KEY_BYTES).toString('base64url') } }
+  return `${JSON.stringify({ clusters: [{ name: 'local', url: 'http://127.0.0.1', auth }] }, null, 2)}\n`
+}

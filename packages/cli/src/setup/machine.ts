@@ -1,0 +1,98 @@
+import { execFileSync } from 'node:child_process'
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+
+/** Longer than the unit allows for a reload. */
+const COMMAND_MS_MAX = 660_000
+
+/** One line of a plan. Every step can be repeated after a crash. */
+export interface Step {
+  readonly text: string
+  run(): void | Promise<void>
+}
+
+/** The system that is set up. Paths are given as that system sees them. */
+export class Machine {
+  readonly #root: string
+  /** systemd runs on it, so units can be started. */
+  readonly isBooted: boolean
+  /** Directs the tools of systemd to it. */
+  readonly rootOption: readonly string[]
+
+  constructor(root: string) {
+    this.#root = root
+    this.isBooted = root === '/' && existsSync('/run/systemd/system')
+    this.rootOption = root === '/' ? [] : [`--root=${root}`]
+  }
+
+  /** Where this process finds the path. */
+  locate(path: string): string {
+    return join(this.#root, path)
+  }
+
+  has(path: string): boolean {
+    return lstatSync(this.locate(path), { throwIfNoEntry: false }) !== undefined
+  }
+
+  read(path: string): string | undefined {
+    return this.has(path) ? readFileSync(this.locate(path), 'utf8') : undefined
+  }
+
+  readLink(path: string): string | undefined {
+    return this.has(path) ? readlinkSync(this.locate(path)) : undefined
+  }
+
+  write(path: string, text: string, mode = 0o644): void {
+    this.replace(path, temporary => writeFileSync(temporary, text, { mode, flush: true }))
+  }
+
+  link(path: string, target: string): void {
+    this.replace(path, temporary => symlinkSync(target, temporary))
+  }
+
+  /** The path appears complete or not at all. */
+  replace(path: string, create: (temporary: string) => void): void {
+    const temporary = `${this.locate(path)}.new`
+    mkdirSync(dirname(temporary), { recursive: true })
+    rmSync(temporary, { recursive: true, force: true })
+    create(temporary)
+    renameSync(temporary, this.locate(path))
+  }
+
+  /** Renames it first, so that half a release never looks like a whole one. */
+  remove(path: string): void {
+    if (!this.has(path)) return
+    const removed = `${this.locate(path)}.removed`
+    rmSync(removed, { recursive: true, force: true })
+    renameSync(this.locate(path), removed)
+    rmSync(removed, { recursive: true })
+  }
+}
+
+/** @returns stdout; an error contains stderr */
+export function execute(program: string, ...args: readonly string[]): string {
+  try {
+    return execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', timeout: COMMAND_MS_MAX })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    throw new Error(`${program} is not installed, or not on the PATH`, { cause: error })
+  }
+}
+
+export function commandStep(purpose: string, program: string, ...args: readonly string[]): Step {
+  return { text: `${purpose}: ${[program, ...args].join(' ')}`, run: () => void execute(program, ...args) }
+}
+
+export function removalStep(machine: Machine, path: string): Step {
+  return { text: `remove ${path}`, run: () => machine.remove(path) }
+}

@@ -1,0 +1,100 @@
+/** Compares the machine with what it should have. Planning changes nothing. */
+import { readdirSync, rmdirSync } from 'node:fs'
+import { cliError } from '../errors.ts'
+import { activationStep, CURRENT, PREVIOUS } from './activate.ts'
+import { planFirstFiles } from './first-files.ts'
+import { commandStep, type Machine, removalStep, type Step } from './machine.ts'
+import { copyRelease, nameRelease, readTemplate } from './release.ts'
+
+const PROGRAMS = '/opt/waiter'
+const RELEASES = `${PROGRAMS}/releases`
+const UNITS = '/etc/systemd/system'
+const SYSCTL = '/etc/sysctl.d/60-waiter.conf'
+const ENABLED_UNITS = ['waiter.service', 'waiter-backup.timer']
+/** Only files that begin with this are replaced or removed. */
+const MARK = '# Managed by `waiter setup`.'
+/** Files of `deploy/systemd`, and their places. */
+const MANAGED_FILES = {
+  'sysusers.conf': '/etc/sysusers.d/waiter.conf',
+  'tmpfiles.conf': '/etc/tmpfiles.d/waiter.conf',
+  'sysctl.conf': SYSCTL,
+  'waiter.service': `${UNITS}/waiter.service`,
+  'waiter-backup.service': `${UNITS}/waiter-backup.service`,
+  'waiter-backup.timer': `${UNITS}/waiter-backup.timer`,
+}
+
+/** A first installation and an upgrade have the same plan, without the files that are right already. */
+export function planSetup(machine: Machine): readonly Step[] {
+  refuseForeignFiles(machine)
+  const { rootOption } = machine
+  const release = `releases/${nameRelease()}`
+  return [
+    ...planCopy(machine, `${PROGRAMS}/${release}`),
+    ...Object.entries(MANAGED_FILES)
+      .filter(([name, path]) => machine.read(path) !== readTemplate(name))
+      .map(([name, path]) => ({ text: `write ${path}`, run: () => machine.write(path, readTemplate(name)) })),
+    commandStep('create the user if it is missing', 'systemd-sysusers', ...rootOption, 'waiter.conf'),
+    commandStep('create missing directories', 'systemd-tmpfiles', ...rootOption, '--create', 'waiter.conf'),
+    ...planFirstFiles(machine),
+    commandStep('start at boot', 'systemctl', ...rootOption, 'enable', ...ENABLED_UNITS),
+    ...ifBooted(
+      machine,
+      commandStep('set net.ipv4.tcp_migrate_req', 'sysctl', '--ignore', `--load=${SYSCTL}`),
+      READ_UNITS,
+    ),
+    activationStep(machine, release),
+    ...ifBooted(machine, commandStep('schedule backups', 'systemctl', 'start', 'waiter-backup.timer')),
+    ...listOldReleases(machine, release).map(old => removalStep(machine, `${PROGRAMS}/${old}`)),
+  ]
+}
+
+export function planUndo(machine: Machine): readonly Step[] {
+  refuseForeignFiles(machine)
+  const units = ENABLED_UNITS.filter(unit => machine.has(`${UNITS}/${unit}`))
+  const paths = [...Object.values(MANAGED_FILES), CURRENT, PREVIOUS, RELEASES].filter(path => machine.has(path))
+  if (paths.length === 0) return []
+  const options = machine.isBooted ? ['--now'] : machine.rootOption
+  return [
+    ...units.map(unit => commandStep('turn off', 'systemctl', ...options, 'disable', unit)),
+    ...paths.map(path => removalStep(machine, path)),
+    {
+      text: `remove ${PROGRAMS} if it is empty`,
+      run: () => {
+        const folder = machine.locate(PROGRAMS)
+        if (machine.has(PROGRAMS) && readdirSync(folder).length === 0) rmdirSync(folder)
+      },
+    },
+    ...ifBooted(machine, READ_UNITS),
+  ]
+}
+
+const READ_UNITS = commandStep('read the units', 'systemctl', 'daemon-reload')
+
+function ifBooted(machine: Machine, ...steps: readonly Step[]): readonly Step[] {
+  return machine.isBooted ? steps : []
+}
+
+function planCopy(machine: Machine, folder: string): readonly Step[] {
+  if (machine.has(folder)) return []
+  return [{ text: `copy this Waiter and its Node to ${folder}`, run: () => machine.replace(folder, copyRelease) }]
+}
+
+/** All but the new release and the one before it. */
+function listOldReleases(machine: Machine, release: string): readonly string[] {
+  if (!machine.has(RELEASES)) return []
+  const current = machine.readLink(CURRENT)
+  const previous = current === release ? machine.readLink(PREVIOUS) : current
+  return readdirSync(machine.locate(RELEASES))
+    .filter(name => /-[0-9a-f]{8}(?:\.new|\.removed)*$/.test(name))
+    .map(name => `releases/${name}`)
+    .filter(found => found !== release && found !== previous)
+}
+
+function refuseForeignFiles(machine: Machine): void {
+  const foreign = Object.values(MANAGED_FILES).filter(path => machine.read(path)?.startsWith(MARK) === false)
+  if (foreign.length > 0)
+    throw cliError(
+      'setup',
+      `waiter setup did not write ${foreign.join(', ')}. Stop that Waiter and move this away first.`,
+    )
+}

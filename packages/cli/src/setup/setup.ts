@@ -1,0 +1,60 @@
+import { resolve } from 'node:path'
+import { cliError } from '../errors.ts'
+import type { Io } from '../io.ts'
+import { ADMIN_CONFIG } from './first-files.ts'
+import { Machine, type Step } from './machine.ts'
+import { planSetup, planUndo } from './plan.ts'
+
+export interface SetupOptions {
+  readonly yes?: boolean
+  readonly undo?: boolean
+  readonly root: string
+}
+
+const AFTER_SETUP = `Try it: sudo waiter --config ${ADMIN_CONFIG} tokens
+Next, publish a site and get a certificate: /opt/waiter/current/waiter/docs/one-server.md`
+const AFTER_UNDO = `The user waiter, the configuration, the data and the backups are kept. To delete them, run on that system:
+  rm -rf /etc/waiter /var/lib/waiter /var/lib/waiter-acme /var/cache/waiter /var/backups/waiter && userdel waiter`
+
+/** `waiter setup`: prints a plan, and carries it out with `--yes`. */
+export async function setUp(io: Io, { yes = false, undo = false, root }: SetupOptions): Promise<void> {
+  if (root === '') throw cliError('usage', '--root needs a directory')
+  const machine = new Machine(resolve(io.workingDirectory, root))
+  const steps = plan(machine, undo)
+  if (steps.length === 0) return io.out('Waiter is not set up here. There is nothing to undo.')
+  io.out(machine.rootOption.length === 0 ? 'Plan:' : `Plan, below ${machine.locate('/')}:`)
+  for (const [index, { text }] of steps.entries()) io.out(`${String(index + 1).padStart(4)}. ${text}`)
+  if (!yes) return io.out('\nNothing was changed. To carry out the plan, repeat the command as root with --yes.')
+  if (process.getuid?.() !== 0)
+    throw cliError('setup', 'only root can carry out the plan: repeat the command with sudo')
+  await carryOut(steps)
+  const state = machine.isBooted
+    ? 'Waiter is running.'
+    : 'systemd does not run there, so Waiter starts at the next boot.'
+  io.out(`\nDone. ${undo ? AFTER_UNDO : `${state}\n${AFTER_SETUP}`}`)
+  if (!undo && !machine.has(ADMIN_CONFIG))
+    io.err(`waiter: backups fail until you write ${ADMIN_CONFIG} with an administrator's key (docs/cli.md)`)
+}
+
+function plan(machine: Machine, isUndo: boolean): readonly Step[] {
+  try {
+    return isUndo ? planUndo(machine) : planSetup(machine)
+  } catch (error) {
+    const { syscall, code, message } = error as NodeJS.ErrnoException
+    if (syscall === undefined) throw error
+    throw cliError('setup', `cannot make a plan: ${message}${code === 'EACCES' ? '. Use sudo.' : ''}`, error)
+  }
+}
+
+async function carryOut(steps: readonly Step[]): Promise<void> {
+  // The service user must be able to read what root writes here.
+  process.umask(0o022)
+  for (const [index, step] of steps.entries()) {
+    try {
+      await step.run()
+    } catch (error) {
+      const reason = (error as Error).message.trim()
+      throw cliError('setup', `step ${index + 1} failed: ${reason}\nFix this, then repeat the command.`, error)
+    }
+  }
+}

@@ -1,0 +1,31 @@
+import t from 'tap'
+import { Machine } from '../src/setup/machine.ts'
+import { createCommandLine } from './support/command-line.ts'
+
+const cli = createCommandLine('')
+t.teardown(() => cli.remove())
+
+t.test('a unit that somebody else wrote is neither replaced nor removed', async t => {
+  const machine = new Machine(`${cli.directory}/foreign`)
+  machine.write('/etc/systemd/system/waiter.service', '[Unit]\n')
+  for (const undo of [[], ['--undo']]) {
+    const run = await cli.runHere(['setup', '--root', machine.locate('/'), '--yes', ...undo])
+    t.match(run, { code: 1, stderr: /did not write \/etc\/systemd\/system\/waiter\.service/ })
+  }
+  t.equal(machine.read('/etc/systemd/system/waiter.service'), '[Unit]\n')
+})
+
+t.test('an upgrade keeps the configuration and the release that runs', async t => {
+  const machine = new Machine(`${cli.directory}/upgrade`)
+  machine.write('/etc/waiter/waiter.yaml', 'port: 8080\n')
+  for (const name of ['1-aaaaaaaa', '2-bbbbbbbb', '3-cccccccc.new', 'notes'])
+    machine.write(`/opt/waiter/releases/${name}/file`, '')
+  machine.link('/opt/waiter/current', 'releases/2-bbbbbbbb')
+  const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/')])
+  t.same(stdout.match(/(?<=remove \/opt\/waiter\/releases\/).*/g), ['1-aaaaaaaa', '3-cccccccc.new'])
+  t.notMatch(stdout, '/etc/waiter/')
+})
+
+t.test('reload says what it needs when no supervisor runs', async t => {
+  t.match(await cli.runHere(['reload']), { code: 1, stderr: /cannot reload: .*--data-dir.*waiter supervise/ })
+})
