@@ -8,6 +8,7 @@ import t, { type Test } from 'tap'
 import { findCommand } from '../benchmarks/proxy/contestant.ts'
 import { loadSettings } from '../packages/server/src/config/load-settings.ts'
 import { countAnswersDuring } from './support/clients.ts'
+import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { missing } from './support/programs.ts'
 import { describeService, postToken } from './support/services.ts'
 import { createHosts } from './support/several-hosts.ts'
@@ -26,7 +27,7 @@ t.test('the configuration for the hosts is valid, and outlasts the idle connecti
 
 t.test(
   'a host restarts behind HAProxy and nginx, and no request fails',
-  { skip: missing('haproxy', 'nginx') },
+  { skip: SKIPS_LONG_TESTS || missing('haproxy', 'nginx') },
   async t => {
     const hosts = createHosts(t)
     const { first: port } = await claimPorts()

@@ -1,5 +1,6 @@
 /** Runs one-server/scenario.ts in namespaces of its own. Nothing that it writes or starts reaches this machine. */
 import t from 'tap'
+import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { MAY_ISOLATE } from './support/other-user.ts'
 import { missing } from './support/programs.ts'
 
@@ -15,8 +16,10 @@ ip link set lo up
 exit`
 const NAMESPACES = ['--mount', '--net', '--pid', '--mount-proc', '--kill-child']
 
-const timeout = 900_000
-const skip = MAY_ISOLATE ? missing('systemd-analyze', 'ip', 'sysctl', 'openssl') : 'needs root and namespaces'
+const timeout = 1_800_000
+const skip =
+  SKIPS_LONG_TESTS ||
+  (MAY_ISOLATE ? missing('systemd-analyze', 'ip', 'sysctl', 'openssl') : 'needs root and namespaces')
 const env = { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` }
 t.setTimeout(timeout)
 await t.spawn(

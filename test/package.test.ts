@@ -1,28 +1,30 @@
 /** Packs a copy of the checkout, and uses the result as another user on the machine's own Node. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { claimPorts, isOpenToAll, request, startGuard, waitForLine } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { readJson, writeJson } from '../scripts/package/workspaces.ts'
 import { startLocalRegistry } from './support/local-registry.ts'
+import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { MAY_ISOLATE, OtherUser } from './support/other-user.ts'
 import { missing } from './support/programs.ts'
 
 // Installations write many thousands of files.
-const SLOW = { timeout: 900_000 }
-t.setTimeout(SLOW.timeout)
+const timeout = 1_800_000
+t.setTimeout(timeout)
 
 const home = mkdtempSync(join(tmpdir(), 'waiter-package-'))
 startGuard(home, true)
-const registry = await startLocalRegistry()
+// This package is most of an installation, and only the Kubernetes scheduler loads it.
+const registry = await startLocalRegistry({ emptied: SKIPS_LONG_TESTS ? ['@kubernetes/client-node'] : [] })
 t.teardown(() => registry.close())
 const { version } = readJson('package.json')
 const ports = await claimPorts()
-copyCheckout(join(home, 'source'))
+if (!SKIPS_LONG_TESTS) copyCheckout(join(home, 'source'))
 writeJson(join(home, 'config.json'), { 'scheduler-config': { process: { 'port-range': [ports.first, ports.last] } } })
 writeJson(join(home, 'hello.json'), {
   ...{ token: 'hello', cpus: 0.1, mem: 128, version: '1' },
@@ -40,20 +42,23 @@ const user = new OtherUser(home, {
   npm_config_update_notifier: 'false',
 })
 
-t.test('npm install git+file:, and npx', SLOW, async t => {
+t.test('npm install git+file:, and npx', { timeout, skip: SKIPS_LONG_TESTS }, async t => {
   await user.run('cd source; git init -q; git add .; git -c user.name=t -c user.email=t@localhost commit -qm test')
   await user.run('mkdir project; cd project; echo {} > package.json; npm install "git+file://$HOME/source"')
   t.equal(await user.run('cd project; npx waiter --version'), `${version}\n`)
   await serveHello(t, 'project/node_modules/.bin/waiter')
 })
 
-t.test('npm pack makes one file, with compiled code and without tests', SLOW, async t => {
-  // Compiling is slow, so `npm test` packs what the installation from Git has compiled. `npm run test:package` packs a clone.
-  const pack = process.argv.includes('--fresh')
-    ? 'cd source; npm pack'
-    : 'cd project/node_modules/waiter; npm pack --ignore-scripts'
-  t.equal(await user.run(`${pack} --silent --pack-destination "$HOME"`), `waiter-${version}.tgz\n`)
-  t.equal(await user.run('cd source; git status --porcelain'), '', 'the clone is unchanged')
+t.test('npm pack makes one file, with compiled code and without tests', { timeout }, async t => {
+  // A copy of its own, which borrows the installed tools.
+  const source = join(home, 'packed')
+  copyCheckout(source)
+  symlinkSync(resolve('node_modules'), join(source, 'node_modules'))
+  t.equal(
+    execFileSync('npm', ['pack', '--pack-destination', home], { cwd: source, encoding: 'utf8' }),
+    `waiter-${version}.tgz\n`,
+  )
+  t.notOk(existsSync(join(source, 'dist')), 'it leaves no compiled files behind')
   const files = (await user.run(`tar -tf waiter-${version}.tgz`)).split('\n')
   for (const end of ['js', 'js.map', 'd.ts']) t.ok(files.includes(`package/dist/cli/src/main.${end}`), end)
   t.same(
@@ -62,7 +67,7 @@ t.test('npm pack makes one file, with compiled code and without tests', SLOW, as
   )
 })
 
-t.test('npm install -g', SLOW, async t => {
+t.test('npm install -g', { timeout }, async t => {
   await user.run(`npm install -g ./waiter-${version}.tgz`)
   t.notOk(existsSync(join(home, 'prefix/lib/node_modules/waiter/node_modules/typescript')))
   await serveHello(t, 'prefix/bin/waiter')
@@ -70,7 +75,7 @@ t.test('npm install -g', SLOW, async t => {
 
 t.test(
   'waiter setup copies an installed package with its dependencies',
-  { ...SLOW, skip: !MAY_ISOLATE || missing('systemctl') },
+  { timeout, skip: SKIPS_LONG_TESTS || !MAY_ISOLATE || missing('systemctl') },
   async t => {
     const root = join(home, 'image')
     execFileSync(join(home, 'project/node_modules/.bin/waiter'), ['setup', '--root', root, '--yes'])
@@ -82,7 +87,7 @@ t.test(
   },
 )
 
-t.test('each library runs the example of its README alone', SLOW, async t => {
+t.test('each library runs the example of its README alone', { timeout, skip: SKIPS_LONG_TESTS }, async t => {
   execFileSync('npm', ['run', 'pack:libraries', '--', join(home, 'libraries')])
   for (const [name, file, output] of [
     ['raft-ts', 'raft-ts', /(?:value: 'hello'.*){3}/s],
@@ -92,7 +97,11 @@ t.test('each library runs the example of its README alone', SLOW, async t => {
     await user.run(`mkdir ${file}; cd ${file}; echo {} > package.json; npm install ../libraries/${file}-*.tgz`)
     const readme = readFileSync(join(home, file, 'node_modules', name, 'README.md'), 'utf8')
     writeFileSync(join(home, file, 'example.mts'), /```ts\n(.*?)```/s.exec(readme)?.[1] ?? '')
-    t.match(await user.run(`PATH=project/node_modules/.bin:$PATH node ${file}/example.mts`), output, name)
+    t.match(
+      await user.run(`PATH=prefix/lib/node_modules/waiter/node_modules/.bin:$PATH node ${file}/example.mts`),
+      output,
+      name,
+    )
   }
   const examples = ['proxy', 'gossip'].map(name => join(home, `waiter-${name}/example.mts`))
   const check = '--ignoreConfig --noEmit --skipLibCheck --module nodenext --lib es2024 --types node'.split(' ')

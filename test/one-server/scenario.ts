@@ -1,7 +1,7 @@
 /** Follows docs/one-server.md from the plan to the undo. Only ../one-server.test.ts may start it. */
 import assert from 'node:assert'
 import { exec } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { eventually, listProcesses, makeCertificate, request, type TestRequest } from '@waiter/testkit'
 import t from 'tap'
@@ -9,20 +9,12 @@ import { countAnswersDuring } from '../support/clients.ts'
 
 assert.match(readFileSync('/proc/mounts', 'utf8'), /^waiter-test \/etc /m, 'this would change the real /etc')
 
-const SLOW = { timeout: 600_000 }
+const timeout = 600_000
 const SETUP = `${process.execPath} packages/cli/bin/waiter.mjs setup`
 const WAITER = '/opt/waiter/current/bin/waiter'
 const ADMIN = `${WAITER} --config /etc/waiter/admin.json`
 const CONFIG = '/etc/waiter/waiter.yaml'
 const SITE = 'www.example.com'
-/** Answers with its user and process id. `/hold` is answered only after `/release`. */
-const APPLICATION = `
-let held
-require('http').createServer((request, response) => {
-  if (request.url === '/hold') return void (held = response)
-  if (request.url === '/release') held.end('released')
-  response.end(request.url === '/holds' ? String(held !== undefined) : require('os').userInfo().username + ' ' + process.pid)
-}).listen(process.env.PORT)`
 
 const env = { ...process.env, PATH: `${import.meta.dirname}:${process.env.PATH}` }
 const shell = async (command: string): Promise<string> => (await promisify(exec)(command, { env })).stdout
@@ -38,7 +30,7 @@ const visitors = [
   },
 ]
 const listChanges = () => shell('find /run/upper -mindepth 2')
-t.setTimeout(900_000)
+t.setTimeout(1_800_000)
 // Each step builds on the one before it.
 t.bail = true
 mkdirSync('/run/systemd/system', { recursive: true })
@@ -46,7 +38,7 @@ t.afterEach(test => {
   if (!test.passing() && existsSync('/run/journal')) t.comment(readFileSync('/run/journal', 'utf8').slice(-8_000))
 })
 
-t.test('setup shows its plan, and carries it out only with --yes', SLOW, async t => {
+t.test('setup shows its plan, and carries it out only with --yes', { timeout }, async t => {
   t.match(await shell(SETUP), /write \/etc\/systemd\/system\/waiter\.service.*Nothing was changed/s)
   t.equal(await listChanges(), '')
   t.match(await shell(`umask 077; ${SETUP} --yes`), 'Waiter is running.')
@@ -59,11 +51,11 @@ t.test('setup shows its plan, and carries it out only with --yes', SLOW, async t
   t.equal(modes, '600 root:root\n640 root:waiter\n700 waiter:waiter\n')
 })
 
-t.test('the site is public, and the API is private', SLOW, async t => {
+t.test('the site is public, and the API is private', { timeout }, async t => {
   const page = readFileSync('docs/one-server.md', 'utf8')
   const token = /```yaml\n(token:.*?)```/s.exec(page)?.[1] ?? ''
-  writeFileSync('/run/site.cjs', APPLICATION)
-  const cmd = 'cmd: exec /opt/waiter/current/bin/node /run/site.cjs\nmax-instances: 1'
+  cpSync('test/support/holding-backend.ts', '/run/site.mts')
+  const cmd = 'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmax-instances: 1'
   writeFileSync('/run/site.yaml', token.replace(/^cmd: .*/m, cmd))
   await shell(`${ADMIN} apply -f /run/site.yaml`)
   t.match(await visit({ port: 443, tls: true }), { status: 200, text: /^waiter \d+$/ })
@@ -75,7 +67,7 @@ t.test('the site is public, and the API is private', SLOW, async t => {
   t.equal((await request({ port: 80, path: '/metrics', headers: { authorization: `Bearer ${key}` } })).status, 200)
 })
 
-t.test('an ACME client can prove the name and install its certificate', SLOW, async t => {
+t.test('an ACME client can prove the name and install its certificate', { timeout }, async t => {
   const folder = '/.well-known/acme-challenge'
   mkdirSync(`/var/lib/waiter-acme${folder}`, { recursive: true })
   writeFileSync(`/var/lib/waiter-acme${folder}/a-B_1`, 'proof')
@@ -94,7 +86,7 @@ t.test('an ACME client can prove the name and install its certificate', SLOW, as
   t.match(await eventually(() => shell(curl), 'the new certificate', { everyMs: 500 }), /^waiter \d+$/)
 })
 
-t.test('a reload that fails loses no request, and the old Waiter goes on', SLOW, async t => {
+t.test('a reload that fails loses no request, and the old Waiter goes on', { timeout }, async t => {
   await shell(`${ADMIN} update ${SITE} --https-redirect false`)
   await eventually(async () => (await visit()).status === 200 || undefined, 'the site without redirect')
   const instance = (await visit()).text
@@ -115,7 +107,7 @@ t.test('a reload that fails loses no request, and the old Waiter goes on', SLOW,
   t.equal((await visit()).text, instance)
 })
 
-t.test('backups are rotated, and one can be restored', SLOW, async t => {
+t.test('backups are rotated, and one can be restored', { timeout }, async t => {
   for (let day = 10; day < 30; day++) writeFileSync(`/var/backups/waiter/2001-01-${day}T000000Z.snapshot`, '')
   await shell('systemctl start waiter-backup.service')
   const files = readdirSync('/var/backups/waiter').sort()
@@ -125,7 +117,7 @@ t.test('backups are rotated, and one can be restored', SLOW, async t => {
   t.match(await shell(`${ADMIN} show ${SITE} --json --no-services`), /"authentication": ?"disabled"/)
 })
 
-t.test('an upgrade loses no request and keeps the instance', SLOW, async t => {
+t.test('an upgrade loses no request and keeps the instance', { timeout }, async t => {
   await shell(
     `cp -al /opt/waiter/current/ /opt/next; sed -i 's/"version": "[^"]*"/"version": "99.0.0"/' /opt/next/waiter/package.json`,
   )
@@ -137,9 +129,7 @@ t.test('an upgrade loses no request and keeps the instance', SLOW, async t => {
     const retires = () => readFileSync('/run/journal', 'utf8').includes('the old routers finish') || undefined
     await Promise.all([
       shell('/opt/next/bin/waiter setup --yes'),
-      eventually(retires, 'the switch', { everyMs: 200, timeoutMs: SLOW.timeout }).then(() =>
-        visit({ path: '/release' }),
-      ),
+      eventually(retires, 'the switch', { everyMs: 200, timeoutMs: timeout }).then(() => visit({ path: '/release' })),
     ])
   })
   t.same(Object.keys(answers), ['200'], JSON.stringify(answers))
@@ -155,7 +145,7 @@ t.test('an upgrade loses no request and keeps the instance', SLOW, async t => {
   )
 })
 
-t.test('undo stops everything, and keeps the data', SLOW, async t => {
+t.test('undo stops everything, and keeps the data', { timeout }, async t => {
   await shell(`${WAITER} setup --undo --yes`)
   t.same(
     listProcesses().filter(({ words }) => words[0]?.startsWith('/opt/waiter')),

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { TestResponse } from '@waiter/testkit'
 
 /** Leaves the processor to the programs under test. */
-const PAUSE_MS = 50
+const PAUSE_MS = 100
 
 /**
  * Each client sends one request after the other while `work` runs, and one more afterwards.

@@ -13,6 +13,7 @@ const LOOK_MS = 250
 /** Switches to a release. If Waiter does not start with it, the link goes back, so that a reboot starts what worked. */
 export function activationStep(machine: Machine, release: string): Step {
   const former = machine.readLink(CURRENT)
+  const previous = machine.readLink(PREVIOUS)
   return {
     text: `point ${CURRENT} to ${release}${machine.isBooted ? ', and start or reload Waiter' : ''}`,
     run: async () => {
@@ -22,6 +23,7 @@ export function activationStep(machine: Machine, release: string): Step {
         if (machine.isBooted) await startOrReload()
       } catch (error) {
         if (former !== undefined) machine.link(CURRENT, former)
+        if (previous !== undefined) machine.link(PREVIOUS, previous)
         throw new Error(`${(error as Error).message.trim()}\njournalctl -u waiter shows the reason.`, { cause: error })
       }
     },
