@@ -283,6 +283,24 @@ t.test('routers hear why no further instance can be started, and that it is over
   t.equal(router.startTroubles.get(hello.id), '')
 })
 
+t.test('a service that vanishes while it is being scaled is forgotten with the next listing', async t => {
+  const w = await world(t)
+  const eager = service('eager', { 'scale-up-factor': 0.9 })
+  const router = w.router('a')
+  router.request(eager)
+  await w.quiesce()
+  w.scheduler.isHolding = true
+  for (let count = 0; count < 5; count++) router.request(eager)
+  await w.pass(2_000)
+  t.equal(w.scheduler.calls.at(-1)?.name, 'scale')
+  w.scheduler.machine.delete(eager.id)
+  w.scheduler.endWatches()
+  await w.pass(3_000)
+  router.request(eager)
+  await w.quiesce()
+  t.equal(w.scheduler.count('create'), 2)
+})
+
 t.test('scheduler failures are retried', async t => {
   await t.test('create', async t => {
     const w = await world(t)

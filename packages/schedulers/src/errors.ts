@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { type Term, WaiterError } from '@waiter/base'
 
 /** Every failure a scheduler reports: status of the answer it ends a request with, and whether trying again may help. */
 const ERRORS = {
@@ -24,4 +24,8 @@ export type SchedulerErrorCode = keyof typeof ERRORS
 /** Makes the error for a code; `message` is written for users: what, where, how to mend. */
 export function schedulerError(code: SchedulerErrorCode, message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code, ...ERRORS[code], ...(cause === undefined ? {} : { cause }) })
+}
+
+export function fencedError(term: Term, highest: Term): WaiterError {
+  return schedulerError('WTR_FENCED', `A leader of term ${highest} has acted already; this one has term ${term}.`)
 }

@@ -63,8 +63,9 @@ export class SchedulerFeed {
       this.#lifecycle.reviewer.begin(service)
       this.#state.touch(service)
     }
+    // A service that is being created may not be listed yet.
     for (const service of this.#state.services.values())
-      if (!listed.has(service.id) && !service.isScaling) this.#lifecycle.forget(service)
+      if (!listed.has(service.id) && (service.isCreated || !service.isScaling)) this.#lifecycle.forget(service)
     log.info({ services: listing.length }, 'the scheduler said what runs')
     this.#lifecycle.onListed()
   }

@@ -1,6 +1,7 @@
 import type { Logger, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import type { InstanceFacts } from '../platform/instance-records.ts'
+import type { LeaderStore, StoreEntry } from '../platform/leader-store.ts'
 import type { ServiceRecord } from '../scheduler.ts'
 import { pause, type Timers } from '../timers.ts'
 
@@ -13,21 +14,6 @@ const AGE_MS_MAX = 5 * CONFIRM_EVERY_MS
 const CONFIRMED_KEY = 'confirmed-at'
 const SERVICE_PREFIX = 'services/'
 
-interface Entry {
-  readonly value: string
-  readonly version: number
-}
-
-/** The cluster's store. It refuses the writes of a deposed leader. */
-export interface CheckpointStore {
-  list(prefix: string): AsyncIterable<Entry & { readonly key: string }>
-  compareAndSet(
-    key: string,
-    expected: number,
-    value: string | undefined,
-  ): Promise<{ kind: 'written'; version: number } | { kind: 'conflict'; current: Entry | undefined }>
-}
-
 export interface SavedService {
   readonly definition: ServiceDefinition
   readonly requested: number
@@ -36,7 +22,7 @@ export interface SavedService {
 
 export interface CheckpointOptions {
   readonly platform: string
-  readonly store: CheckpointStore
+  readonly store: LeaderStore
   readonly timers: Timers
   readonly log: Logger
   /** The present state of a service. Undefined: it is gone. */
@@ -51,7 +37,7 @@ export class Checkpoint {
   readonly #options: CheckpointOptions
   readonly #prefix: string
   /** What the store has, by key without the prefix. */
-  readonly #stored = new Map<string, Entry>()
+  readonly #stored = new Map<string, Omit<StoreEntry, 'key'>>()
   readonly #changed = new Set<ServiceId>()
 
   constructor(options: CheckpointOptions) {

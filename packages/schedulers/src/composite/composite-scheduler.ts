@@ -1,6 +1,7 @@
 import type { Logger, ServiceId, Term } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
-import { schedulerError } from '../errors.ts'
+import { fencedError, schedulerError } from '../errors.ts'
+import type { LeaderStore } from '../platform/leader-store.ts'
 import type {
   Fence,
   InstanceRef,
@@ -14,14 +15,15 @@ import type {
   SchedulerEvent,
 } from '../scheduler.ts'
 import { systemTimers, type Timers } from '../timers.ts'
-import type { CheckpointStore } from './checkpoint.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
 import { CompositeView } from './composite-view.ts'
 import { type Platform, PlatformLink } from './platform-link.ts'
 
+export type { HealthySince } from './platform-link.ts'
+
 export interface CompositeSchedulerOptions extends PlatformChoices {
   readonly platforms: readonly Platform[]
-  readonly store: CheckpointStore
+  readonly store: LeaderStore
   /** Aborts when this node stops leading. The instances keep running. */
   readonly signal: AbortSignal
   readonly log: Logger
@@ -78,7 +80,12 @@ export class CompositeScheduler implements Scheduler {
 
   async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
     const driver = await this.#admit(request.serviceId, fence)?.reach()
-    return (await driver?.kill(request, fence)) ?? { kind: 'no-such-instance' }
+    try {
+      return (await driver?.kill(request, fence)) ?? { kind: 'no-such-instance' }
+    } finally {
+      // The leader infers the new count from the result. That is wrong if a failed call has taken effect.
+      setImmediate(() => this.#view.republish(request.serviceId))
+    }
   }
 
   async delete(id: ServiceId, fence: Fence): Promise<void> {
@@ -130,8 +137,7 @@ export class CompositeScheduler implements Scheduler {
 
   /** Checks the fence across platforms, and finds the platform of the service. Each driver keeps its own durable fence. */
   #admit(id: ServiceId, { term }: Fence): PlatformLink | undefined {
-    if (term < this.#term)
-      throw schedulerError('WTR_FENCED', `A leader of term ${this.#term} has acted already; this one has term ${term}.`)
+    if (term < this.#term) throw fencedError(term, this.#term)
     this.#term = term
     return this.#view.ownerOf(id)
   }

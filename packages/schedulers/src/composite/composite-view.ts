@@ -87,6 +87,15 @@ export class CompositeView {
       if (expected.link === link) this.#publishService(link, expected.state)
   }
 
+  /** Publishes the requested count of a service again. */
+  republish(id: ServiceId): void {
+    const link = this.ownerOf(id)
+    const service = link?.mirror.find(id)
+    if (link === undefined || service === undefined) return
+    const { instances: _, ...state } = service
+    this.#publishService(link, state)
+  }
+
   #relist(): void {
     const { links, log } = this.#options
     if (!links.every(link => link.isReady)) return

@@ -1,19 +1,23 @@
-import type { Logger, ServiceId } from '@waiter/base'
+import type { InstanceId, Logger, Millis, ServiceId } from '@waiter/base'
 import { schedulerError } from '../errors.ts'
 import { Conditions } from '../platform/conditions.ts'
 import { Inventory } from '../platform/inventory.ts'
+import type { LeaderStore } from '../platform/leader-store.ts'
 import { Reachability } from '../platform/reachability.ts'
 import { computeRetryDelayMs } from '../platform/retry-delay.ts'
 import type { PlatformOutage, Scheduler, SchedulerEvent } from '../scheduler.ts'
 import { SchedulerMirror } from '../scheduler-mirror.ts'
 import { pause, type Timers } from '../timers.ts'
-import { Checkpoint, type CheckpointStore, type SavedService } from './checkpoint.ts'
+import { Checkpoint, type SavedService } from './checkpoint.ts'
 
 /** A new leader waits this long for a platform's first listing. Nothing scales on any platform meanwhile. */
 const FIRST_LISTING_MS_MAX = 2_000
 const OUTAGE_CHECK_EVERY_MS = 250
 /** A call waits this long for an outage to end. Then it fails, and the leader decides whether it is still needed. */
 const RECOVERY_WAIT_MS = 5_000
+
+/** When an instance passed its first health check, according to the checkpoint. For platforms that cannot store that. */
+export type HealthySince = (id: InstanceId) => Millis | null
 
 /** A platform, as the configuration names it. */
 export interface Platform {
@@ -23,12 +27,12 @@ export interface Platform {
   /** It has an API that can be unreachable. False for Waiter's own hosts, which always deliver a listing. */
   readonly isRemote: boolean
   /** Opens its driver. A failure is retried. */
-  open(): Scheduler | Promise<Scheduler>
+  open(healthySince: HealthySince): Scheduler | Promise<Scheduler>
 }
 
 export interface PlatformLinkOptions {
   readonly platform: Platform
-  readonly store: CheckpointStore
+  readonly store: LeaderStore
   readonly timers: Timers
   readonly signal: AbortSignal
   readonly log: Logger
@@ -95,8 +99,10 @@ export class PlatformLink {
 
   /** Runs until the signal. */
   async run(): Promise<void> {
-    const remote = this.#checkpoint ? [this.#keepCheckpoint(this.#checkpoint), this.#pollOutage()] : []
-    await Promise.all([this.#follow(), ...remote])
+    const saved = (await this.#checkpoint?.load()) ?? []
+    const healthy = new Map(saved.flatMap(({ instances }) => instances.map(one => [one.instanceId, one.healthyAtMs])))
+    const remote = this.#checkpoint ? [this.#keepCheckpoint(this.#checkpoint, saved), this.#pollOutage()] : []
+    await Promise.all([this.#follow(id => healthy.get(id) ?? null), ...remote])
   }
 
   /**
@@ -113,11 +119,11 @@ export class PlatformLink {
     )
   }
 
-  async #follow(): Promise<void> {
+  async #follow(healthySince: HealthySince): Promise<void> {
     const { timers, signal } = this.#options
     for (let failures = 0; !signal.aborted; failures++) {
       try {
-        this.#driver ??= await this.platform.open()
+        this.#driver ??= await this.platform.open(healthySince)
         this.#reachability.succeeded()
         for await (const event of this.#driver.watch(signal)) {
           failures = 0
@@ -132,11 +138,11 @@ export class PlatformLink {
     }
   }
 
-  async #keepCheckpoint(checkpoint: Checkpoint): Promise<void> {
+  async #keepCheckpoint(checkpoint: Checkpoint, saved: readonly SavedService[]): Promise<void> {
     const { timers, signal } = this.#options
     const late = AbortSignal.any([signal, this.#listed.signal])
     const outage = { sinceMs: timers.wallMs(), reason: 'It has not answered the new leader yet.' }
-    const [saved] = await Promise.all([checkpoint.load(), pause(timers, FIRST_LISTING_MS_MAX, late)])
+    await pause(timers, FIRST_LISTING_MS_MAX, late)
     if (!late.aborted) void this.#fallBack(saved, outage, late)
     await checkpoint.run(signal)
   }

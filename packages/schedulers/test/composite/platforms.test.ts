@@ -170,3 +170,13 @@ t.test('a service that an earlier leader creates late appears in a listing', asy
   await view.untilHealthy('late', 1)
   t.equal(view.listings, 2)
 })
+
+t.test('the requested count is published again after a failed kill', async t => {
+  const { east, elect } = createWorld(t)
+  const { scheduler, view } = await elect()
+  await scheduler.create(define('e'), 1, FENCE)
+  const [instance] = await view.untilHealthy('e', 1)
+  east.kill = () => Promise.reject(new Error('the answer was lost'))
+  await t.rejects(scheduler.kill({ ...instance!, graceMs: 0, reason: 'idle' }, FENCE))
+  await view.until('the count', () => view.history.at(-1)?.kind === 'service')
+})

@@ -1,9 +1,9 @@
-import type { CheckpointStore } from '../../src/composite/checkpoint.ts'
+import type { LeaderStore } from '../../src/platform/leader-store.ts'
 import { Conditions } from '../../src/platform/conditions.ts'
 import { systemTimers } from '../../src/timers.ts'
 
 /** The cluster's store as a map. */
-export class MapStore implements CheckpointStore {
+export class MapStore implements LeaderStore {
   readonly entries = new Map<string, { key: string; value: string; version: number }>()
   /** So many of the next writes take effect and then fail, as when an answer is lost. */
   lostAnswers = 0

@@ -1,5 +1,6 @@
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import type { Scheduler } from '@waiter/schedulers'
+import type { HealthySince } from '@waiter/schedulers/composite'
 import { computeInstanceEnvironment } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { listPlatforms } from '../config/platforms.ts'
@@ -30,6 +31,7 @@ export interface LeaderSchedulerOptions {
 export interface DriverOptions extends LeaderSchedulerOptions {
   /** The name of the platform. */
   readonly platform: string
+  readonly healthySince: HealthySince
 }
 
 interface Driver {
@@ -83,7 +85,13 @@ export async function openLeaderScheduler(options: LeaderSchedulerOptions): Prom
       platform: name,
       settings: { ...settings, 'scheduler-config': { ...config, ...platform } },
     }
-    return { name, kind, runsImages, isRemote: kind !== 'process', open: () => open(own) }
+    return {
+      name,
+      kind,
+      runsImages,
+      isRemote: kind !== 'process',
+      open: (healthySince: HealthySince) => open({ ...own, healthySince }),
+    }
   })
   return new CompositeScheduler({
     ...options,
