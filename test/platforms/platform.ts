@@ -16,6 +16,8 @@ export interface Platform extends AsyncDisposable {
   readonly parameters: Description
   /** Parameters of a version that cannot start, and the reason that `/apps/ID` must give. */
   readonly broken: { readonly parameters: Description; readonly reason: RegExp }
+  /** Further parameters of the version that takes over, for example to move it to another platform. */
+  readonly successor?: Description
   inventory(): Inventory | Promise<Inventory>
   /** A double calls `listener` synchronously for each API call of Waiter: after its effect, before the response. */
   onCall?(listener: (call: string) => void): void

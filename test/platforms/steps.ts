@@ -89,7 +89,7 @@ export class Steps implements Record<StepName, (client: ScenarioClient) => Promi
   /** A good version takes over, and no request fails. */
   async switch(client: ScenarioClient): Promise<void> {
     await client.underTraffic(async versions => {
-      await this.#deploy(client, '3')
+      await this.#deploy(client, '3', this.#platform.successor)
       await client.until(() => assert.ok(versions.has('3'), 'the new version does not answer'))
     })
     const { services } = await this.#platform.inventory()

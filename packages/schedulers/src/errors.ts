@@ -15,6 +15,8 @@ const ERRORS = {
   WTR_HOST_UNREACHABLE: { status: 503, retryable: true },
   WTR_PLATFORM_UNREACHABLE: { status: 503, retryable: true },
   WTR_NO_HOST: { status: 503, retryable: true },
+  WTR_MARATHON_BUSY: { status: 503, retryable: true },
+  WTR_MARATHON_REFUSED: { status: 503, retryable: false },
   WTR_TOO_MANY_WATCHERS: { status: 503, retryable: true },
 } as const
 

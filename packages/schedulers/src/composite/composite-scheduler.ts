@@ -1,4 +1,4 @@
-import type { Logger, ServiceId, Term } from '@waiter/base'
+import { type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
 import type { LeaderStore } from '../platform/leader-store.ts'
@@ -64,7 +64,12 @@ export class CompositeScheduler implements Scheduler {
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const link = this.#admit(definition.id, fence) ?? this.#place(definition)
     this.#view.expect(link, { definition, requested: count })
-    await (await link.reach()).create(definition, count, fence)
+    try {
+      await (await link.reach()).create(definition, count, fence)
+    } catch (error) {
+      if (error instanceof WaiterError && !error.retryable) this.#view.stopExpecting(definition.id)
+      throw error
+    }
   }
 
   async scale(id: ServiceId, to: number, fence: Fence): Promise<void> {

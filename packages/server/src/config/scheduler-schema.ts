@@ -42,6 +42,14 @@ const kubernetes = section('Instances as pods.', {
     ),
 })
 
+const httpUrl = (example: string) =>
+  z
+    .string()
+    .refine(
+      url => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
+      `a URL without a password, such as ${example}`,
+    )
+
 const mesosCredentials = z.strictObject({
   principal: z
     .string()
@@ -51,18 +59,7 @@ const mesosCredentials = z.strictObject({
 })
 
 const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
-  masters: z
-    .array(
-      z
-        .string()
-        .refine(
-          url => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
-          'a URL without a password, such as http://mesos.example.com:5050',
-        ),
-    )
-    .max(16)
-    .default([])
-    .describe('The URLs of the masters.'),
+  masters: z.array(httpUrl('http://mesos.example.com:5050')).max(16).default([]).describe('The URLs of the masters.'),
   roles: z.array(z.string().min(1).max(256)).min(1).max(16).default(['*']).describe('The roles of the framework.'),
   credentials: mesosCredentials.optional().describe('The login of the framework at the masters.'),
   'agent-credentials': mesosCredentials.optional().describe('The login at the agents, to read logs.'),
@@ -86,14 +83,28 @@ const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
     .describe('The account of all tasks. Default: the `run-as-user` of each service.'),
 })
 
+const marathon = section('Services as apps of [Marathon](marathon.md).', {
+  urls: z
+    .array(httpUrl('http://marathon.example.com:8080'))
+    .max(16)
+    .default([])
+    .describe('The URLs of the Marathon servers.'),
+  credentials: mesosCredentials.optional().describe('The login at Marathon.'),
+  'agent-url': httpUrl('http://{host}:5051')
+    .default('http://{host}:5051')
+    .describe('The URL of a Mesos agent, to read logs. `{host}` is the host of the task.'),
+  ...mesos.unwrap().pick({ 'agent-credentials': true, 'ca-file': true, user: true }).shape,
+})
+
 /** Which driver runs a platform, and the settings of each driver. */
 const platformKeys = {
   kind: z
-    .enum(['process', 'kubernetes', 'mesos'])
+    .enum(['process', 'kubernetes', 'mesos', 'marathon'])
     .default('process')
     .describe('The kind of [platform](platforms.md) that runs services. `process`: the hosts of Waiter.'),
   kubernetes,
   mesos,
+  marathon,
 }
 
 const platformName = z

@@ -55,6 +55,11 @@ const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
     check: async ({ mesos }) => (await import('@waiter/schedulers/mesos')).checkMesosSettings(mesos),
     open: openMesos,
   },
+  marathon: {
+    runsImages: false,
+    check: async ({ marathon }) => (await import('@waiter/schedulers/marathon')).checkMarathonSettings(marathon),
+    open: openMarathon,
+  },
 }
 
 /**
@@ -138,4 +143,11 @@ async function openMesos({ settings, clusterSecret, ...options }: DriverOptions)
     clusterName: settings['cluster-config'].name,
     passwordFor: createPasswordFor(clusterSecret),
   })
+}
+
+async function openMarathon({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
+  const { openMarathonScheduler } = await import('@waiter/schedulers/marathon')
+  const { name: clusterName, 'service-prefix': servicePrefix } = settings['cluster-config']
+  const context = { ...options, clusterName, servicePrefix, passwordFor: createPasswordFor(clusterSecret) }
+  return openMarathonScheduler(settings['scheduler-config'].marathon, context)
 }

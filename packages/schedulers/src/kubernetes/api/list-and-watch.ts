@@ -5,7 +5,7 @@ import type { Times } from '../times.ts'
 import type { ApiClient } from './api-client.ts'
 import { ApiError, hasStatus } from './api-error.ts'
 import type { KubeObject, ObjectList, Status } from './objects.ts'
-import { readLines } from './read-lines.ts'
+import { readLines } from '../../platform/read-lines.ts'
 
 /** Small pages keep the memory low and the event loop responsive. */
 const PAGE_OBJECTS_MAX = 250

@@ -29,11 +29,13 @@ export interface HttpAnswer {
 }
 
 export interface PostOptions {
+  /** Default: POST. */
+  readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal | undefined
 }
 
-/** Posts JSON to masters or agents. */
+/** Sends JSON to masters, agents or Marathon. */
 export class HttpClient {
   readonly #headers: Readonly<Record<string, string>>
   readonly #plain: Agent
@@ -53,11 +55,15 @@ export class HttpClient {
   }
 
   /** Resolves with the head of the answer. The caller reads the body. */
-  open(url: URL, body: object, { headers, signal }: PostOptions = {}): Promise<IncomingMessage> {
+  open(
+    url: URL,
+    body: object | undefined,
+    { method = 'POST', headers, signal }: PostOptions = {},
+  ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()
       const [protocol, agent] = url.protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
-      const request = protocol.request(url, { method: 'POST', agent, headers: { ...this.#headers, ...headers } })
+      const request = protocol.request(url, { method, agent, headers: { ...this.#headers, ...headers } })
       const abort = (): void => void request.destroy()
       let timer: NodeJS.Timeout | undefined
       signal?.addEventListener('abort', abort)
@@ -89,14 +95,14 @@ export class HttpClient {
   }
 }
 
-export async function readAnswer(response: IncomingMessage): Promise<HttpAnswer> {
+export async function readAnswer(response: IncomingMessage, bytesMax: number = BODY_BYTES_MAX): Promise<HttpAnswer> {
   const timer = setTimeout(() => response.destroy(tooSlow()), ANSWER_MS_MAX)
   const chunks: Buffer[] = []
   let size = 0
   try {
     for await (const chunk of response as AsyncIterable<Buffer>) {
       size += chunk.length
-      if (size > BODY_BYTES_MAX) throw new Error(`the answer is larger than ${BODY_BYTES_MAX} bytes`)
+      if (size > bytesMax) throw new Error(`the answer is larger than ${bytesMax} bytes`)
       chunks.push(chunk)
     }
   } finally {

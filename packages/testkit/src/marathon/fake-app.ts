@@ -1,0 +1,145 @@
+import { randomUUID } from 'node:crypto'
+import type { ClusterTimers } from '../kubernetes/cluster-timers.ts'
+import type { FakeAgent } from '../mesos/agent/fake-agent.ts'
+import { isTerminal, type TaskChange } from '../mesos/messages.ts'
+import type { AppDefinition } from './app-definition.ts'
+
+export const FRAMEWORK_ID = 'marathon-0000'
+/** Marathon reports agents by name. */
+const HOST = 'localhost'
+/** The largest offer. */
+const AGENT_CPUS = 16
+/** A deployment begins after its call has returned. */
+const DEPLOYMENT_DELAY_MS = 10
+
+export interface FakeAppContext {
+  readonly agent: FakeAgent
+  readonly timers: ClusterTimers
+  /** Free ports, the longest unused first. */
+  readonly ports: number[]
+  publish(eventType: string, fields: object): void
+}
+
+export interface FakeTask {
+  readonly id: string
+  readonly host: string
+  readonly ports: readonly number[]
+  state: string
+  startedAt?: string
+}
+
+/** An app of the double. It keeps its number of tasks running, as Marathon does. */
+export class FakeApp {
+  definition: AppDefinition
+  /** The oldest first. */
+  readonly tasks: Map<string, FakeTask> = new Map()
+  /** It locks the app until the number of running tasks is right. */
+  deployment: { readonly id: string; readonly version: string } | undefined
+  lastTaskFailure: object | undefined
+  /** The API no longer shows it. Its tasks may still run. */
+  isDeleted = false
+  readonly createdAt: string
+  readonly #context: FakeAppContext
+  /** They stay TASK_RUNNING until they end, as they do without Marathon's feature `task_killing`. */
+  readonly #killing = new Set<string>()
+  #pendingDeployment: { cancel(): void } | undefined
+  #backoff: { cancel(): void } | undefined
+  #failures = 0
+
+  constructor(definition: AppDefinition, context: FakeAppContext) {
+    this.definition = definition
+    this.#context = context
+    this.createdAt = this.#now()
+    this.deploy(definition)
+  }
+
+  /** Why no offer matches. Undefined: one does. */
+  get shortage(): string | undefined {
+    if (this.definition.cpus > AGENT_CPUS) return 'InsufficientCpus'
+    return this.#context.ports.length < this.definition.portDefinitions.length ? 'InsufficientPorts' : undefined
+  }
+
+  /** Replaces the current deployment. If that one has not begun, its victims are forgotten. */
+  deploy(definition: AppDefinition, victims: readonly string[] = []): { deploymentId: string; version: string } {
+    this.definition = definition
+    this.deployment = { id: randomUUID(), version: this.#now() }
+    this.#pendingDeployment?.cancel()
+    this.#pendingDeployment = this.#context.timers.setTimer(DEPLOYMENT_DELAY_MS, () => {
+      this.#pendingDeployment = undefined
+      for (const id of victims) this.kill(id)
+      this.#reconcile()
+    })
+    return { deploymentId: this.deployment.id, version: this.deployment.version }
+  }
+
+  kill(taskId: string): void {
+    const state = this.tasks.get(taskId)?.state
+    if (state === undefined) return
+    this.#killing.add(taskId)
+    if (state !== 'TASK_UNREACHABLE') this.#context.agent.kill(taskId)
+  }
+
+  /** Takes a status update from Mesos. */
+  update(taskId: string, { state, message = '' }: TaskChange): void {
+    const task = this.tasks.get(taskId)
+    if (task === undefined) return
+    const facts = { appId: this.definition.id, taskId, host: task.host, message, timestamp: this.#now() }
+    task.state = state
+    if (state === 'TASK_RUNNING') task.startedAt ??= facts.timestamp
+    if (isTerminal(state)) {
+      this.tasks.delete(taskId)
+      this.#context.ports.push(...task.ports)
+      if (!this.#killing.delete(taskId)) this.#backOff()
+      if (state === 'TASK_FAILED') this.lastTaskFailure = { ...facts, state }
+    } else if (this.#killing.has(taskId)) this.kill(taskId)
+    this.#context.publish('status_update_event', { ...facts, taskStatus: state, ports: task.ports })
+    this.#reconcile()
+  }
+
+  #reconcile(): void {
+    if (this.#pendingDeployment !== undefined) return
+    const { id: appId, instances } = this.definition
+    const active = [...this.tasks.keys()].filter(id => !this.#killing.has(id))
+    for (const youngest of active.slice(instances)) this.kill(youngest)
+    for (let count = active.length; count < instances && !this.#backoff && !this.shortage; count++) this.#launch()
+    if (this.tasks.size !== instances || [...this.tasks.values()].some(({ state }) => state !== 'TASK_RUNNING')) return
+    this.deployment = undefined
+    if (this.isDeleted) this.#context.publish('app_terminated_event', { appId })
+  }
+
+  #backOff(): void {
+    const { backoffSeconds, backoffFactor, maxLaunchDelaySeconds } = this.definition
+    const delaySecs = Math.min(maxLaunchDelaySeconds, backoffSeconds * backoffFactor ** this.#failures++)
+    this.#backoff ??= this.#context.timers.setTimer(delaySecs * 1000, () => {
+      this.#backoff = undefined
+      this.#reconcile()
+    })
+  }
+
+  #launch(): void {
+    const { agent } = this.#context
+    const { id: appId, cmd = '', args, env, portDefinitions, taskKillGracePeriodSeconds } = this.definition
+    const id = `${appId.slice(1).replaceAll('/', '_')}.instance-${randomUUID()}._app.1`
+    const ports = this.#context.ports.splice(0, portDefinitions.length)
+    const portVariables = Object.fromEntries(ports.map((port, index) => [`PORT${index}`, port]))
+    const all = { HOST, PORT: ports[0], ...portVariables, MARATHON_APP_ID: appId, MESOS_TASK_ID: id, ...env }
+    const variables = Object.entries(all).map(([name, value]) => ({ name, value: String(value) }))
+    this.tasks.set(id, { id, host: HOST, ports, state: 'TASK_STAGING' })
+    agent.launch(FRAMEWORK_ID, {
+      name: appId,
+      task_id: { value: id },
+      agent_id: { value: agent.id },
+      command: {
+        shell: args === undefined,
+        value: args?.[0] ?? cmd,
+        arguments: args ?? [],
+        environment: { variables },
+      },
+      kill_policy: { grace_period: { nanoseconds: taskKillGracePeriodSeconds * 1e9 } },
+    })
+  }
+
+  #now(): string {
+    return new Date(this.#context.timers.wallMs()).toISOString()
+  }
+}

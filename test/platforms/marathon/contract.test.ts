@@ -1,0 +1,8 @@
+import { schedulerContract } from '@waiter/schedulers/contract'
+import { FakeMarathon } from '@waiter/testkit/marathon'
+import t from 'tap'
+import { contractOn } from './open-scheduler.ts'
+
+// Most cases wait for timers.
+t.jobs = 4
+for (const { title, run } of schedulerContract(contractOn(() => FakeMarathon.start()))) t.test(title, () => run())
