@@ -301,6 +301,17 @@ t.test('a service that vanishes while it is being scaled is forgotten with the n
   t.equal(w.scheduler.count('create'), 2)
 })
 
+t.test('a service that appears in a later listing gets its tokens back', async t => {
+  const w = await world(t)
+  const tokens = [[{ token: 'a-token', version: TOKEN_VERSION }]]
+  await w.quiesce()
+  await w.store.compareAndSet(`services/${hello.id}`, 0, JSON.stringify({ core: hello.core, 'source-tokens': tokens }))
+  w.scheduler.add(hello, 1)
+  w.scheduler.endWatches()
+  await w.pass(2_000)
+  t.same(w.view(hello.id)?.summary.sourceTokens, tokens)
+})
+
 t.test('scheduler failures are retried', async t => {
   await t.test('create', async t => {
     const w = await world(t)

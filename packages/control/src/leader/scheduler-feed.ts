@@ -50,6 +50,7 @@ export class SchedulerFeed {
 
   #onListing(listing: readonly ServiceRecord[]): void {
     const { clock, log } = this.#state
+    const hasAdopted = listing.some(({ definition }) => !this.#state.services.has(definition.id))
     const listed = new Set<ServiceId>()
     for (const { definition, ...state } of listing) {
       listed.add(definition.id)
@@ -67,7 +68,7 @@ export class SchedulerFeed {
     for (const service of this.#state.services.values())
       if (!listed.has(service.id) && (service.isCreated || !service.isScaling)) this.#lifecycle.forget(service)
     log.info({ services: listing.length }, 'the scheduler said what runs')
-    this.#lifecycle.onListed()
+    this.#lifecycle.onListed(hasAdopted)
   }
 
   #onInstance(record: InstanceRecord): void {

@@ -119,8 +119,11 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   /** The scheduler has listed what runs. After the first listing, new services may start. */
-  onListed(): void {
-    if (this.#isListed) return
+  onListed(hasAdopted: boolean): void {
+    if (this.#isListed) {
+      if (hasAdopted) void this.#versions.restore()
+      return
+    }
     this.#isListed = true
     for (const { definition, sourceTokens, session } of this.#early.splice(0))
       this.need(definition, sourceTokens, session)
