@@ -11,6 +11,7 @@ const defaults: StartOptions = {
   clusterPort: undefined,
   name: undefined,
   join: [],
+  bootstrap: undefined,
   secretFile: undefined,
   roles: 'both',
   dataDirectory: resolve('.waiter'),
@@ -65,6 +66,7 @@ t.test('what it cannot mean', async t => {
       ['--join', 'a'],
       '--join takes HOST:PORT of a control node, such as 10.0.0.1:9190, not "a"',
     ],
+    ['bootstrap without seeds', ['--bootstrap', 'a', '--name', 'a'], '--bootstrap needs --name and --join'],
     ['no role', ['--roles', 'control'], '--roles takes control,router or router, not "control"'],
     [
       'a name with blanks',

@@ -17,6 +17,9 @@ import { createHostContext } from '../host.ts'
 import { NODES_DEFAULT } from './options.ts'
 import type { ChildContext, HostContext } from '../process/messages.ts'
 
+/** A running cluster answers at once, but the network of a new pod may need some seconds. */
+const BOOTSTRAP_PATIENCE_MS = 10_000
+
 /** What this host is to run, and whom it knows. */
 export interface OpenedHost {
   readonly host: HostContext
@@ -61,7 +64,12 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
       ...(patienceMs === undefined ? {} : { patienceMs }),
     })
   let group: string | undefined
-  if (isJoining) {
+  const mayBootstrap = options.bootstrap === name && stored === undefined && controlIds.length > 0
+  if (mayBootstrap) {
+    // If this host has only lost its disk, the cluster exists. A second one must not start beside it.
+    group = await checkSeeds(() => ask(BOOTSTRAP_PATIENCE_MS), known, log)
+    if (group === undefined) log.warn({ seeds: options.join }, 'no existing cluster was found; starting a new one')
+  } else if (isJoining) {
     const answer = await ask()
     group = answer.group
     known.begin(answer.members)

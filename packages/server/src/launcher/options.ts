@@ -21,6 +21,8 @@ export interface StartOptions {
   readonly name: string | undefined
   /** `host:port` of control nodes of the cluster to join; empty: none. */
   readonly join: readonly string[]
+  /** The name of the host that starts a new cluster if none of those answers at its first start. */
+  readonly bootstrap: string | undefined
   /** A copy of the cluster's secret. */
   readonly secretFile: string | undefined
   /** What its nodes are. */
@@ -45,6 +47,7 @@ export function renderUsage(command: string = DEFAULT_COMMAND): string {
   --advertise ADDR address or name of this host for nodes of other hosts (default: none can reach it)
   --cluster-port P first port for nodes of other hosts (default 9190 with --advertise)
   --join H:P       control node of a cluster to join, by its gRPC address; may be repeated
+  --bootstrap NAME the host with this --name starts a new cluster if it has no data and no --join address answers
   --secret-file F  copy of the file cluster-secret of a host of that cluster
   --name NAME      what names of this host's nodes begin with (default node, or node- and its id with --join)
   --roles ROLES    control,router (default), or router: without a vote
@@ -73,6 +76,8 @@ const CLUSTER_PORT_MAX = 64_000
 export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND): StartOptions | 'help' {
   const values = parseOrExplain(args, command)
   if (values.help) return 'help'
+  if (values.bootstrap !== undefined && (values.name === undefined || values.join === undefined))
+    throw usage('--bootstrap needs --name and --join')
   const port = values.port === undefined ? undefined : wholeNumber('--port', values.port, 0, PORT_MAX)
   return {
     nodes: values.nodes === undefined ? undefined : wholeNumber('--nodes', values.nodes, 1, NODES_MAX),
@@ -80,8 +85,9 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
     port,
     host: values.host,
     advertise: values.advertise,
-    name: parseName(values.name),
+    name: parseName('--name', values.name),
     join: parseSeeds(values.join ?? []),
+    bootstrap: parseName('--bootstrap', values.bootstrap),
     secretFile: values['secret-file'] === undefined ? undefined : resolve(values['secret-file']),
     roles: parseRoles(values.roles),
     clusterPort:
@@ -116,6 +122,7 @@ function parseOrExplain(args: readonly string[], command: string) {
         advertise: { type: 'string' },
         name: { type: 'string' },
         join: { type: 'string', multiple: true },
+        bootstrap: { type: 'string' },
         'secret-file': { type: 'string' },
         roles: { type: 'string' },
         'cluster-port': { type: 'string' },
@@ -130,9 +137,9 @@ function parseOrExplain(args: readonly string[], command: string) {
   }
 }
 
-function parseName(text: string | undefined): string | undefined {
+function parseName(option: string, text: string | undefined): string | undefined {
   if (text === undefined || HOST_NAME.test(text)) return text
-  throw usage(`--name takes letters, digits, dots, dashes and underscores, at most 64, not ${JSON.stringify(text)}`)
+  throw usage(`${option} takes letters, digits, dots, dashes and underscores, at most 64, not ${JSON.stringify(text)}`)
 }
 
 function parseSeeds(seeds: readonly string[]): readonly string[] {
