@@ -1,0 +1,14 @@
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: waiter
+  labels:
+    pod-security.kubernetes.io/enforce: restricted
+---
+# Services run apart from Waiter, so that their pods cannot mount its Secret or use its service account.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: waiter-services
+  labels:
+    pod-security.kubernetes.io/enforce: baseline

@@ -1,0 +1,44 @@
+# What control nodes and routers have in common. kustomization.yaml chooses the targets, not this kind and name.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: any
+spec:
+  template:
+    spec:
+      terminationGracePeriodSeconds: 130
+      containers:
+        - name: waiter
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            - name: CONTROL_DOMAIN
+              value: waiter-control.$(POD_NAMESPACE).svc
+            - name: WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE
+              value: /etc/waiter/secret/passwords
+            - name: WAITER_AUTHENTICATOR_CONFIG__API_KEYS__KEYS_FILE
+              value: /etc/waiter/secret/api-keys
+          ports:
+            - { name: http, containerPort: 9091 }
+          # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+          readinessProbe:
+            httpGet: { path: /status, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/waiter }
+            - { name: config, mountPath: /etc/waiter/config, readOnly: true }
+            - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
+      volumes:
+        - name: config
+          configMap: { name: waiter-config }
+        - name: secret
+          secret:
+            secretName: waiter
+            items:
+              - { key: passwords, path: passwords }
+              - { key: api-keys, path: api-keys }

@@ -1,0 +1,42 @@
+# Control nodes manage the pods of services. Routers have no access to the Kubernetes API.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: waiter-control
+  namespace: waiter
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: waiter-control
+  namespace: waiter-services
+rules:
+  - apiGroups: [apps]
+    resources: [replicasets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, watch, patch, delete]
+  - apiGroups: [""]
+    resources: [pods/log]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, list, watch, create, update]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: waiter-control
+  namespace: waiter-services
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: waiter-control
+subjects:
+  - kind: ServiceAccount
+    name: waiter-control
+    namespace: waiter

@@ -1,0 +1,19 @@
+# kubectl apply -k deploy/kubernetes
+# Your own changes belong here. docs/kubernetes-install.md explains them.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - base
+images:
+  - name: waiter
+    # An image that you built from deploy/docker/Dockerfile.
+    newName: localhost/waiter
+    newTag: dev
+configMapGenerator:
+  - name: waiter-config
+    namespace: waiter
+    files:
+      - waiter.yaml
+# With the Prometheus Operator:
+# components:
+#   - prometheus
