@@ -3,7 +3,10 @@ import type { Inventory } from '../platform.ts'
 /** The fields of a pod or a ReplicaSet that tell which instance or service it is. */
 export interface ListedObject {
   readonly metadata: { readonly name: string; readonly annotations?: Readonly<Record<string, string>> }
-  readonly status?: { readonly containerStatuses?: readonly { readonly restartCount: number }[] }
+  readonly status?: {
+    readonly phase?: string
+    readonly containerStatuses?: readonly { readonly restartCount: number }[]
+  }
 }
 
 export function toInventory(replicaSets: readonly ListedObject[], pods: readonly ListedObject[]): Inventory {
@@ -15,6 +18,6 @@ export function toInventory(replicaSets: readonly ListedObject[], pods: readonly
   }
 }
 
-function serviceIdOf({ metadata }: ListedObject): string {
+export function serviceIdOf({ metadata }: ListedObject): string {
   return metadata.annotations?.['waiter/service-id'] ?? metadata.name
 }
