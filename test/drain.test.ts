@@ -6,7 +6,7 @@ t.test('a node that drains is left out, and serves what comes all the same', asy
   const waiter = await startWaiter({ args: ['--nodes', '2', '--workers', '1'] })
   t.teardown(() => waiter.stop())
   const [first = 0, second = 0] = waiter.ports
-  const headers = { 'x-waiter-token': 'drained' }
+  const headers = { 'x-waiter-token': 'drained', connection: 'keep-alive' }
   await postToken(waiter, 'drained', helloService('drained', { 'concurrency-level': 8 }))
   const ask = (port: number) => waiter.request({ port, headers })
   // The second one is asked more often: it has slots of its own.
@@ -26,6 +26,7 @@ t.test('a node that drains is left out, and serves what comes all the same', asy
   await eventually(async () => ((await slotsOf(second)) === 0 ? true : undefined), 'its slots to go')
   t.equal((await ask(second)).status, 200, 'with a slot of the other one')
   t.equal((await ask(first)).status, 200)
+  t.equal((await ask(second)).headers.connection, 'close', 'clients of a draining node are told to reconnect')
   const routers = async (): Promise<Record<string, boolean>> =>
     Object.fromEntries(
       (await waiter.api('/cluster/members')).routers.map((it: { node: string; 'drains?': boolean }) => [
@@ -39,6 +40,7 @@ t.test('a node that drains is left out, and serves what comes all the same', asy
   t.equal((await waiter.request({ path: '/status', port: second })).status, 200, 'load balancers are told')
   await eventually(async () => ((await routers())['node-2'] === false ? true : undefined), 'the leader to know')
   t.equal((await ask(second)).status, 200)
+  t.not((await ask(second)).headers.connection, 'close', 'connections are kept alive again')
   t.equal((await waiter.request({ method: 'POST', path: '/undrain' })).status, 200, 'what does not drain may be told')
   for (const path of ['/drain?node=absent', '/undrain?node=absent'])
     t.equal((await waiter.request({ method: 'POST', path })).status, 404)

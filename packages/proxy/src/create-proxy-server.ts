@@ -113,6 +113,11 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     for (const listener of this.#tlsListeners) listener.setCertificates(certificates)
   }
 
+  setKeepAlive(isAllowed: boolean): void {
+    // Once the ports are closed, keep-alive stays off.
+    if (this.#servers.size > 0) this.context.refusesKeepAlive = !isAllowed
+  }
+
   async stopAccepting(lingerMs: number): Promise<void> {
     this.#closePorts()
     const hasClients = (): boolean =>

@@ -78,6 +78,8 @@ export interface ProxyServer {
   listen(options: ListenOptions): Promise<{ readonly port: number }>
   /** Replaces the certificates of TLS listeners, for new connections. */
   setCertificates(certificates: Certificates): void
+  /** With false, HTTP/1 responses say `connection: close`, while the ports stay open. */
+  setKeepAlive(isAllowed: boolean): void
   /**
    * Leaves shared ports to another process, before `close`. Unlike `drain` it cuts no handshake and no idle connection, where a
    * request may be on its way. Responses say `connection: close`. Resolves when all clients have left, or after `lingerMs`.

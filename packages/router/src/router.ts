@@ -69,7 +69,11 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   const mirrors = [tokens, overrides, suspensions, withdrawals]
   let proxy: ProxyServer | undefined
   let link: LeaderLink | undefined
-  const drain = new Drain(options, isDraining => link?.setDraining(isDraining))
+  const drain = new Drain(options, isDraining => {
+    link?.setDraining(isDraining)
+    // A TCP load balancer moves only new connections to other routers.
+    proxy?.setKeepAlive(!isDraining)
+  })
   const table: ServiceTable = new ServiceTable({
     findSuspension: serviceId => suspensions.find(serviceId),
     ejection: options.ejection,

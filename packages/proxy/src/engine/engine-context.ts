@@ -55,7 +55,7 @@ export class EngineContext {
   /** How plain sockets are written to past Node's streams: see `findDirectWrites`. */
   directWrites: WriteRequestConstructor | null = null
   isDraining = false
-  /** The ports are closed: every HTTP/1 response ends its connection. */
+  /** Every HTTP/1 response ends its connection. */
   refusesKeepAlive = false
   activeExchanges = 0
   requestsTotal = 0

@@ -14,15 +14,15 @@ export interface DrainOptions {
  */
 export class Drain {
   readonly #options: DrainOptions
-  readonly #tellLeader: (isDraining: boolean) => void
+  readonly #onChange: (isDraining: boolean) => void
   #timer: NodeJS.Timeout | undefined
   #since: string | undefined
   #isCrash = false
 
-  /** @param tellLeader whether it is to leave this router out */
-  constructor(options: DrainOptions, tellLeader: (isDraining: boolean) => void) {
+  /** @param onChange called when draining begins or ends */
+  constructor(options: DrainOptions, onChange: (isDraining: boolean) => void) {
     this.#options = options
-    this.#tellLeader = tellLeader
+    this.#onChange = onChange
   }
 
   /** When it began; undefined: it has not. */
@@ -39,7 +39,7 @@ export class Drain {
     this.#since ??= new Date().toISOString()
     this.#isCrash = isCrash
     clearTimeout(this.#timer)
-    this.#tellLeader(true)
+    this.#onChange(true)
     // One that ends is replaced at once: its node stays.
     this.#options.onDrain?.(!isCrash)
     this.#options.log.warn({ timeoutMs, isCrash }, 'draining: load balancers should send requests elsewhere')
@@ -60,7 +60,7 @@ export class Drain {
     this.#since = undefined
     this.#isCrash = false
     clearTimeout(this.#timer)
-    this.#tellLeader(false)
+    this.#onChange(false)
     this.#options.onDrain?.(false)
     this.#options.log.warn({}, 'not draining any more')
   }
