@@ -40,7 +40,7 @@ spec:
             - --data-dir=/var/lib/waiter
             - --json
           resources:
-            requests: { cpu: 100m, memory: 512Mi }
+            requests: { cpu: 250m, memory: 512Mi }
             limits: { memory: 2Gi }
   volumeClaimTemplates:
     - metadata:

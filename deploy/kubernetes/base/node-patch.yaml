@@ -28,7 +28,8 @@ spec:
           readinessProbe:
             httpGet: { path: /status, port: http }
             periodSeconds: 2
-            timeoutSeconds: 2
+            # Removing a slow router would overload the others. A terminating pod is removed without this probe.
+            timeoutSeconds: 10
           volumeMounts:
             - { name: data, mountPath: /var/lib/waiter }
             - { name: config, mountPath: /etc/waiter/config, readOnly: true }

@@ -1,23 +1,8 @@
 import { silentLogger } from '@waiter/base'
 import { openKubernetesScheduler } from '@waiter/schedulers'
-import {
-  type Behaviour,
-  type ContractCase,
-  createExampleDefinition,
-  schedulerContract,
-} from '@waiter/schedulers/contract'
-import { backendCommand } from '../backend.ts'
+import { type ContractCase, createExampleDefinition, schedulerContract } from '@waiter/schedulers/contract'
+import { CONTRACT_COMMANDS } from '../backend.ts'
 import type { TestNamespace } from './test-namespace.ts'
-
-const COMMANDS: Readonly<Record<Behaviour, string>> = {
-  healthy: backendCommand(),
-  fails: 'exit 3',
-  silent: 'exec sleep 1000',
-  stubborn: backendCommand({ IGNORE_SIGTERM: '1' }),
-  hiccups: backendCommand({ STATUSES: '200,503,200' }),
-  sickens: backendCommand({ STATUSES: '200,503' }),
-  pageless: backendCommand({ STATUSES: '404' }),
-}
 
 /** The scheduler contract, with pods of this image in a real cluster. */
 export function realContract(namespace: TestNamespace, image: string): readonly ContractCase[] {
@@ -45,6 +30,6 @@ export function realContract(namespace: TestNamespace, image: string): readonly 
   }
   return schedulerContract({
     open: async () => ({ scheduler: await reopen(), reopen, close }),
-    define: (id, behaviour) => createExampleDefinition(id, COMMANDS[behaviour], { cpus: 0.01, mem: 32 }),
+    define: (id, behaviour) => createExampleDefinition(id, CONTRACT_COMMANDS[behaviour], { cpus: 0.01, mem: 32 }),
   })
 }
