@@ -21,7 +21,7 @@ export function testScenario(
     await using platform = await open()
     const crashPoints = chooseCrashPoints(undisturbed, crashes, seed)
     t.comment(`crash points: ${crashPoints.map(({ step, call }) => `${step}:${call}`).join(' ')}`)
-    const reports = await runPlatformScenario(platform, { ...options, crashPoints })
+    const reports = await runPlatformScenario(platform, { ...options, crashPoints, onStep: ({ step }) => t.pass(step) })
     t.equal(reports.filter(({ crashedAfter }) => crashedAfter !== undefined).length, crashes, 'each crash happened')
   })
 }

@@ -16,8 +16,11 @@ export async function openKubernetesDouble(): Promise<Platform> {
     broken: { parameters: { image: 'missing' }, reason: /ErrImagePull|ImagePullBackOff/ },
     inventory: () => toInventory(cluster.store.list(REPLICA_SETS, ''), cluster.pods()),
     onCall: listener => {
-      cluster.api.onAnswer = ({ method, url, isWatch }) =>
+      cluster.api.onAnswer = ({ method, url, isWatch }) => {
+        // Waiter reads its Lease by a timer. Counting that would make the points depend on the machine's speed.
+        if (method === 'GET' && url.includes('/leases/')) return
         listener(`${isWatch ? 'WATCH' : method} ${url.split('?')[0]}`)
+      }
     },
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   }

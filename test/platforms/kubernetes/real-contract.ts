@@ -1,5 +1,5 @@
 import { silentLogger } from '@waiter/base'
-import { openKubernetesScheduler } from '@waiter/schedulers'
+import { openKubernetesScheduler } from '@waiter/schedulers/kubernetes'
 import { type ContractCase, createExampleDefinition, schedulerContract } from '@waiter/schedulers/contract'
 import { CONTRACT_COMMANDS } from '../backend.ts'
 import type { TestNamespace } from './test-namespace.ts'
