@@ -200,24 +200,11 @@ t.test('what has no counterpart is reported', async t => {
     ],
     ['no limit', `containers: [{${SIZE}}]`, '{}', /containerConcurrency: 0 is no limit, .* it is 100/],
     [
-      'a secret',
-      `containers: [{env: [{name: KEY, valueFrom: {secretKeyRef: {name: a, key: b}}}], ${SIZE}}]`,
-      '{}',
-      /valueFrom: KEY gets/,
-    ],
-    [
       'a name that Waiter uses',
       `containers: [{env: [{name: PORT0, value: "1"}], ${SIZE}}]`,
       '{}',
       /name: PORT0 is left out: .*reserved/,
     ],
-    [
-      'a second container',
-      `containers: [{image: a, ${SIZE}}, {image: b}]`,
-      '{}',
-      /containers\[1\]: Waiter runs one container/,
-    ],
-    ['arguments alone', `containers: [{args: [a], ${SIZE}}]`, '{}', /args: they are for the command of the image/],
     [
       'a probe by command',
       `containers: [{readinessProbe: {exec: {command: [ls]}}, ${SIZE}}]`,
@@ -249,6 +236,49 @@ t.test('what has no counterpart is reported', async t => {
     const { notes } = convertService(parse(service(spec, annotations)))
     t.match(notes.map(({ message }) => message).join('\n'), expected, story)
   }
+})
+
+t.test('fields of the pod become pod parameters, and forbidden ones are left out one by one', async t => {
+  const stdin = service(`containerConcurrency: 1, serviceAccountName: reader, hostNetwork: true,
+      nodeSelector: {pool: gpu}, tolerations: [{key: spot, operator: Exists}], imagePullSecrets: [{name: registry}],
+      volumes: [{name: site, configMap: {name: site}}, {name: host, hostPath: {path: /srv}}],
+      initContainers: [{name: migrate, image: c}],
+      containers: [
+        {image: b, env: [{name: A, value: a}], readinessProbe: {tcpSocket: {port: 1}}},
+        {image: a, args: [--fast], ports: [{containerPort: 80}], envFrom: [{secretRef: {name: shop}}],
+         env: [{name: B, value: b}, {name: KEY, valueFrom: {secretKeyRef: {name: db, key: k}}}],
+         resources: {limits: {cpu: 1, memory: 64Mi, nvidia.com/gpu: "2"}},
+         securityContext: {runAsUser: 7, privileged: true},
+         volumeMounts: [{name: site, mountPath: /site}, {name: host, mountPath: /host}]}]`)
+  const { stdout, stderr } = await commandLine.runHere(['import', '-'], { stdin })
+  const token = parse(stdout)
+  t.same(token.env, { B: 'b', PORT: '80' })
+  t.has(token, {
+    image: 'a',
+    gpus: 2,
+    'service-account': 'reader',
+    'node-selector': { pool: 'gpu' },
+    tolerations: [{ key: 'spot', operator: 'Exists' }],
+  })
+  t.same(token['pod-template'].spec, {
+    imagePullSecrets: [{ name: 'registry' }],
+    volumes: [{ name: 'site', configMap: { name: 'site' } }],
+    initContainers: [{ name: 'migrate', image: 'c' }],
+    containers: [
+      {
+        name: 'app',
+        args: ['--fast'],
+        env: [{ name: 'KEY', valueFrom: { secretKeyRef: { name: 'db', key: 'k' } } }],
+        envFrom: [{ secretRef: { name: 'shop' } }],
+        securityContext: { runAsUser: 7 },
+        volumeMounts: [{ name: 'site', mountPath: '/site' }],
+      },
+      { name: 'sidecar-1', image: 'b', env: [{ name: 'A', value: 'a' }] },
+    ],
+  })
+  const reported = Array.from(stderr.matchAll(/hello: (\S+):/g), ([, field]) => field)
+  t.same(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'readinessProbe', 'spec'])
+  t.match(stderr, /must grant .*secrets db.*service-accounts reader.*`namespace: default`/)
 })
 
 t.test('traffic: the newest version, and the one before it', async t => {

@@ -3,6 +3,7 @@ import type { Fields } from './fields.ts'
 import { parseQuantity } from './quantity.ts'
 import { toShellCommand } from './shell-command.ts'
 
+const GPU = 'nvidia.com/gpu'
 const MIB = 2 ** 20
 /** Of a container that asks for nothing. */
 const CPUS_DEFAULT = 0.1
@@ -10,20 +11,20 @@ const MEM_DEFAULT = 512
 
 /** What runs: image, command, environment, size, port. */
 export function convertContainer(container: Fields): JsonObject {
-  container.skip('name', 'imagePullPolicy', 'terminationMessagePath', 'terminationMessagePolicy')
+  container.skip('name', 'terminationMessagePath', 'terminationMessagePolicy')
   const image = container.text('image')
-  const env = convertEnv(container)
+  const port = readPort(container)
+  const env = { ...convertEnv(container), ...(port.number === undefined ? {} : { PORT: String(port.number) }) }
   const command = container.texts('command')
-  const args = container.texts('args')
-  if (command.length === 0 && args.length > 0)
-    container.note(['args'], 'they are for the command of the image; set `cmd` to the whole command')
-  const variables = new Set([...Object.keys(env), 'PORT'])
+  // Arguments for the image's own command go into the pod template.
+  const args = command.length === 0 ? [] : container.texts('args')
+  const variables = new Set([...container.maps('env').map(({ value }) => String(value.name)), 'PORT'])
   return {
     ...(image === undefined ? {} : { image }),
     ...(command.length === 0 ? {} : { cmd: toShellCommand([...command, ...args], variables) }),
     ...(Object.keys(env).length === 0 ? {} : { env }),
     ...convertResources(container.map('resources')),
-    ...convertPorts(container),
+    ...(port.name === 'h2c' ? { 'backend-proto': 'h2c' } : {}),
   }
 }
 
@@ -31,14 +32,11 @@ function convertEnv(container: Fields): Record<string, string> {
   const env: Record<string, string> = {}
   for (const variable of container.maps('env')) {
     const name = variable.text('name') ?? ''
-    if (variable.has('valueFrom'))
-      variable.note(['valueFrom'], `${name} gets its value from elsewhere: write it into \`env\``)
-    else {
-      const value = variable.text('value') ?? ''
-      const [problem] = findTokenKeyProblems({ env: { [name]: value } })
-      if (problem === undefined) env[name] = value
-      else variable.note(['name'], `${name} is left out: ${'message' in problem ? problem.message : problem.kind}`)
-    }
+    if (variable.has('valueFrom')) continue // it goes into the pod template
+    const value = variable.text('value') ?? ''
+    const [problem] = findTokenKeyProblems({ env: { [name]: value } })
+    if (problem === undefined) env[name] = value
+    else variable.note(['name'], `${name} is left out: ${'message' in problem ? problem.message : problem.kind}`)
     variable.end()
   }
   return env
@@ -49,8 +47,9 @@ function convertResources(resources: Fields): JsonObject {
   const limits = resources.map('limits')
   const cpus = amountOf(requests, 'cpu') ?? amountOf(limits, 'cpu')
   const bytes = amountOf(limits, 'memory') ?? amountOf(requests, 'memory')
+  const gpus = limits.number(GPU) ?? requests.number(GPU)
   limits.skip('cpu')
-  requests.skip('memory')
+  requests.skip('memory', GPU)
   for (const fields of [requests, limits]) fields.end()
   resources.end()
   if (cpus === undefined) resources.note(['requests', 'cpu'], `there is none; \`cpus\` is ${CPUS_DEFAULT}`)
@@ -58,6 +57,7 @@ function convertResources(resources: Fields): JsonObject {
   return {
     cpus: cpus === undefined ? CPUS_DEFAULT : Number(cpus.toFixed(3)),
     mem: bytes === undefined ? MEM_DEFAULT : Math.max(1, Math.ceil(bytes / MIB)),
+    ...(gpus === undefined ? {} : { gpus }),
   }
 }
 
@@ -70,13 +70,12 @@ function amountOf(fields: Fields, key: string): number | undefined {
   return undefined
 }
 
-function convertPorts(container: Fields): JsonObject {
+function readPort(container: Fields): { readonly name?: string | undefined; readonly number?: number | undefined } {
   const [port] = container.maps('ports')
   if (port === undefined) return {}
   port.skip('protocol')
   const name = port.text('name')
   const number = port.number('containerPort')
-  if (number !== undefined) port.note(['containerPort'], 'the server must listen on $PORT')
   port.end()
-  return name === 'h2c' ? { 'backend-proto': 'h2c' } : {}
+  return { name, number }
 }

@@ -1,5 +1,6 @@
 import type { JsonObject } from '@waiter/services'
 import { convertContainer } from './convert-container.ts'
+import { convertPod, noteGrants } from './convert-pod.ts'
 import { convertProbes } from './convert-probes.ts'
 import { convertScaling } from './convert-scaling.ts'
 import { convertTimeouts, convertTraffic } from './convert-traffic.ts'
@@ -44,11 +45,10 @@ export function convertService(document: JsonObject, { domain, runAsUser }: Conv
   const annotations = revision.map('annotations')
   const pod = template.map('spec')
   const labels = { ...convertLabels(metadata.map('labels')), ...convertLabels(revision.map('labels')) }
-  const [container, ...sidecars] = choose(pod.maps('containers'))
-  for (const sidecar of sidecars) sidecar.note([], 'Waiter runs one container, the one with a port')
+  const containers = choose(pod.maps('containers'))
+  const [container] = containers
   const what =
     container === undefined ? {} : { ...convertContainer(container), ...convertProbes(container, annotations) }
-  container?.end()
   const body = {
     ...(runAsUser === undefined ? {} : { 'run-as-user': runAsUser }),
     version: versionOf(revision.text('name'), what),
@@ -57,13 +57,20 @@ export function convertService(document: JsonObject, { domain, runAsUser }: Conv
     ...convertTimeouts(pod),
     ...convertTraffic(spec),
     ...(Object.keys(labels).length === 0 ? {} : { metadata: labels }),
+    ...convertPod(pod, containers),
   }
+  noteGrants(pod, body, namespace)
   for (const fields of [metadata.map('annotations'), annotations]) {
     fields.skip(...fields.keys.filter(key => OWN_KEYS.test(key)))
     fields.end()
   }
-  for (const fields of [pod, template, spec, service]) fields.end()
-  return { token: domain === undefined ? name : `${name}.${namespace}.${domain}`, body, notes }
+  for (const fields of [template, spec, service]) fields.end()
+  return { token: domain === undefined ? name : `${name}.${namespace}.${domain}`, body, notes: withoutRepeats(notes) }
+}
+
+/** A malformed field is reported each time it is read. */
+function withoutRepeats(notes: readonly Note[]): readonly Note[] {
+  return [...new Map(notes.map(note => [JSON.stringify(note), note])).values()]
 }
 
 /** The container with a port first; without one, the first. */

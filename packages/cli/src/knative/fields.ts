@@ -28,6 +28,15 @@ export class Fields {
     return Object.keys(this.#map)
   }
 
+  /** The keys that have not been taken yet. */
+  get remainingKeys(): readonly string[] {
+    return this.keys.filter(key => !this.#taken.has(key))
+  }
+
+  get value(): JsonObject {
+    return this.#map
+  }
+
   get isEmpty(): boolean {
     return this.keys.length === 0
   }
@@ -107,8 +116,7 @@ export class Fields {
 
   /** Reports everything that nobody took. Empty maps and lists say nothing. */
   end(reason: string = NO_PARAMETER): void {
-    for (const key of this.keys)
-      if (!this.#taken.has(key) && !isNothing(ownValue(this.#map, key))) this.note([key], reason)
+    for (const key of this.remainingKeys) if (!isNothing(ownValue(this.#map, key))) this.note([key], reason)
   }
 
   #list(key: string): readonly unknown[] {
@@ -123,6 +131,11 @@ export class Fields {
     this.#taken.add(key)
     return ownValue(this.#map, key)
   }
+}
+
+/** The entries that say something. */
+export function withoutEmpty(map: Readonly<Record<string, unknown>>): JsonObject {
+  return Object.fromEntries(Object.entries(map).filter(([, value]) => !isNothing(value)))
 }
 
 function isNothing(value: unknown): boolean {
