@@ -89,7 +89,7 @@ export class Steps implements Record<StepName, (client: ScenarioClient) => Promi
   /** A good version takes over, and no request fails. */
   async switch(client: ScenarioClient): Promise<void> {
     await client.underTraffic(async versions => {
-      await this.#deploy(client, '3', this.#platform.successor)
+      this.#serviceId = await this.#deploy(client, '3', this.#platform.successor)
       await client.until(() => assert.ok(versions.has('3'), 'the new version does not answer'))
     })
     const { services } = await this.#platform.inventory()
@@ -102,9 +102,11 @@ export class Steps implements Record<StepName, (client: ScenarioClient) => Promi
       const apps = JSON.parse((await client.call('GET', '/apps')).text) as { 'service-id': string }[]
       return apps.map(app => app['service-id'])
     }
-    if (this.#options.waitsForIdleTimeout)
-      for (const id of await listServices()) await override(client, id, { 'idle-timeout-mins': 1 })
-    else await client.call('DELETE', `/token?token=${TOKEN}`)
+    if (this.#options.waitsForIdleTimeout) {
+      // Superseded versions would stay for their fallback period and stale timeout.
+      for (const id of await listServices()) if (id !== this.#serviceId) await client.call('DELETE', `/apps/${id}`)
+      await override(client, this.#serviceId, { 'idle-timeout-mins': 1 })
+    } else await client.call('DELETE', `/token?token=${TOKEN}`)
     await client.until(async () => {
       assert.deepEqual(await this.#platform.inventory(), { services: [], instances: [] })
       assert.deepEqual(await listServices(), [])
