@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
 import { computeInstanceEnvironment } from '@waiter/services'
+import { readCaFile } from '../platform/read-ca-file.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Credentials } from './api/http-client.ts'
 import { MesosScheduler, type MesosSchedulerOptions } from './mesos-scheduler.ts'
@@ -26,14 +26,14 @@ export interface MesosContext extends Omit<MesosSchedulerOptions, 'masters' | 'f
 export function checkMesosSettings(settings: MesosSettings): void {
   if (settings.masters.length === 0)
     throw configError('mesos.masters is empty. List the masters, for example [http://mesos.example.com:5050].')
-  readAuthorities(settings)
+  readCaFile('mesos', settings)
 }
 
 /** Opens the scheduler of a leader. It does not wait for the network. */
 export function openMesosScheduler(settings: MesosSettings, context: MesosContext): Scheduler {
   const { masters, roles, credentials, containerizer, user, 'failover-timeout-secs': failoverTimeoutSecs } = settings
   const { clusterName, passwordFor } = context
-  const ca = readAuthorities(settings)
+  const ca = readCaFile('mesos', settings)
   return new MesosScheduler({
     ...context,
     masters,
@@ -58,14 +58,6 @@ export function openMesosScheduler(settings: MesosSettings, context: MesosContex
         }),
     },
   })
-}
-
-function readAuthorities({ 'ca-file': path }: MesosSettings): string | undefined {
-  try {
-    return path && readFileSync(path, 'utf8')
-  } catch (error) {
-    throw configError(`mesos.ca-file cannot be read: ${(error as Error).message}.`)
-  }
 }
 
 function configError(problem: string): WaiterError {

@@ -2,7 +2,7 @@ import { silentLogger } from '@waiter/base'
 import { computeInstanceEnvironment } from '@waiter/services'
 import type { SchedulerUnderTest } from '../../src/contract.ts'
 import { MesosScheduler, type MesosSchedulerOptions } from '../../src/mesos/mesos-scheduler.ts'
-import type { LeaderStore } from '../../src/mesos/state/framework-store.ts'
+import type { LeaderStore } from '../../src/platform/leader-store.ts'
 
 export const FENCE = { term: 5 }
 export const FRAMEWORK = { name: 'waiter', roles: ['*'], failoverTimeoutSecs: 3_600 }

@@ -2,25 +2,10 @@ import { type InstanceId, type Millis, type ServiceId, type Term, WaiterError } 
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../../errors.ts'
 import { KeyedLock } from '../../platform/keyed-lock.ts'
+import type { LeaderStore } from '../../platform/leader-store.ts'
 import { computeRetryDelayMs } from '../../platform/retry-delay.ts'
 import type { Fence } from '../../scheduler.ts'
 import { pause, type Timers } from '../../timers.ts'
-
-interface Entry {
-  readonly key: string
-  readonly value: string
-  readonly version: number
-}
-
-/** Waiter's replicated store. It must refuse the writes of a deposed leader. */
-export interface LeaderStore {
-  list(prefix: string): AsyncIterable<Entry>
-  compareAndSet(
-    key: string,
-    expected: number,
-    value: string | undefined,
-  ): Promise<{ kind: 'written'; version: number } | { kind: 'conflict'; current: Entry | undefined }>
-}
 
 export interface StoredService {
   readonly definition: ServiceDefinition
