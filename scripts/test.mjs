@@ -7,6 +7,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
+import { fillCompileCache } from './lib/fill-compile-cache.mjs'
 import { ensureInstalled, ROOT } from './lib/install.mjs'
 import { runTestFile } from './lib/run-test-file.mjs'
 
@@ -17,6 +18,7 @@ const TIMEOUT_SECS = 240
 
 const { options, wanted } = readArguments()
 ensureInstalled({ dev: true })
+fillCompileCache()
 const waiting = wanted.length === 0 ? listTests() : wanted.flatMap(findTests)
 const running = new Set()
 const interrupt = signal => {

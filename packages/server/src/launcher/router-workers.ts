@@ -32,7 +32,11 @@ export interface RouterAddresses {
  * - Threads that help to collect cost more than they save where little survives: 4 to 8 % of a small request. Pauses
  *   are as long without them (benchmarks/proxy/README.md). A router is one of many processes on its machine anyway.
  */
-const ENGINE_FLAGS = ['--no-allocation-site-pretenuring', '--min-semi-space-size=16', '--single-threaded-gc']
+export const ENGINE_FLAGS: readonly string[] = [
+  '--no-allocation-site-pretenuring',
+  '--min-semi-space-size=16',
+  '--single-threaded-gc',
+]
 
 export interface RouterWorkersOptions {
   /** File that a worker runs. */
