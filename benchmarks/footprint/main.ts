@@ -9,7 +9,7 @@ import { listProcesses, startWaiter } from '@waiter/testkit'
 const MS_PER_TICK = 10
 
 const { values } = parseArgs({
-  options: { nodes: { type: 'string', default: '1,3' }, 'idle-secs': { type: 'string', default: '60' } },
+  options: { nodes: { type: 'string', default: '1,3' }, 'idle-secs': { type: 'string', default: '70' } },
 })
 const idleSecs = Number(values['idle-secs'])
 const results = []

@@ -11,6 +11,7 @@ import { createLogger, type LogTarget } from './logging.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
 import type { SupervisorLink } from './reload/supervisor-link.ts'
+import { releaseMemoryWhenIdle } from './process/release-memory.ts'
 
 /** A signal that comes again this soon is the same Ctrl-C, passed on by npm or the shell. */
 const SAME_SIGNAL_MS = 500
@@ -80,6 +81,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     await cluster.stop(settings['shutdown-grace-ms'])
   })
   cluster = await starting
+  releaseMemoryWhenIdle()
   supervisor?.serve(cluster.handover, data.paths.path)
   announceReady(cluster, { isJson: options.isJson, data: data.paths })
   for (const problem of findIdleAdministrators(settings)) {

@@ -11,6 +11,7 @@ import type {
   StopMessage,
   ToChild,
 } from './messages.ts'
+import { releaseMemoryWhenIdle } from './release-memory.ts'
 
 /** What a child runs: started once, stopped once. */
 export interface ChildRole extends ChildAddresses {
@@ -99,6 +100,7 @@ export function runChild<Start extends StartMessage>(
     start(message as Start, log, parent).then(
       started => {
         role = started
+        releaseMemoryWhenIdle()
         const { address, secureAddress, raftAddress, peerAddress, sinceMs, routerId } = started
         send({ kind: 'ready', address, secureAddress, raftAddress, peerAddress, sinceMs, routerId })
       },
