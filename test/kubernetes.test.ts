@@ -1,4 +1,4 @@
-import { KubernetesClient, startFakeCluster } from '@waiter/testkit'
+import { KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
 import { measureColdStarts } from '../benchmarks/kubernetes/cold-starts.ts'
 import { fillCluster, measureLargeCluster } from '../benchmarks/kubernetes/large-cluster.ts'

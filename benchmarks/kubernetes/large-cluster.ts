@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { eventually, type FakeCluster, KubernetesClient } from '../../packages/testkit/src/index.ts'
+import { eventually } from '../../packages/testkit/src/index.ts'
+import { type FakeCluster, KubernetesClient } from '../../packages/testkit/src/kubernetes/index.ts'
 import { askPod, type Setup, startWaiterOn } from './setup.ts'
 
 export const PODS_PER_SERVICE = 5

@@ -1,6 +1,6 @@
 /** `npm run bench:kubernetes`: cold starts, a large cluster and an API outage, on the test double. README.md has the method. */
 import { parseArgs } from 'node:util'
-import { type FakeCluster, startFakeCluster } from '../../packages/testkit/src/index.ts'
+import { type FakeCluster, startFakeCluster } from '../../packages/testkit/src/kubernetes/index.ts'
 import { percentileOf } from '../load/percentile.ts'
 import { measureColdStarts } from './cold-starts.ts'
 import { fillCluster, measureLargeCluster, PODS_PER_SERVICE } from './large-cluster.ts'

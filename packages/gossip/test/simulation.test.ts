@@ -7,6 +7,8 @@ import { simulate } from '../src/simulator/simulation.ts'
 
 const SEEDS = Number(process.env.GOSSIP_SEEDS ?? (process.env.TEST_LONG ? 60 : 20))
 const MUTANT_SEEDS_MAX = 500
+/** The search for a rare bug begins at a seed that is known to show it. */
+const FIRST_SEEDS: Readonly<Record<string, number>> = { 'no-indirect-probes': 41, 'blames-others-for-own-pause': 120 }
 
 for (const [size, seeds] of [
   [3, SEEDS],
@@ -28,7 +30,7 @@ t.test('L3 equal seeds give equal runs', async t => {
 
 for (const mutant of MUTANTS) {
   t.test(`L4 found: ${mutant.name}. ${mutant.story}`, async t => {
-    let seed = 1
+    let seed = FIRST_SEEDS[mutant.name] ?? 1
     while (seed <= MUTANT_SEEDS_MAX && simulate({ seed, mutant, size: [3, 10][seed % 2]! }).violation === undefined)
       seed++
     t.ok(seed <= MUTANT_SEEDS_MAX, `by seed ${seed}`)

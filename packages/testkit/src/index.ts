@@ -10,13 +10,6 @@ export { createSigningKey, type SigningKey, TestIdentityProvider, type TokenWish
 export type { KitchenState } from './kitchen/context.ts'
 export { createKitchen, type Kitchen, type KitchenPorts } from './kitchen/kitchen.ts'
 export { type KitchenOptions, kitchenDefaults, parseKitchenFlags } from './kitchen/options.ts'
-export { type ApiAnswer, type CallOptions, KubernetesClient, type WatchEvent } from './kubernetes/api-client.ts'
-export {
-  type FakeCluster,
-  type FakeClusterOptions,
-  type FakeNode,
-  startFakeCluster,
-} from './kubernetes/start-fake-cluster.ts'
 export { measureStart, type StartTimes } from './measure-start.ts'
 export { connectRaw, type RawConnection, type RawExchange, type RawTarget, rawRequest } from './raw-client.ts'
 export { type ParseContext, type ParsedResponse, parseRawResponse, type RawResponse } from './raw-response.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { KubernetesClient, startFakeCluster } from '../src/index.ts'
+import { KubernetesClient, startFakeCluster } from '../src/kubernetes/index.ts'
 
 t.test('a ReplicaSet gets pods that serve', async t => {
   const server = `require('node:http').createServer((q, r) => r.end(process.env.HOSTNAME)).listen(8080, process.env.POD_IP)`

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { createRecorder, eventually, KubernetesClient, startWaiter, type WatchEvent } from '@waiter/testkit'
+import { createRecorder, eventually, startWaiter } from '@waiter/testkit'
+import { KubernetesClient, type WatchEvent } from '@waiter/testkit/kubernetes'
 import { describeService, postToken, serviceIdOf } from '../../support/services.ts'
 import { backendCommand } from '../backend.ts'
 import type { Platform } from '../platform.ts'

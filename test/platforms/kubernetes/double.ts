@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import { type FakeCluster, startFakeCluster } from '@waiter/testkit'
+import { type FakeCluster, startFakeCluster } from '@waiter/testkit/kubernetes'
 import { REPLICA_SETS } from '../../../packages/testkit/src/kubernetes/resources.ts'
 import type { Platform } from '../platform.ts'
 import { toInventory } from './inventory.ts'

@@ -1,4 +1,5 @@
-import { eventually, type FakeCluster } from '@waiter/testkit'
+import { eventually } from '@waiter/testkit'
+import type { FakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
 import { createWorld, PODS, podNamesOf, SETS, web } from './world.ts'
 

@@ -1,6 +1,6 @@
 import type { RequestListener } from 'node:http'
 import t from 'tap'
-import { startFakeCluster } from '@waiter/testkit'
+import { startFakeCluster } from '@waiter/testkit/kubernetes'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/contract.ts'
 import { openScheduler } from './open-scheduler.ts'
 

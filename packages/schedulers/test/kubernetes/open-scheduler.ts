@@ -1,6 +1,6 @@
 import { silentLogger, type Term } from '@waiter/base'
 import { computeInstanceEnvironment } from '@waiter/services'
-import type { FakeCluster } from '@waiter/testkit'
+import type { FakeCluster } from '@waiter/testkit/kubernetes'
 import type { KubernetesScheduler } from '../../src/kubernetes/kubernetes-scheduler.ts'
 import { type KubernetesOptions, openKubernetesScheduler } from '../../src/kubernetes/open-kubernetes.ts'
 
