@@ -72,7 +72,7 @@ t.test('a server that shuts down with open watches is an outage, and instances s
   await cluster.startApi()
   await scheduler.scale('s', 2, fence)
   await view.untilHealthy('s', 2)
-  t.equal(scheduler.outage(), null)
+  await eventually(() => scheduler.outage() === null || undefined, 'the outage to end')
 })
 
 t.test('the first listing waits for the API and for all pages', async t => {

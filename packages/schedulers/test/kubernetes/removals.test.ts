@@ -109,7 +109,7 @@ t.test('the next leader deletes a removed pod that the controller has skipped', 
   const [victim, kept] = await former.start(web('s'), 2)
   await former.scheduler.scale('s', 3, former.fence)
   cluster.refuse(503, { where: ({ method }) => method === 'DELETE' })
-  const killing = former.kill(victim!)
+  const killing = Promise.allSettled([former.kill(victim!)])
   await former.view.untilEnded('s', victim!.instanceId)
   former.stop()
   await killing

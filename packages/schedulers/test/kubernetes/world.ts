@@ -83,7 +83,7 @@ export async function createWorld(
 }
 
 export function web(id: string, changes: ServiceDescription = {}): ServiceDefinition {
-  return createExampleDefinition(id, '', { image: 'web', ...changes })
+  return createExampleDefinition(id, '', { image: 'web', 'grace-period-secs': 600, ...changes })
 }
 
 /** A service with the id that routers would give it. */
