@@ -4,8 +4,9 @@ import { type Logger, WaiterError } from '@waiter/base'
 import type { AddressFile, Members } from '@waiter/cluster/host'
 import type { MemberAddress } from '@waiter/control'
 import { findOpenFilesLimit } from '@waiter/schedulers/machine'
+import { listPlatforms } from '../config/platforms.ts'
 import type { NodePorts } from '../host.ts'
-import { controlEngineFlags } from '../process/control-engine-flags.ts'
+import { controlEngineFlags, platformEngineFlags } from '../process/control-engine-flags.ts'
 import type { ChildContext, ChildNews, ControlStart, HostContext } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
 import { portOf } from './router-workers.ts'
@@ -201,8 +202,10 @@ export class ControlGroup {
     let index = 0
     while (taken.has(index)) index += 1
     const place: SeatPlace = { id, nodeId, index }
+    const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? '']
+    const kinds = listPlatforms(this.#options.context(nodeId).settings).map(([, { kind }]) => kind)
     const child: SupervisedChild = new SupervisedChild(entry(), () => this.#startOf(place, child), log, {
-      engineFlags: controlEngineFlags([...process.execArgv, process.env['NODE_OPTIONS'] ?? '']),
+      engineFlags: [...controlEngineFlags(given), ...platformEngineFlags(given, kinds)],
       onReady: () => {
         if (this.#isStarted) this.#announce()
         if (this.#drains) child.send({ kind: 'drain', drains: true })
