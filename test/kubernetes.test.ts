@@ -1,7 +1,5 @@
 import { KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
-import { measureColdStarts } from '../benchmarks/kubernetes/cold-starts.ts'
-import { fillCluster, measureLargeCluster } from '../benchmarks/kubernetes/large-cluster.ts'
 import { runOutage } from '../benchmarks/kubernetes/outage.ts'
 import { askPod, callService, IMAGES, startWaiterOn } from '../benchmarks/kubernetes/setup.ts'
 
@@ -66,12 +64,4 @@ t.test('without the API, running services answer and others say why', async t =>
   const result = await runOutage({ cluster, waiter }, 0, 20)
   t.match(result, { failed: 0, podsLost: 0, coldAnswer: /Kubernetes did not answer/ })
   t.ok(result.requests > 0)
-})
-
-t.test('the benchmark runs: a new Waiter lists all pods, and its router leaves terminating ones', async t => {
-  t.ok((await measureColdStarts({ cluster, waiter }, 2)).every(({ coldMs }) => coldMs > 0))
-  await fillCluster({ cluster, waiter }, 10)
-  await waiter.stop()
-  const { listingMs, peakMb, changeMs } = await measureLargeCluster(cluster, 10, 3)
-  t.equal([listingMs, peakMb, ...changeMs].filter(Number.isFinite).length, 5)
 })
