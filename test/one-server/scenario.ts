@@ -29,7 +29,7 @@ const visitors = [
     return response
   },
 ]
-const listChanges = () => shell('find /run/upper -mindepth 2')
+const listChanges = () => shell('find /run/upper -mindepth 2 -name next -prune -o -name cache -prune -o -print')
 t.setTimeout(1_800_000)
 // Each step builds on the one before it.
 t.bail = true
