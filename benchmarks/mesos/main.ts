@@ -23,7 +23,7 @@ mesos.faults.onCall = ({ accept }) => {
   }
   return undefined
 }
-const config = { 'scheduler-config': { kind: 'mesos', mesos: { masters: mesos.urls } } }
+const config = { 'scheduler-config': { kind: 'mesos', mesos: { masters: mesos.urls, user: 'nobody' } } }
 await using waiter = await startWaiter({ args: ['--nodes', '3'], config })
 
 async function untilAllHealthy(): Promise<void> {

@@ -6,7 +6,7 @@ export async function openMesosDouble(options: FakeMesosOptions = {}): Promise<P
   const credentials = { principal: 'waiter', secret: 'open sesame' }
   const mesos = await FakeMesos.start({ masters: 3, agents: [{}, {}], credentials, ...options })
   mesos.faults.rates = { splitOffer: 0.5, splitRecord: 0.5, duplicateUpdate: 0.2 }
-  const settings = { masters: mesos.urls, credentials, 'agent-credentials': credentials }
+  const settings = { masters: mesos.urls, user: 'nobody', credentials, 'agent-credentials': credentials }
   return {
     mesos,
     config: { 'scheduler-config': { kind: 'mesos', mesos: settings } },

@@ -54,6 +54,7 @@ export class MesosScheduler implements Scheduler {
   readonly #tracker: TaskTracker
   readonly #files: SandboxFiles
   readonly #reachability: Reachability
+  readonly #taskSettings: TaskSettings
   readonly #lock = new KeyedLock()
   readonly #loaded: Promise<void>
   #handler: EventHandler | undefined
@@ -63,6 +64,7 @@ export class MesosScheduler implements Scheduler {
     const { timers, signal, log } = options
     const masterClient = new HttpClient(options.masterAccess)
     const agentClient = new HttpClient(options.agentAccess)
+    this.#taskSettings = options.taskSettings
     this.#store = new FrameworkStore(options)
     this.#inventory = new Inventory(options)
     this.#reachability = new Reachability(options)
@@ -101,7 +103,7 @@ export class MesosScheduler implements Scheduler {
   create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     return this.#order(definition.id, fence, async known => {
       if (known !== undefined) return
-      assertLaunchable(definition)
+      assertLaunchable(definition, this.#taskSettings)
       await this.#store.saveService({ definition, requested: count })
       this.#services.add({ definition, requested: count })
     })

@@ -15,6 +15,7 @@ export interface MesosSettings {
   readonly 'ca-file'?: string | undefined
   readonly 'failover-timeout-secs': number
   readonly containerizer: TaskSettings['containerizer']
+  readonly 'image-env'?: readonly string[] | undefined
   readonly user?: string | undefined
 }
 
@@ -48,6 +49,7 @@ export function openMesosScheduler(settings: MesosSettings, context: MesosContex
     taskSettings: {
       containerizer,
       user,
+      imageEnv: settings['image-env'],
       environmentFor: (definition, ports) =>
         computeInstanceEnvironment({
           definition,

@@ -30,6 +30,23 @@ for (const containerizer of ['mesos', 'docker'] as const)
     t.match(mesos.launched()[0], { container: { type: containerizer.toUpperCase() }, command: { user: 'shared' } })
   })
 
+t.test('a task runs as root only if the configuration names that account', async t => {
+  const asRoot = define({ 'run-as-user': 'root' })
+  await t.rejects((await startRig(t)).lead().scheduler.create(asRoot, 0, FENCE), /not run Mesos tasks as root/)
+  const { scheduler } = (await startRig(t)).lead({ taskSettings: { ...TASK_SETTINGS, user: 'root' } })
+  await t.resolves(scheduler.create(asRoot, 0, FENCE))
+})
+
+t.test('a service with an image sets only the variables that are allowed', async t => {
+  const setting = (name: string) => define({ image: 'web', env: { [name]: 'x' } }, name)
+  await t.rejects((await startRig(t)).lead().scheduler.create(setting('DB'), 0, FENCE), /mesos.image-env/)
+  const { scheduler } = (await startRig(t)).lead({ taskSettings: { ...TASK_SETTINGS, imageEnv: ['DB', 'APP_*'] } })
+  for (const name of ['LD_PRELOAD', 'LIBPROCESS_IP', 'DB_URL'])
+    await t.rejects(scheduler.create(setting(name), 0, FENCE), new RegExp(`may not set ${name} in env`))
+  for (const name of ['DB', 'APP_MODE', 'WAITER_CONFIG_TOKEN'])
+    await t.resolves(scheduler.create(setting(name), 0, FENCE))
+})
+
 t.test('reserved resources and GPUs are used', async t => {
   const agents = [{ reservedFor: 'web' }, { reservedFor: 'other', gpus: 1 }, { reservedFor: 'web', gpus: 1 }]
   const { mesos, lead } = await startRig(t, { agents })

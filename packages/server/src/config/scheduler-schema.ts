@@ -75,6 +75,11 @@ const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
     .default(604_800)
     .describe('How long Mesos keeps the tasks while Waiter is down.'),
   containerizer: z.enum(['mesos', 'docker']).default('mesos').describe('The containerizer that runs images.'),
+  'image-env': z
+    .array(z.string().regex(/^(?:\w{1,512}\*?|\*)$/, 'the name of a variable, which may end with *'))
+    .max(1_024)
+    .default([])
+    .describe('The variables that a service with an image [may set](mesos.md#root-on-the-agents).'),
   user: z
     .string()
     .min(1)
