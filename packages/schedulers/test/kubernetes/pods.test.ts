@@ -206,6 +206,31 @@ t.test('with a pattern the whole cluster is watched, and copies in other namespa
   )
 })
 
+t.test('an edited definition cannot move a service to another user or namespace', async t => {
+  const { cluster, admin, lead } = await createWorld(t)
+  for (const name of ['alice', 'bob']) cluster.createNamespace(name)
+  const { start, view, scheduler, fence } = await lead({ access: [{ users: ['*'], namespaces: ['{user}'] }] })
+  const his = webOf('bob', { namespace: 'bob' })
+  await start(his, 1)
+  const path = `/apis/apps/v1/namespaces/bob/replicasets/${cluster.replicaSets()[0]?.metadata.name}`
+  for (const edit of [
+    { 'run-as-user': 'alice', namespace: 'alice' },
+    { 'run-as-user': 'alice' },
+    { namespace: undefined },
+  ]) {
+    const annotations = { 'waiter/definition': JSON.stringify({ ...his, effective: { ...his.effective, ...edit } }) }
+    await admin.call('PATCH', path, { metadata: { annotations } }, { contentType: 'application/merge-patch+json' })
+    await admin.call('DELETE', path)
+    await view.until('nothing is requested', () => view.services.get(his.id)?.requested === 0)
+    await scheduler.scale(his.id, 1, fence)
+    await view.untilHealthy(his.id, 1)
+    t.same(
+      cluster.replicaSets().map(({ metadata }) => [metadata.namespace, metadata.labels?.['waiter/user']]),
+      [['bob', 'bob']],
+    )
+  }
+})
+
 t.test('what keeps pods from starting is an error in the words of Kubernetes', async t => {
   const { admin, lead } = await createWorld(t)
   await admin.call('POST', `${DEFAULT}/resourcequotas`, { metadata: { name: 'q' }, spec: { hard: { cpu: '4' } } })

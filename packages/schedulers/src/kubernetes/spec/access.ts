@@ -64,13 +64,20 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
  * Whether a ReplicaSet in this namespace may run the service that it claims to run. Teams can often write to their own
  * namespace, and must not receive the requests of other teams' services that way.
  */
-export function belongsIn(namespace: string, { id, core }: ServiceDefinition, policy: AdoptionPolicy): boolean {
+export function belongsIn(
+  namespace: string,
+  { id, core, effective: stored }: ServiceDefinition,
+  policy: AdoptionPolicy,
+): boolean {
   if (namespace === policy.namespace) return true
   // The id is a hash of `core`. The stored effective description cannot be verified, so it is computed again.
   const effective = computeEffectiveDescription(core, policy.servicesConfig)
   return (
     id.endsWith(computeServiceId(core, '')) &&
     namespaceOf(effective, policy) === namespace &&
+    // A deleted ReplicaSet is created again from the stored description. That must not lead to another user or namespace.
+    stored['run-as-user'] === effective['run-as-user'] &&
+    namespaceOf(stored, policy) === namespace &&
     findRules(effective['run-as-user'], namespace, policy).length > 0
   )
 }

@@ -52,6 +52,8 @@ export class ClusterCache {
         { namespace, name },
         'ignoring a ReplicaSet: its definition is damaged, or has no access to this namespace',
       )
+      // Otherwise the cache would keep an old version, with which every write conflicts.
+      this.removeSet(uid)
       return
     }
     const service = this.#serviceFor(set.definition.id)
