@@ -19,7 +19,7 @@ export async function openMarathonDouble(): Promise<Platform & { marathon: FakeM
   const marathon = await FakeMarathon.start({ credentials: { principal: 'waiter', secret: 'open sesame' } })
   return {
     marathon,
-    config: { 'scheduler-config': { kind: 'marathon', marathon: marathon.settings } },
+    config: { 'scheduler-config': { kind: 'marathon', marathon: { ...marathon.settings, user: 'services' } } },
     parameters: {},
     broken: BROKEN,
     inventory: () =>

@@ -141,3 +141,11 @@ t.test('wrong settings are named', async t => {
   t.match(await eventually(() => scheduler.outage?.()?.reason, 'the outage'), /status 401/)
   t.equal(view.listings, 0)
 })
+
+t.test('a token cannot choose root', async t => {
+  const { marathon, scheduler } = await start(t)
+  const { effective, ...rest } = define()
+  const asRoot = { ...rest, effective: { ...effective, 'run-as-user': 'root' } }
+  await t.rejects(scheduler.create(asRoot, 1, FENCE), { code: 'WTR_UNSUPPORTED_SERVICE', message: /marathon.user/ })
+  t.same(marathon.api.visibleApps, [])
+})

@@ -40,7 +40,7 @@ export function instanceIdOf(serviceId: ServiceId, taskId: string): InstanceId {
  * @throws WaiterError `WTR_UNSUPPORTED_SERVICE`
  */
 export function createAppSpec(definition: ServiceDefinition, instances: number, settings: AppSettings): object {
-  assertSupported(definition)
+  assertSupported(definition, settings)
   const { effective } = definition
   // Port 0 lets Marathon choose. It then sets PORT and PORT0… itself.
   const ports = Array.from({ length: effective.ports }, () => 0)
@@ -82,8 +82,13 @@ export function readDefinition(app: App, clusterName: string): ServiceDefinition
   }
 }
 
-function assertSupported(definition: ServiceDefinition): void {
+function assertSupported(definition: ServiceDefinition, settings: AppSettings): void {
   const { effective } = definition
+  if (settings.user === undefined && effective['run-as-user'] === 'root')
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      'Waiter does not run Marathon apps as root. Choose another run-as-user, or ask an administrator to set marathon.user.',
+    )
   const names = [
     ...(effective.image === undefined ? [] : ['image']),
     ...((effective['cmd-type'] ?? 'shell') === 'shell' ? [] : ['cmd-type']),
