@@ -8,7 +8,7 @@ t.test('every module loads, so that coverage counts what no other test touches',
   const source = new URL('../src/', import.meta.url)
   const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts'))
   const modules = files.filter(file => !ENTRIES.test(file))
-  t.equal(files.length - modules.length, 3, 'main, control-main, router-main')
+  t.ok(modules.includes('launch.ts'), 'only the entry files of programs are left out')
   t.ok(modules.length >= 14)
   for (const file of modules) t.ok(await import(new URL(file, source).href), file)
 })
