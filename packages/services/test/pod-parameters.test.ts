@@ -5,6 +5,8 @@ import {
   type ServiceDescription,
 } from '@waiter/services'
 import t from 'tap'
+import { hideEnv } from '../src/access/visible-env.ts'
+import { redactEnv } from '../src/request/resolve-descriptor.ts'
 import { complete, record, resolved } from './fixtures.ts'
 
 const problemsOf = (template: object): string => inspectPodParameters({ 'pod-template': template }).problems.join('\n')
@@ -114,4 +116,13 @@ t.test('pod parameters count for the id only if they are set', async t => {
   t.equal(computeServiceId(core, ''), 'ecf31cc376ac07c94cc5fea2e060f213')
   const ids = ['a', 'b'].map(name => computeServiceId({ ...core, secrets: [{ name }] }, ''))
   t.not(ids[0], ids[1])
+})
+
+t.test('other users and error details do not see the variables of a sidecar', async t => {
+  const sidecar = { name: 'side', image: 'proxy', env: [{ name: 'KEY', value: 'hunter3' }] }
+  for (const hide of [hideEnv, redactEnv]) {
+    const hidden = hide({ 'pod-template': { spec: { containers: [sidecar] } } })
+    t.notMatch(JSON.stringify(hidden), /hunter3/)
+    t.match(problemsOf(hidden['pod-template']), /<hidden>.* is not allowed/)
+  }
 })

@@ -12,11 +12,20 @@ export interface TokenViewer {
   readonly entitlements: Entitlements
 }
 
-/** People keep secrets in `env`: others see the names of its variables, not their values. */
+/**
+ * People keep secrets in `env`: others see the names of its variables, not their values. A pod template has variables too, and
+ * is hidden as a whole.
+ */
 export function hideEnv<Description extends Pick<PreviousToken, 'env'>>(description: Description): Description {
   const { env } = description
-  if (env === undefined) return description
-  return { ...description, env: Object.fromEntries(Object.keys(env).map(name => [name, HIDDEN])) }
+  const rest = hidePodTemplate(description)
+  if (env === undefined) return rest
+  return { ...rest, env: Object.fromEntries(Object.keys(env).map(name => [name, HIDDEN])) }
+}
+
+/** The placeholder is no valid template, so a copy of the token is refused. */
+export function hidePodTemplate<Description extends object>(description: Description): Description {
+  return 'pod-template' in description ? { ...description, 'pod-template': { [HIDDEN]: true } } : description
 }
 
 /** A token with its history as a user may see it. A user who may see its variables may also see former ones. */

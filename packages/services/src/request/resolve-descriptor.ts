@@ -1,6 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
 import { type GivenEnv, giveEnv, noteEnvOwners, withholdPodCredentials } from '../access/env-access.ts'
+import { hidePodTemplate } from '../access/visible-env.ts'
 import { forwardsAuthorization } from '../access/forwards-authorization.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
@@ -281,8 +282,9 @@ function invalidDescription(
 /** Users keep secrets in variables; an error answer only names them. */
 export function redactEnv(description: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const env = description.env
-  if (typeof env !== 'object' || env === null) return description
-  return { ...description, env: Object.keys(env) }
+  const rest = hidePodTemplate(description)
+  if (typeof env !== 'object' || env === null) return rest
+  return { ...rest, env: Object.keys(env) }
 }
 
 /** A request by service id does not show that the service is still current. */
