@@ -42,8 +42,8 @@ export class RemoteInstance {
     this.#record = createRecord(facts)
     // Checks slow down with an instance's age. A new one counts from now, because platforms may report whole seconds.
     this.#health = this.#createMonitor(place === undefined ? timers.nowMs() : momentOf(facts.startedAtMs, timers))
-    if (place === undefined) this.#health.start()
-    else this.#health.resume(place)
+    // A platform reports an instance some time after its start, so the first check does not wait.
+    this.#health.resume(place ?? 0)
   }
 
   get record(): InstanceRecord {
