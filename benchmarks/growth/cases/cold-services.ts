@@ -10,11 +10,9 @@ import { SmallServices } from '../small-services.ts'
 
 const USUAL_SERVICES = 16
 /** Today's and the released Waiter take turns; medians count. */
-const ROUNDS = 3
+const ROUNDS = 5
 /** How much sooner the first answer has to come than with the released Waiter, with ten times the usual number. */
 const FIRST_SOONER_MIN = 5
-/** Two runs of the same program differ by as much. */
-const LAST_NOISE = 1.1
 /** What a start leaves to do is done by then. */
 const SETTLING_MS = 1_000
 /** How often, and how many times, to look whether all requests wait. */
@@ -68,7 +66,7 @@ export const growthCase: GrowthCase = {
           ...(isLarge && sooner < FIRST_SOONER_MIN
             ? [`the first answer comes ${sooner.toFixed(1)} times sooner, ${FIRST_SOONER_MIN} times is the goal`]
             : []),
-          ...(isLarge && figures.lastMs > figures.releasedLastMs * LAST_NOISE ? ['the last answer comes later'] : []),
+          ...(isLarge && figures.lastMs > figures.releasedLastMs ? ['the last answer comes later'] : []),
         ],
       }
     } finally {
