@@ -92,6 +92,7 @@ export class Clusters {
       requests.failed += sent - succeeded
       if (sent > succeeded) this.violations.push(`${sent - succeeded} requests failed: ${failures.join('; ')}`)
     }
+    if (this.violations.length > 0) for (const waiter of this.#all) console.error(waiter.log())
     await Promise.all(this.#all.map(waiter => waiter.stop()))
     return requests
   }

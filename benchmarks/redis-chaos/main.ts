@@ -1,4 +1,5 @@
 /** `npm run chaos:redis`: see README.md. If this program fails, the guards of the testkit end its servers. */
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { parseArgs } from 'node:util'
 import { silentLogger } from '@waiter/base'
 import { openRedisStore } from '@waiter/store/redis'
@@ -35,6 +36,8 @@ const stores = await Promise.all(
   Array.from({ length: WRITERS }, () => openRedisStore({ target, keyPrefix: KEY_PREFIX, log: silentLogger })),
 )
 
+const stalls = monitorEventLoopDelay({ resolution: 100 })
+stalls.enable()
 const names = Object.keys(FAULTS)
 const faults: Record<string, number> = {}
 const writes = { written: 0, conflict: 0, unknown: 0, lostByRedis: 0 }
@@ -62,6 +65,10 @@ const outage = outageMinutes > 0 ? await clusters.runOutage(group, outageMinutes
 const requests = await clusters.stop()
 await group.stop()
 violations.push(...clusters.violations)
+// A long stall of this process shows that the machine was overloaded.
+const stallMsMax = Math.round(stalls.max / 1e6)
 const tokenWrites = clusters.writeStatuses
-console.log(JSON.stringify({ minutes, outageMinutes, faults, writes, tokenWrites, requests, ...outage, violations }))
+console.log(
+  JSON.stringify({ minutes, outageMinutes, faults, writes, tokenWrites, requests, ...outage, stallMsMax, violations }),
+)
 process.exitCode = violations.length === 0 ? 0 : 1

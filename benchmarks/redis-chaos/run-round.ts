@@ -28,8 +28,8 @@ export async function runRound({ group, stores, key, fault, pauseMs }: RoundOpti
   const appends: Append[] = []
   let ids = 0
   const stopWriting = repeat(stores, pauseMs, async store => void appends.push(await append(store, key, `${ids++}`)))
-  const acknowledged = (from: number) =>
-    appends.slice(from).flatMap(({ id, outcome }) => (outcome === 'written' ? [id] : []))
+  const acknowledged = (firstId: number) =>
+    appends.flatMap(({ id, outcome }) => (outcome === 'written' && Number(id) >= firstId ? [id] : []))
   const readList = async (server: RedisServer) =>
     toList(await server.call('HGET', `${KEY_PREFIX}:{store}:data`, `/${key}`)).slice(1)
 
@@ -37,8 +37,9 @@ export async function runRound({ group, stores, key, fault, pauseMs }: RoundOpti
   const replicated = acknowledged(0)
   const before = await group.settled()
   await FAULTS[fault]?.({ group, ...before })
-  const recoveredAt = appends.length
   const { primary } = await group.settled()
+  // A write that began earlier may have gone to the former primary, however late it is acknowledged.
+  const recoveredAt = ids
   const survived = await readList(primary)
   await pause(CALM_MS)
   await stopWriting()

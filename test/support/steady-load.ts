@@ -4,6 +4,8 @@ import { createHistogram, type RecordableHistogram } from 'node:perf_hooks'
 /** Requests in flight at most: an open loop must not take the machine with it when answers stay out. */
 const IN_FLIGHT_MAX = 4_000
 const REQUEST_TIMEOUT_MS = 60_000
+/** Idle connections are closed long before a router closes them, so that no request races with that. */
+const IDLE_MS = 5_000
 const FAILURES_KEPT = 20
 
 /** What became of all requests. */
@@ -32,7 +34,7 @@ export class SteadyLoad {
   /** In microseconds. */
   readonly latencies: RecordableHistogram = createHistogram()
   readonly #options: { readonly port: number; readonly token: string; readonly perSecond: number }
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: IN_FLIGHT_MAX })
+  readonly #agent = new Agent({ keepAlive: true, maxSockets: IN_FLIGHT_MAX, timeout: IDLE_MS })
   #inFlight = 0
   #timer: NodeJS.Timeout | undefined
   #onIdle: () => void = () => undefined
@@ -106,7 +108,7 @@ export class SteadyLoad {
       response.on('error', error => end('failedByWaiter', String(error)))
     })
     sent.on('timeout', () => sent.destroy(new Error('no answer in time')))
-    sent.on('error', error => end('failedByWaiter', String(error)))
+    sent.on('error', error => end('failedByWaiter', `${error} (${sent.reusedSocket ? 'reused' : 'new'} connection)`))
     sent.end()
   }
 }
