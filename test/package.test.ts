@@ -27,7 +27,10 @@ const ports = await claimPorts()
 if (!SKIPS_LONG_TESTS) copyCheckout(join(home, 'source'))
 writeJson(join(home, 'config.json'), { 'scheduler-config': { process: { 'port-range': [ports.first, ports.last] } } })
 writeJson(join(home, 'hello.json'), {
-  ...{ token: 'hello', cpus: 0.1, mem: 128, version: '1' },
+  token: 'hello',
+  cpus: 0.1,
+  mem: 128,
+  version: '1',
   cmd: 'echo hello starts; echo hello > index.html; exec python3 -m http.server --bind 127.0.0.1 $PORT',
 })
 const searchPath = (process.env.PATH ?? '')

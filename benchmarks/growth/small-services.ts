@@ -30,7 +30,9 @@ export class SmallServices {
         'health-check-url': '/',
       }
       const { status, text } = await waiter.request({
-        ...{ method: 'POST', path: `/token?token=${name}`, headers: { 'content-type': 'application/json' } },
+        method: 'POST',
+        path: `/token?token=${name}`,
+        headers: { 'content-type': 'application/json' },
         body: JSON.stringify(description),
       })
       if (status !== 200) throw new Error(`cannot register ${name}: ${status} ${text.slice(0, 300)}`)

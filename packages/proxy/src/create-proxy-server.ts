@@ -69,7 +69,10 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     this.context.http2Pool = new Http2UpstreamPool(this.context)
     const { limits, log } = this.context
     this.context.clientRoom = new ClientRoom({
-      ...{ clients: this.#connections, clientsMax: limits.clientConnectionsMax, clock, log },
+      clients: this.#connections,
+      clientsMax: limits.clientConnectionsMax,
+      clock,
+      log,
     })
   }
 

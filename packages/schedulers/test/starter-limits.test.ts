@@ -60,7 +60,11 @@ for (const [story, ancestors, want] of [
       if (told === undefined) return null
       const [program, openFiles, isForCommand] = told
       return {
-        ...{ parentPid: pid + 1, program, openFiles, ignoresHangUp: false, wasNohup: false },
+        parentPid: pid + 1,
+        program,
+        openFiles,
+        ignoresHangUp: false,
+        wasNohup: false,
         isForCommand: isForCommand !== undefined,
       }
     }
@@ -95,7 +99,8 @@ t.test('nohup is noticed, although Node forgets that it ignored SIGHUP', async t
     [`trap '' HUP; ${node}`, 'true'],
   ] as const) {
     const stdout = execFileSync('/bin/bash', ['-s'], {
-      ...{ input: command, stdio: ['pipe', 'pipe', 'ignore'] },
+      input: command,
+      stdio: ['pipe', 'pipe', 'ignore'],
       env: { ...process.env, _: '' }, // these tests may run under nohup
     })
     t.equal(String(stdout).trim(), want, command)

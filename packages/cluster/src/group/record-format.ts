@@ -14,7 +14,9 @@ export const RECORD_FORMAT_KEY = 'record-format'
  */
 export function watchRecordFormat(store: KeyValueStore, onNewer: (why: string) => void, log: Logger): () => void {
   const mirror = new StoreMirror({
-    ...{ store, prefix: RECORD_FORMAT_KEY, log },
+    store,
+    prefix: RECORD_FORMAT_KEY,
+    log,
     parse: text => Number(text),
     onChange: (_name, _before, format = RECORD_FORMAT) => {
       const message = describeNewerFormat("The cluster's store", format, RECORD_FORMAT)

@@ -9,8 +9,13 @@ const server = createProxyServer({
   log: silentLogger,
   onExchange: exchange =>
     exchange.forward({
-      ...{ host: '127.0.0.1', port, extraRequestHead: '', extraResponseHead: '' },
-      ...{ connectTimeoutMs: 5_000, responseTimeoutMs: 5_000, streamIdleTimeoutMs: 5_000 },
+      host: '127.0.0.1',
+      port,
+      extraRequestHead: '',
+      extraResponseHead: '',
+      connectTimeoutMs: 5_000,
+      responseTimeoutMs: 5_000,
+      streamIdleTimeoutMs: 5_000,
       onOutcome: outcome => {
         if (outcome.kind === 'not-sent') exchange.respond({ status: 503, headers: [], body: outcome.code })
       },

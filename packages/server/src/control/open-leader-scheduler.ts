@@ -118,7 +118,9 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
   const passwordFor = createPasswordFor(clusterSecret)
   return openKubernetesScheduler({
     ...options,
-    ...{ clusterName, servicePrefix, passwordFor },
+    clusterName,
+    servicePrefix,
+    passwordFor,
     kubeconfig: kubernetes.kubeconfig,
     context: kubernetes.context,
     namespace: kubernetes.namespace,
@@ -129,7 +131,9 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({
-        ...{ definition, clusterName, ports },
+        definition,
+        clusterName,
+        ports,
         password: passwordFor(definition.id),
         home: undefined,
       }),
