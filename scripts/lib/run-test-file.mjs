@@ -67,7 +67,7 @@ let takenTicks = 0
  * The CPU time of the children that have ended since the last call, and of the processes that they waited for. Linux does
  * not add that of orphans, which tests of crashes leave.
  */
-function takeCpuSeconds() {
+export function takeCpuSeconds() {
   if (process.platform !== 'linux') return 0
   const [user, system] = readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1).split(' ').slice(13)
   const ticks = Number(user) + Number(system) - takenTicks
