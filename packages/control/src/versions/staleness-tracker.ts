@@ -81,6 +81,9 @@ export class StalenessTracker {
 export function wantsSuccessor(service: ManagedService, nowMs: Millis): boolean {
   if (service.staleness === undefined || service.isWithdrawn) return false
   if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
+  // The last requests of a version fall between two looks. A much later review must not start an idle successor for them.
+  const isCovered = service.succeededAtMs > 0 && service.lastUsedMs < service.succeededAtMs + SUCCESSOR_EVERY_MS
+  if (isCovered) return false
   service.succeededAtMs = nowMs
   return true
 }
