@@ -21,8 +21,6 @@ const waiter = await startWaiter()
 t.teardown(() => rmSync(scratch, { recursive: true, force: true }))
 t.teardown(() => waiter.stop())
 
-/** A service is known to have failed when its second instance has; then the answer may take this long. */
-const ANSWER_MS_MAX = 5_000
 const RUDE = `${backendCommand(fileURLToPath(new URL('support/rude-backend.ts', import.meta.url)))} $PORT0`
 
 interface Failure {
@@ -201,16 +199,12 @@ async function expectNothingLeft(t: Test, serviceId: string): Promise<void> {
   t.notOk(isLeft(), 'nothing of it runs after it was deleted')
 }
 
-t.test('the answer comes soon after the failure', async t => {
-  const cmd = 'date +%s%3N >&2; exit 9'
+t.test('the failure ends the wait, not the queue time-out', async t => {
+  const service = describeService('echo broken >&2; exit 9', { name: 'patient' })
   const answer = await waiter.request({
-    headers: { ...onTheFly(describeService(cmd, { name: 'dated' })), accept: 'application/json' },
+    headers: { ...onTheFly(service), accept: 'application/json', 'x-waiter-queue-timeout': '300000' },
   })
-  const answeredAtMs = Date.now()
-  const [line] = errorOf(answer).details.stderr
-  t.match(line, /^\d+$/)
-  const lateMs = answeredAtMs - Number(line)
-  t.ok(lateMs >= 0 && lateMs <= ANSWER_MS_MAX, `${lateMs} ms after the second instance had failed`)
+  t.same(errorOf(answer).details.stderr, ['broken'])
 })
 
 t.test('the reason comes in the form that the client wants', async t => {
