@@ -12,6 +12,7 @@ const messageOf = (worker: number, host = '127.0.0.1'): RouterStart =>
   ({
     nodeId: 'n',
     worker,
+    seat: worker,
     clusterSecrets: ['a secret of the tests'],
     settings: loadSettings(undefined),
     host: { hostId: 'h', startId: 's', listen: '127.0.0.1', advertise: '127.0.0.1' },
