@@ -1,4 +1,5 @@
 /** The program of the fork server. It imports little, because a fork costs in proportion to its memory. */
+import { flushCompileCache } from 'node:module'
 import { type Exit, type ShellSpawn, spawnShell, type Warn } from './spawn-shell.ts'
 
 /** The path of this program. */
@@ -25,6 +26,8 @@ function serve(): void {
     // Requests of a scheduler that has died are dropped: its successor would not know the processes.
     if (process.ppid === schedulerPid) void start(request)
   })
+  // Node writes the cache at a normal exit, but the server is killed. Stripping types takes most of a start without a cache.
+  flushCompileCache()
   report({ kind: 'ready' })
 }
 
