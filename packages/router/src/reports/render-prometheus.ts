@@ -13,9 +13,9 @@ const US_PER_SECOND = 1e6
 const LATENCY_EXPONENTS = [7, 9, 11, 13, 15, 17, 19, 21, 23, 25, 27] as const
 
 /** Services measured before requests get their turn: about a millisecond of work. */
-const SERVICES_PER_PIECE = 20
+const SERVICES_PER_PIECE = 4
 /** Text made before requests get their turn. */
-const TEXT_PER_PIECE = 128 * 1024
+const TEXT_PER_PIECE = 32 * 1024
 
 /**
  * The useful figures for Prometheus, text format 0.0.4. Written by hand: they are kept as plain numbers that cost the
