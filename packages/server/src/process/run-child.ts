@@ -145,5 +145,5 @@ async function stopAndExit(role: ChildRole | undefined, message: StopMessage, lo
 }
 
 function send(message: FromChild): void {
-  process.send?.(message)
+  process.send?.(message, () => undefined) // a failed send is followed by 'disconnect'
 }
