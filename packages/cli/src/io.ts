@@ -14,7 +14,7 @@ export interface Io {
   /** In colour when stdout is a terminal that has colours; plain otherwise. */
   style(how: Style, text: string): string
   /** @throws WaiterError when there is more than anybody writes */
-  readStdin(bytesMax: number): Promise<string>
+  readStdin(bytesMax: number): Promise<Uint8Array>
   /** Lines of standard input as they come. */
   stdinLines(): AsyncIterable<string>
   /** How wide the terminal is that stdout is; undefined when it is none. */
@@ -46,13 +46,13 @@ export function createProcessIo(homeDirectory: string): Io {
   }
 }
 
-async function readStdin(bytesMax: number): Promise<string> {
+async function readStdin(bytesMax: number): Promise<Uint8Array> {
   const chunks: Buffer[] = []
   let size = 0
   for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
     size += chunk.length
-    if (size > bytesMax) throw cliError('document', `standard input is larger than ${bytesMax} bytes`)
+    if (size > bytesMax) throw cliError('document', `it is larger than ${bytesMax} bytes`)
     chunks.push(chunk)
   }
-  return Buffer.concat(chunks).toString('utf8')
+  return Buffer.concat(chunks)
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { WaiterError } from '@waiter/base'
+import { decodePem, WaiterError } from '@waiter/base'
 import { createNodeAuth, type NodeAuth, type NodeTls } from '@waiter/control'
 import type { Settings } from './config/schema.ts'
 import type { ChildContext } from './process/messages.ts'
@@ -23,7 +23,7 @@ function readNodeTls(config: Settings['cluster-config']['node-tls']): NodeTls | 
   if (config === undefined) return undefined
   const read = (key: 'ca-file' | 'cert-file' | 'key-file'): Buffer => {
     try {
-      return readFileSync(config[key])
+      return Buffer.from(decodePem(readFileSync(config[key])))
     } catch (error) {
       throw configError(`cannot read ${key} ${config[key]}: ${(error as Error).message}`, error)
     }

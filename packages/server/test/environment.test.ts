@@ -5,7 +5,7 @@ import { loadSettings } from '../src/config/load-settings.ts'
 import { redactSettings } from '../src/config/redact-settings.ts'
 import { SETTINGS_SHAPE, type SettingShape } from '../src/config/settings-shape.ts'
 
-function fileWith(t: Test, name: string, text: string): string {
+function fileWith(t: Test, name: string, text: string | Buffer): string {
   const directory = t.testdir()
   mkdirSync(directory, { recursive: true })
   const file = join(directory, name)
@@ -161,4 +161,26 @@ t.test('every key is described', async t => {
   }
   visit(SETTINGS_SHAPE, '')
   t.same(undescribed, [])
+})
+
+t.test('files are read as editors save them, or rejected with the position', async t => {
+  const text = '# Ours\rcluster-config: {name: süd}\r'
+  const load = (bytes: Buffer): string => loadSettings(fileWith(t, 'w.yaml', bytes))['cluster-config'].name
+  t.equal(load(Buffer.from(`\uFEFF${text.replace('ü', 'u')}`, 'utf16le')), 'sud')
+  t.throws(() => load(Buffer.from(text, 'latin1')), /w\.yaml: line 2, column 25 is not UTF-8/)
+  const host = (bytes: Buffer): unknown => loadSettings(undefined, { WAITER_HOST_FILE: fileWith(t, 'h', bytes) }).host
+  t.equal(host(Buffer.from('\uFEFFlocalhost\r\n')), 'localhost')
+  t.throws(() => host(Buffer.from('süd', 'latin1')), /h: line 1, column 2 is not UTF-8/)
+})
+
+t.test('a file of cluster passwords gives the same passwords as in the first release', async t => {
+  const long = 'x'.repeat(40)
+  for (const [bytes, password] of [
+    [Buffer.from(`- ü${long}\r\n`, 'latin1'), `\uFFFD${long}`],
+    [Buffer.from(`\uFEFF[ü${long}]`), `ü${long}`],
+    [Buffer.from(`\uFEFF- ü${long}`, 'utf16le'), `ü${long}`],
+  ] as const) {
+    const variables = { WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE: fileWith(t, 'secret', bytes) }
+    t.has(loadSettings(undefined, variables), { 'password-store-config': { configured: { passwords: [password] } } })
+  }
 })

@@ -68,7 +68,7 @@ export function createCommandLine(defaultUrl: string): CommandLine {
           printed.err += `${printable(text)}\n`
         },
         style: (_, text) => text,
-        readStdin: async () => stdin,
+        readStdin: async () => Buffer.from(stdin),
         stdinLines: async function* () {
           yield* stdin.trimEnd().split('\n')
         },
@@ -86,7 +86,10 @@ export function createCommandLine(defaultUrl: string): CommandLine {
       return { code, stdout: printed.out, stderr: printed.err }
     },
     file: (name, content) => {
-      writeFileSync(join(directory, name), typeof content === 'string' ? content : JSON.stringify(content))
+      writeFileSync(
+        join(directory, name),
+        typeof content === 'string' || Buffer.isBuffer(content) ? content : JSON.stringify(content),
+      )
       return name
     },
     remove: () => rmSync(directory, { recursive: true, force: true }),

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { WaiterError } from '@waiter/base'
+import { decodePem, WaiterError } from '@waiter/base'
 
 /**
  * Reads the `ca-file` of a section of the configuration, if it names one.
@@ -11,7 +11,7 @@ export function readCaFile(
   { 'ca-file': path }: { 'ca-file'?: string | undefined },
 ): string | undefined {
   try {
-    return path && readFileSync(path, 'utf8')
+    return path && decodePem(readFileSync(path))
   } catch (cause) {
     throw new WaiterError(`${section}.ca-file cannot be read: ${(cause as Error).message}.`, {
       code: 'WTR_CONFIG',

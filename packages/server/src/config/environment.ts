@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs'
-import { WaiterError } from '@waiter/base'
+import { decodeText, WaiterError } from '@waiter/base'
 import { parse } from 'yaml'
 import { SETTINGS_SHAPE, type SettingShape, shapeOfKey } from './settings-shape.ts'
 
@@ -15,7 +15,7 @@ const OF_INSTANCES = new Set(
   ),
 )
 /** What the `waiter` command reads. */
-const OF_COMMAND_LINE = new Set(['ADMIN', 'SSH', 'URL'])
+const OF_COMMAND_LINE = new Set(['ADMIN', 'FORCE_CLI_TTY', 'SITE_CONFIG', 'SSH', 'URL'])
 /** What Kubernetes puts into every container for services that are called `waiter` or `waiter-…`. */
 const OF_KUBERNETES = /(?:^|_)(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/
 const KUBERNETES_VALUE = /^(?:tcp|udp|sctp):\/\//
@@ -86,7 +86,12 @@ function readOverride(variable: string, text: string): Override {
   const inFile = variable.endsWith(FILE_SUFFIX) ? findKey(variable.slice(0, -FILE_SUFFIX.length)) : undefined
   if (inFile === undefined)
     throw problem(variable, 'no such key: misspelt, or not supported (docs/configuration.md lists them all)')
-  return { variable, path: inFile.path, value: toValue(variable, inFile.shape, readValueFile(variable, text)) }
+  const content = readValueFile(
+    variable,
+    text,
+    inFile.path[0] === 'password-store-config' ? decodeKeyMaterial : decodeText,
+  )
+  return { variable, path: inFile.path, value: toValue(variable, inFile.shape, content) }
 }
 
 function findKey(variable: string): { path: readonly string[]; shape: SettingShape } | undefined {
@@ -116,10 +121,18 @@ function toValue(variable: string, shape: SettingShape, text: string): unknown {
   }
 }
 
-function readValueFile(variable: string, file: string): string {
+/**
+ * The cluster derives its keys from these passwords, so every release must read the same text from the same bytes, even
+ * from random ones. Only UTF-16 is decoded: its mark (FF FE or FE FF) never began a valid list.
+ */
+function decodeKeyMaterial(bytes: Buffer): string {
+  return (bytes[0] ?? 0) >= 0xfe ? decodeText(bytes) : bytes.toString('utf8').replace(/^\uFEFF/, '')
+}
+
+function readValueFile(variable: string, file: string, decode: (bytes: Buffer) => string): string {
   try {
     if (statSync(file).size > VALUE_FILE_BYTES_MAX) throw new Error(`larger than ${VALUE_FILE_BYTES_MAX} bytes`)
-    return readFileSync(file, 'utf8').replace(/\r?\n$/, '')
+    return decode(readFileSync(file)).replace(/\r?\n$/, '')
   } catch (error) {
     throw problem(variable, `cannot read ${file}: ${(error as Error).message}`)
   }

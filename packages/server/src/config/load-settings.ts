@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { nearestWord, WaiterError } from '@waiter/base'
+import { decodeText, nearestWord, WaiterError } from '@waiter/base'
 import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml'
 import type { z } from 'zod'
 import { applyOverrides, nameOfOverride, type Override, readOverrides } from './environment.ts'
@@ -134,9 +134,9 @@ function withoutEmptySections(value: unknown, shape: SettingShape): unknown {
 
 function readConfig(file: string): string {
   try {
-    const text = readFileSync(file, 'utf8')
-    if (text.length > CONFIG_BYTES_MAX) throw new Error(`larger than ${CONFIG_BYTES_MAX} bytes`)
-    return text
+    const bytes = readFileSync(file)
+    if (bytes.length > CONFIG_BYTES_MAX) throw new Error(`larger than ${CONFIG_BYTES_MAX} bytes`)
+    return decodeText(bytes)
   } catch (error) {
     throw new WaiterError(`cannot read the configuration ${file}: ${(error as Error).message}`, {
       code: 'WTR_CONFIG',

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { WaiterError } from '@waiter/base'
+import { decodeText, WaiterError } from '@waiter/base'
 import { type HostIdentity, openHost, writeDurably } from '@waiter/cluster/host'
 import { lockDirectory } from './directory-lock.ts'
 
@@ -141,7 +141,7 @@ const SECRET = /^[0-9a-f]{64}$/
 function readGivenSecret(file: string): string {
   let text: string
   try {
-    text = readFileSync(file, 'utf8').trim()
+    text = decodeText(readFileSync(file)).trim()
   } catch (error) {
     throw new WaiterError(`--secret-file ${file}: ${(error as Error).message}`, { code: 'WTR_USAGE', cause: error })
   }

@@ -1,7 +1,9 @@
+import { readFileSync } from 'node:fs'
 import type { ClientRequest } from 'node:http'
 import type { RequestOptions } from 'node:https'
+import { dirname } from 'node:path'
 import type { KubeConfig } from '@kubernetes/client-node'
-import { WaiterError } from '@waiter/base'
+import { decodeText, WaiterError } from '@waiter/base'
 import { systemTimers, waitAtMost } from '../../timers.ts'
 import { loadKubeConfig } from './load-kubeconfig.ts'
 
@@ -37,6 +39,8 @@ export interface Connection {
  */
 export async function openConnection(settings: ConnectionSettings): Promise<Connection> {
   const config = new (await loadKubeConfig())()
+  // `loadFromDefault` calls this method, too.
+  config.loadFromFile = file => loadFile(config, file)
   try {
     if (settings.kubeconfig === undefined) config.loadFromDefault()
     else config.loadFromFile(settings.kubeconfig)
@@ -55,6 +59,16 @@ export async function openConnection(settings: ConnectionSettings): Promise<Conn
   const namespace = config.getContextObject(config.getCurrentContext())?.namespace ?? 'default'
   const isProxied = cluster.proxyUrl !== undefined
   return { url: new URL(cluster.server), namespace, ...createTransport(config, cluster.server, isProxied) }
+}
+
+/** The library's own method would take any bytes for UTF-8. */
+function loadFile(config: KubeConfig, file: string): void {
+  try {
+    config.loadFromString(decodeText(readFileSync(file)))
+  } catch (cause) {
+    throw new Error(`${file}: ${(cause as Error).message}`, { cause })
+  }
+  config.makePathsAbsolute(dirname(file))
 }
 
 /** Without any configuration the library would try a port of this machine. */
