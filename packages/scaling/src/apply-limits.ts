@@ -46,14 +46,29 @@ export interface ApplyLimitsInput {
  * A start that was asked for and has not happened yet counts against the quantum, and does not block further starts.
  */
 export function applyLimits(input: ApplyLimitsInput): ScaleAction {
-  const { amount, scaleTo, reason } = input.decision
+  const { amount, scaleTo } = input.decision
   if (amount > 0) return limitScaleUp(input)
-  if (amount === 0) return { kind: 'none', reason }
+  if (amount === 0) return new NoAction(input.decision)
+  const { reason } = input.decision
   const surplus = input.scheduled - scaleTo
   if (surplus <= 0) return { kind: 'lower-request', to: scaleTo, reason }
   const allowed = Math.max(1, Math.ceil(input.idle * input.limits.killsPerDecisionIdleShareMax))
   const count = Math.min(-amount, surplus, allowed)
   return { kind: 'kill', count, reason: count < -amount ? `${reason} Stopping ${count} first.` : reason }
+}
+
+/** Most decisions change nothing, and nobody reads their reason. */
+class NoAction {
+  readonly kind = 'none'
+  readonly #decision: ScaleDecision
+
+  constructor(decision: ScaleDecision) {
+    this.#decision = decision
+  }
+
+  get reason(): string {
+    return this.#decision.reason
+  }
 }
 
 function limitScaleUp(input: ApplyLimitsInput): ScaleAction {

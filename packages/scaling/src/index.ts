@@ -5,7 +5,7 @@
  * The leader calls them in this order:
  *
  * 1. `decideExpired` says which instances are to be replaced;
- * 2. a `ScalingPolicy` (`waiterPolicy` is `decideScale`) says how many should be requested;
+ * 2. one of the `POLICIES` says how many should be requested;
  * 3. `applyLimits` says which step towards that may be taken now;
  * 4. `chooseVictims` names the instances to stop, which the leader then takes away from all routers *before* it stops
  *    them (`SlotLedger.isReleased` in `@waiter/slots`).
@@ -42,7 +42,6 @@ export {
   type GarbageVerdict,
   type ServiceUsage,
 } from './decide-garbage.ts'
-export { decideScale, EXPIRED_UNHEALTHY_MAX, waiterPolicy } from './decide-scale.ts'
 export {
   DEFAULT_DEPLOYMENT_ERROR,
   type DecideDeploymentErrorInput,
@@ -57,8 +56,14 @@ export { explainStart, type StartCause } from './explain-start.ts'
 export type { InstanceFacts } from './instance-facts.ts'
 export { tellingLineOf } from './last-output.ts'
 export { limitFailingStarts } from './limit-failing-starts.ts'
+export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
+export { DEFAULT_KPA, kpaPolicy } from './policies/kpa.ts'
+export { POLICIES, type PolicyName } from './policies/policies.ts'
+export { EXPIRED_UNHEALTHY_MAX } from './policies/replacements.ts'
+export { decideScale, waiterPolicy } from './policies/waiter.ts'
 export { scaleSpecOf } from './scale-spec.ts'
 export type {
+  KpaSettings,
   PolicyInput,
   PolicyOutcome,
   ScaleDecision,
@@ -66,6 +71,7 @@ export type {
   ScaleSnapshot,
   ScaleSpec,
   ScalingPolicy,
+  Traffic,
 } from './scaling-policy.ts'
 export {
   type DescribeProgressInput,

@@ -1,4 +1,4 @@
-import { computeIdeal } from './decide-scale.ts'
+import { computeIdeal } from './policies/waiter.ts'
 import type { ScaleSnapshot, ScaleSpec } from './scaling-policy.ts'
 
 /**

@@ -5,6 +5,8 @@
 export interface ScalingPolicy<Memory = unknown> {
   readonly name: string
   decide(input: PolicyInput<Memory>): PolicyOutcome<Memory>
+  /** What the next leader should know: at most 40 numbers. They come back as `restored.learned`. */
+  learned?(memory: Memory): readonly number[]
 }
 
 export interface PolicyInput<Memory> {
@@ -14,11 +16,28 @@ export interface PolicyInput<Memory> {
   readonly memory: Memory | undefined
   /** Since the previous decision, fractions count; undefined the first time. */
   readonly elapsedSeconds: number | undefined
+  /** If it is unknown, the policy estimates it from the outstanding requests. */
+  readonly traffic?: Traffic | undefined
+  /** The mean start time of the instances that have become healthy since the previous decision, if any have. */
+  readonly startSeconds?: number | undefined
+  /** What a previous leader knew. It is read only if there is no memory. */
+  readonly restored?: { readonly learned: readonly number[]; readonly idleSeconds: number } | undefined
+}
+
+/** What has happened since the previous decision, summed over all routers. */
+export interface Traffic {
+  /** The integral of outstanding requests over time. */
+  readonly requestSeconds: number
+  readonly arrivals: number
+  /** Requests that have ended, in any way. */
+  readonly answers: number
 }
 
 export interface PolicyOutcome<Memory> {
   readonly decision: ScaleDecision
   readonly memory: Memory
+  /** The next decision is due after this time, or when an input changes. It may be `Infinity`. */
+  readonly nextSeconds: number
 }
 
 /** The parameters of a service that matter for scaling. */
@@ -35,6 +54,29 @@ export interface ScaleSpec {
   readonly jitterThreshold: number
   /** Share of the expired instances for which a replacement is started at a time. */
   readonly expiredInstanceRestartRate: number
+  /** `adaptive`: how many instance-seconds it is worth to save one request one second of waiting. */
+  readonly price?: number | undefined
+  /** `adaptive`: what a start costs besides its time, in instance-seconds. */
+  readonly wear?: number | undefined
+  readonly kpa?: Partial<KpaSettings> | undefined
+}
+
+/** The settings of Knative's autoscaler, named after its annotations. */
+export interface KpaSettings {
+  readonly metric: 'concurrency' | 'rps'
+  /** Per instance. 0 means the concurrency level, or 200 requests per second. */
+  readonly target: number
+  readonly targetUtilizationPercentage: number
+  readonly windowSecs: number
+  readonly panicWindowPercentage: number
+  readonly panicThresholdPercentage: number
+  readonly maxScaleUpRate: number
+  readonly maxScaleDownRate: number
+  readonly scaleDownDelaySecs: number
+  readonly scaleToZeroRetentionSecs: number
+  readonly initialScale: number
+  readonly activationScale: number
+  readonly aggregation: 'linear' | 'weighted-exponential'
 }
 
 /** What is the case now, summed over all routers and reported by the scheduler. */
@@ -62,6 +104,6 @@ export interface ScaleDecision {
   /** `scaleTo` minus the instances requested now. */
   readonly amount: number
   readonly label: ScaleLabel
-  /** A sentence with the numbers that led here, for people. */
+  /** A sentence with the numbers that led here. It is rendered when it is read, so `{ ...decision }` omits it. */
   readonly reason: string
 }

@@ -206,7 +206,7 @@ export class ServiceReviewer {
       elapsedSeconds: (nowMs - last.atMs) / MS_PER_SECOND,
     })
     service.memory = memory
-    service.lastDecision = { ...decision, atMs: nowMs }
+    service.lastDecision = { ...decision, reason: decision.reason, atMs: nowMs }
     // Candidates are only computed for a scale-down.
     const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
     const action = applyLimits({

@@ -1,26 +1,32 @@
-import type {
-  PolicyInput,
-  ScaleDecision,
-  ScaleLabel,
-  ScaleSnapshot,
-  ScaleSpec,
-  ScalingPolicy,
-} from './scaling-policy.ts'
+import type { PolicyInput, ScaleDecision, ScaleSnapshot, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
+import { Decision, describeAmount } from './decision.ts'
+import { computeReplacements } from './replacements.ts'
 
-/** More unhealthy expired instances than this do not speed up their replacement. */
-export const EXPIRED_UNHEALTHY_MAX = 2
 /** A target this little above a whole number does not ask for another instance. */
 const TARGET_TOLERANCE = 0.01
 /** Products of fractions may miss a whole number by this much: 100 * 1.1 is more than 110. */
 const ARITHMETIC_NOISE = 1e-9
+/** A target that moves slower than this, in instances per second, has arrived. */
+const TARGET_STILLNESS_PER_SECOND = 1e-6
+/** The next decision is due when the target will have moved about this far, within the following bounds. */
+const TARGET_STEP = 0.05
+const NEXT_SECONDS_MIN = 1
+const NEXT_SECONDS_MAX = 5
 
 /** Waiter's own policy: an exponential average of the instances that outstanding requests call for. */
 export const waiterPolicy: ScalingPolicy<number> = {
   name: 'waiter',
   decide(input: PolicyInput<number>) {
     const decision = decideScale(input.spec, input.snapshot, input.memory, input.elapsedSeconds)
-    return { decision, memory: decision.target }
+    return { decision, memory: decision.target, nextSeconds: computeNextSeconds(input, decision.target) }
   },
+}
+
+function computeNextSeconds({ memory, snapshot, elapsedSeconds }: PolicyInput<number>, target: number): number {
+  if (elapsedSeconds === undefined || elapsedSeconds <= 0) return NEXT_SECONDS_MIN
+  const movedPerSecond = Math.abs(target - (memory ?? snapshot.scheduled)) / elapsedSeconds
+  if (movedPerSecond < TARGET_STILLNESS_PER_SECOND) return Number.POSITIVE_INFINITY
+  return Math.max(NEXT_SECONDS_MIN, Math.min(NEXT_SECONDS_MAX, TARGET_STEP / movedPerSecond))
 }
 
 /**
@@ -53,14 +59,7 @@ export function decideScale(
   const target = computeTarget(spec, ideal, previous, Math.max(0, elapsedSeconds))
   const wanted = snapshot.requested + computeAmount(spec, snapshot, ideal, target)
   const scaleTo = Math.max(spec.minInstances, wanted + computeReplacements(spec, snapshot, wanted))
-  const amount = scaleTo - snapshot.requested
-  return {
-    target,
-    scaleTo,
-    amount,
-    label: labelOf(amount),
-    reason: explain({ spec, snapshot, ideal, previous, target, amount }),
-  }
+  return new Decision(target, scaleTo, snapshot.requested, { spec, snapshot, ideal, previous }, explain)
 }
 
 /** Instances that could serve everything outstanding at once. */
@@ -88,14 +87,6 @@ function computeAmount(spec: ScaleSpec, snapshot: ScaleSnapshot, ideal: number, 
   return Math.ceil(delta - TARGET_TOLERANCE) + 0
 }
 
-/** Instances to start so that expired ones can be stopped later; less those that run beyond the wish already. */
-function computeReplacements(spec: ScaleSpec, snapshot: ScaleSnapshot, wanted: number): number {
-  const expired = snapshot.expiredHealthy + Math.min(snapshot.expiredUnhealthy, EXPIRED_UNHEALTHY_MAX)
-  const isShrinkingAtRest = wanted < snapshot.requested && snapshot.requested === snapshot.healthy
-  if (expired === 0 || isShrinkingAtRest) return 0
-  return Math.ceil(expired * spec.expiredInstanceRestartRate) - Math.max(0, snapshot.healthy - wanted)
-}
-
 function decideNothing(snapshot: ScaleSnapshot, target: number): ScaleDecision {
   return {
     target,
@@ -106,26 +97,19 @@ function decideNothing(snapshot: ScaleSnapshot, target: number): ScaleDecision {
   }
 }
 
-function labelOf(amount: number): ScaleLabel {
-  if (amount === 0) return 'stable'
-  return amount > 0 ? 'scale-up' : 'scale-down'
-}
-
-function explain(facts: {
+interface Facts {
   readonly spec: ScaleSpec
   readonly snapshot: ScaleSnapshot
   readonly ideal: number
   readonly previous: number
-  readonly target: number
-  readonly amount: number
-}): string {
-  const { spec, snapshot, ideal, previous, target, amount } = facts
+}
+
+function explain({ spec, snapshot, ideal, previous }: Facts, { target, amount }: ScaleDecision): string {
   const { outstanding, requested, healthy, expiredHealthy, expiredUnhealthy } = snapshot
   const expired = expiredHealthy + expiredUnhealthy
-  const action = amount === 0 ? 'no change' : `${amount > 0 ? 'start' : 'stop'} ${Math.abs(amount)}`
   return [
     `${outstanding} outstanding at concurrency ${spec.concurrencyLevel} call for ${ideal} instances`,
     `the target moved from ${previous.toFixed(2)} to ${target.toFixed(2)} within ${spec.minInstances} to ${spec.maxInstances}`,
-    `${requested} requested, ${healthy} healthy${expired > 0 ? `, ${expired} expired` : ''}: ${action}.`,
+    `${requested} requested, ${healthy} healthy${expired > 0 ? `, ${expired} expired` : ''}: ${describeAmount(amount)}.`,
   ].join('; ')
 }

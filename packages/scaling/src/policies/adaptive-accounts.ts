@@ -1,0 +1,53 @@
+/** Each instance but the first has an account. It earns the waiting that it prevents, and pays for its running time. */
+import { clamp } from './decision.ts'
+
+/** All in instance-seconds. */
+export interface Costs {
+  /** One request waits for one second. */
+  readonly price: number
+  /** An instance is started: its start time and its wear. */
+  readonly start: number
+  /** An instance is started while a request waits for it. No account holds more than this. */
+  readonly coldStart: number
+}
+
+/** Balances in instance-seconds, from the second instance on. Empty accounts at the end are not stored. */
+export type Accounts = readonly number[]
+
+/** No service has more instances, so a flood of requests opens no more accounts. */
+export const INSTANCES_MAX = 2_000
+/** A smaller difference of balances is a rounding error. */
+export const BALANCE_TOLERANCE = 1e-6
+
+export function costsOf(price: number, wear: number, startSeconds: number): Costs {
+  const start = startSeconds + wear
+  return { price, start, coldStart: start + price * startSeconds }
+}
+
+/** Instances are numbered from 1, in the order in which requests fill them. */
+export function balanceOf(accounts: Accounts, instance: number): number {
+  return instance >= 2 && instance - 2 < accounts.length ? accounts[instance - 2]! : 0
+}
+
+/** What an account gains per second while `load` requests are outstanding. */
+export function incomeOf(instance: number, load: number, slots: number, costs: Costs): number {
+  return costs.price * clamp(0, slots, load - (instance - 1) * slots) - 1
+}
+
+/** Books `seconds` at a constant load. Instances that do not run earn what they would have earned. */
+export function settle(accounts: Accounts, load: number, seconds: number, slots: number, costs: Costs): number[] {
+  const last = clamp(accounts.length + 1, INSTANCES_MAX, Math.ceil(load / slots))
+  const next = accounts.slice()
+  for (let instance = 2; instance <= last; instance++) {
+    const balance = balanceOf(accounts, instance) + seconds * incomeOf(instance, load, slots, costs)
+    next[instance - 2] = balance < BALANCE_TOLERANCE ? 0 : Math.min(costs.coldStart, balance)
+  }
+  while (next.length > 0 && next[next.length - 1] === 0) next.pop()
+  return next
+}
+
+/** Raises a balance to at least `balance`. */
+export function topUp(accounts: number[], instance: number, balance: number): void {
+  while (accounts.length < instance - 1) accounts.push(0)
+  accounts[instance - 2] = Math.max(accounts[instance - 2]!, balance)
+}

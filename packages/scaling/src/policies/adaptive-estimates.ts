@@ -1,0 +1,90 @@
+/** What the adaptive policy learns about a service: its start time, its service time, its load and its pauses. */
+import type { PolicyInput, Traffic } from '../scaling-policy.ts'
+import { PAUSE_BINS, type Pauses, recordPause } from './adaptive-pauses.ts'
+
+export interface Estimates {
+  /** A moving average; 0 until a start has been measured. */
+  readonly startSeconds: number
+  /** The time that recent requests have spent on instances, unfinished ones included. */
+  readonly busySeconds: number
+  readonly answers: number
+  /** How many requests would be in flight if none had waited. */
+  readonly offered: number
+  /** The age of the current pause. */
+  readonly idleSeconds: number
+  readonly pauses: Pauses
+  /** As of the last decision. */
+  readonly outstanding: number
+  readonly healthy: number
+}
+
+const ASSUMED_START_SECONDS = 2
+const START_SECONDS_MIN = 0.001
+const NEW_START_WEIGHT = 0.2
+/** The service time is the average of about this many answers. */
+const ANSWERS_MAX = 100
+/** An arrival causes a decision within this time, so the arrivals since the last decision are no older. */
+const ARRIVAL_SECONDS = 0.1
+
+export function startSecondsOf(estimates: Estimates): number {
+  return estimates.startSeconds || ASSUMED_START_SECONDS
+}
+
+/** One imagined answer stands in for missing data. Services that start slowly tend to answer slowly. */
+export function serviceSecondsOf(estimates: Estimates): number {
+  return (estimates.busySeconds + Math.sqrt(Math.max(1, startSecondsOf(estimates)))) / (estimates.answers + 1)
+}
+
+export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: Traffic, seconds: number): Estimates {
+  const { outstanding, healthy } = input.snapshot
+  const busySeconds = Math.min(traffic.requestSeconds, before.healthy * input.spec.concurrencyLevel * seconds)
+  // Requests that end without an instance have given up. They say nothing about the service time.
+  const answers = before.answers + (before.healthy + healthy > 0 ? traffic.answers : 0)
+  const kept = Math.min(1, ANSWERS_MAX / answers)
+  const serviceSeconds = serviceSecondsOf(before)
+  const arrivalAge = Math.min(seconds, ARRIVAL_SECONDS) / serviceSeconds
+  const stillRunning = arrivalAge > 0 ? -Math.expm1(-arrivalAge) / arrivalAge : 1
+  const idleSeconds = before.outstanding === 0 ? before.idleSeconds + seconds : 0
+  const isUsed = outstanding > 0 || traffic.arrivals > 0
+  return {
+    startSeconds: averageStart(before.startSeconds, input.startSeconds),
+    busySeconds: (before.busySeconds + busySeconds) * kept,
+    answers: answers * kept,
+    offered: before.offered * Math.exp(-seconds / serviceSeconds) + traffic.arrivals * stillRunning,
+    idleSeconds: isUsed ? 0 : idleSeconds,
+    pauses: isUsed && idleSeconds > 0 ? recordPause(before.pauses, idleSeconds) : before.pauses,
+    outstanding,
+    healthy,
+  }
+}
+
+function averageStart(average: number, measured: number | undefined): number {
+  if (measured === undefined) return average
+  return Math.max(START_SECONDS_MIN, average === 0 ? measured : average + NEW_START_WEIGHT * (measured - average))
+}
+
+/** Leaders store these numbers, so their order must not change. */
+export function saveEstimates({ startSeconds, busySeconds, answers, pauses }: Estimates): readonly number[] {
+  return [startSeconds, busySeconds, answers, ...pauses]
+}
+
+/** Starts without knowledge if nothing was saved, or if the numbers are damaged. */
+export function restoreEstimates({ restored, snapshot, traffic }: PolicyInput<unknown>): Estimates {
+  const learned = restored?.learned.every(isAmount) ? restored.learned : []
+  const [startSeconds = 0, busySeconds = 0, answers = 0, ...pauses] = learned
+  return {
+    startSeconds,
+    busySeconds,
+    answers,
+    // Requests that came before the first report count as new.
+    offered: traffic === undefined ? 0 : Math.max(0, snapshot.outstanding - traffic.arrivals),
+    idleSeconds: restored !== undefined && isAmount(restored.idleSeconds) ? restored.idleSeconds : 0,
+    pauses: pauses.slice(0, PAUSE_BINS),
+    outstanding: 0,
+    healthy: snapshot.healthy,
+  }
+}
+
+function isAmount(value: number): boolean {
+  return Number.isFinite(value) && value >= 0
+}

@@ -1,0 +1,85 @@
+/**
+ * A pause is a time without outstanding requests. From the lengths of past pauses, this module plans at which ages of a
+ * pause the last instance should run.
+ */
+import type { Costs } from './adaptive-accounts.ts'
+
+/** A histogram of past pauses, in which old ones fade. Empty bins at its end are not stored. */
+export type Pauses = readonly number[]
+
+/** Bin 0 ends at 1 s, and each further bin ends √2 times later. The last bin has all pauses of more than 26 hours. */
+export const PAUSE_BINS = 35
+const BIN_STARTS = Array.from({ length: PAUSE_BINS }, (_, bin) => (bin === 0 ? 0 : 2 ** ((bin - 1) / 2)))
+/** The histogram remembers about 32 pauses. */
+const FADING = 31 / 32
+/** Two imagined pauses stand in for missing data: one shorter and one longer than this share of a cold start's cost. */
+const PRIOR_SHARE = 1 / 8
+
+function binOf(seconds: number): number {
+  let bin = 0
+  while (bin + 1 < PAUSE_BINS && BIN_STARTS[bin + 1]! <= seconds) bin++
+  return bin
+}
+
+export function recordPause(pauses: Pauses, seconds: number): Pauses {
+  const own = binOf(seconds)
+  const next = pauses.slice()
+  while (next.length <= own) next.push(0)
+  for (let bin = 0; bin < next.length; bin++) next[bin]! *= FADING
+  next[own]! += 1
+  return next
+}
+
+/** The ages of a pause between which an instance should be ready. Both are `Infinity` if there are none. */
+export interface WarmPeriod {
+  readonly from: number
+  readonly to: number
+  /** The share of the remembered pauses that ended within the period; undefined if none are remembered. */
+  readonly share: number | undefined
+}
+
+/** Finds the cheapest plan for a whole pause, and returns its first warm period that is not over at `age`. */
+export function planWarmPeriod(pauses: Pauses, costs: Costs, age: number): WarmPeriod {
+  const advantages = computeAdvantages(pauses, costs)
+  const total = pauses.reduce((sum, weight) => sum + weight, 0)
+  let from: number | undefined = 0
+  let ended = 0
+  for (let bin = 0; bin < advantages.length; bin++) {
+    const start = BIN_STARTS[bin]!
+    if (from === undefined && advantages[bin]! > costs.start) {
+      from = start
+      ended = 0
+    } else if (from !== undefined && advantages[bin]! <= 0) {
+      if (start > age) return { from, to: start, share: total > 0 ? ended / total : undefined }
+      from = undefined
+    }
+    if (bin < pauses.length) ended += pauses[bin]!
+  }
+  return { from: Number.POSITIVE_INFINITY, to: Number.POSITIVE_INFINITY, share: undefined }
+}
+
+/**
+ * For each bin: how many instance-seconds a pause that reaches it is expected to save if an instance runs during the bin.
+ * An instance at the end of a bin is worth at least nothing, because it can be stopped, and at most a start.
+ */
+function computeAdvantages(pauses: Pauses, costs: Costs): readonly number[] {
+  const last = Math.min(PAUSE_BINS - 1, Math.max(pauses.length, binOf(costs.coldStart) + 1))
+  const prior = (bin: number): number => imaginedReaching(BIN_STARTS[bin]! / (PRIOR_SHARE * costs.coldStart))
+  const advantages = new Array<number>(last + 1).fill(0)
+  let reaching = prior(last) + (last < pauses.length ? pauses[last]! : 0)
+  let laterSaving = 0
+  for (let bin = last - 1; bin >= 0; bin--) {
+    const ending = (bin < pauses.length ? pauses[bin]! : 0) + prior(bin) - prior(bin + 1)
+    reaching += ending
+    const idleCost = (BIN_STARTS[bin + 1]! - BIN_STARTS[bin]!) * (reaching - ending / 2)
+    const saving = costs.coldStart * ending - idleCost + laterSaving
+    advantages[bin] = saving / reaching
+    laterSaving = Math.max(0, Math.min(costs.start * reaching, saving))
+  }
+  return advantages
+}
+
+/** How many of the imagined pauses reach an age. On their own, they keep an instance for the cost of a cold start. */
+function imaginedReaching(relativeAge: number): number {
+  return relativeAge < 1 ? 2 - relativeAge : 1 / relativeAge
+}

@@ -1,0 +1,59 @@
+import type { ScaleDecision } from '../scaling-policy.ts'
+import type { WarmPeriod } from './adaptive-pauses.ts'
+import { conclude, countOf, describeSeconds } from './decision.ts'
+
+export interface LoadFacts {
+  readonly wanted: number
+  readonly wantedBefore: number
+  readonly outstanding: number
+  readonly healthy: number
+  readonly slots: number
+  /** What the last started instance saves; if none was started, what one more would save. */
+  readonly worth: number
+  readonly startCost: number
+  /** The account of the last wanted instance. */
+  readonly balance: number
+}
+
+export function explainLoad(facts: LoadFacts, decision: ScaleDecision): string {
+  const { outstanding, healthy, slots } = facts
+  const waiting = Math.max(0, outstanding - healthy * slots)
+  const load = `${countOf(outstanding, 'request')} (${waiting} waiting) on ${countOf(healthy, 'instance')} with ${countOf(slots, 'slot')}`
+  return conclude(`${load}; ${describeAccounts(facts)}`, facts.wanted, decision)
+}
+
+function describeAccounts({ wanted, wantedBefore, outstanding, slots, worth, startCost, balance }: LoadFacts): string {
+  const comparison = `waiting worth ${worth.toFixed(1)} instance-seconds, and a start costs ${startCost.toFixed(1)}`
+  if (wanted > wantedBefore)
+    return wanted === 1 ? 'the first instance starts at once' : `instance ${wanted} saves ${comparison}`
+  if (wanted === wantedBefore - 1) return `instance ${wantedBefore} is idle and has used up its credit`
+  if (wanted < wantedBefore) return `instances ${wanted + 1} to ${wantedBefore} are idle and have used up their credit`
+  if (outstanding > wanted * slots)
+    return worth < startCost
+      ? `instance ${wanted + 1} would save ${comparison}`
+      : `${countOf(wanted, 'instance')} can work off the queue`
+  if (outstanding > (wanted - 1) * slots) return `the load needs ${countOf(wanted, 'instance')}`
+  return `instance ${wanted} is idle and has credit for ${describeSeconds(balance)}`
+}
+
+export interface PauseFacts {
+  readonly wanted: number
+  readonly idleSeconds: number
+  readonly coldStartCost: number
+  readonly warm: WarmPeriod
+}
+
+export function explainPause(facts: PauseFacts, decision: ScaleDecision): string {
+  return conclude(`Idle for ${describeSeconds(facts.idleSeconds)}; ${describePlan(facts)}`, facts.wanted, decision)
+}
+
+function describePlan({ warm: { from, to, share }, coldStartCost }: PauseFacts): string {
+  const coldStart = `a cold start costs ${Math.round(coldStartCost)} instance-seconds`
+  if (from === Number.POSITIVE_INFINITY)
+    return `${coldStart}, which is less than idling until the next request is likely to cost`
+  if (share === undefined) return `${coldStart}, so one instance stays for ${describeSeconds(to)}`
+  const ended = `${Math.round(share * 100)} % of recent pauses ended`
+  return from === 0
+    ? `${coldStart} and ${ended} within ${describeSeconds(to)}, so one instance stays that long`
+    : `${ended} after ${describeSeconds(from)} to ${describeSeconds(to)}, so one instance runs during that time`
+}

@@ -1,0 +1,144 @@
+/**
+ * Weighs waiting against running time (rules A1 to A12). The next instance starts when its account has earned the cost of a
+ * start, and the last one stops when its account is empty. Past pauses decide when a single idle instance runs.
+ */
+import type { PolicyInput, PolicyOutcome, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
+import {
+  type Accounts,
+  BALANCE_TOLERANCE,
+  balanceOf,
+  type Costs,
+  costsOf,
+  INSTANCES_MAX,
+  incomeOf,
+  settle,
+  topUp,
+} from './adaptive-accounts.ts'
+import {
+  type Estimates,
+  learn,
+  restoreEstimates,
+  saveEstimates,
+  serviceSecondsOf,
+  startSecondsOf,
+} from './adaptive-estimates.ts'
+import { planWarmPeriod } from './adaptive-pauses.ts'
+import { explainLoad, explainPause } from './adaptive-reasons.ts'
+import { decideWithinBounds } from './decision.ts'
+import { trafficOf } from './traffic.ts'
+
+export const DEFAULT_PRICE = 15
+export const DEFAULT_WEAR = 10
+/** While requests wait, the estimate of the service time changes even if nothing else does. */
+const QUEUE_REVIEW_SECONDS = 1
+/** A decision that is this early counts as on time. */
+const TIME_TOLERANCE = 1e-6
+
+export interface AdaptiveMemory {
+  /** The last answer, before the service's bounds were applied. */
+  readonly wanted: number
+  readonly accounts: Accounts
+  readonly estimates: Estimates
+}
+
+type Input = PolicyInput<AdaptiveMemory>
+type Outcome = PolicyOutcome<AdaptiveMemory>
+
+export const adaptivePolicy: ScalingPolicy<AdaptiveMemory> = {
+  name: 'adaptive',
+  decide(input: Input) {
+    const before = input.memory ?? firstMemory(input)
+    const seconds = input.memory === undefined ? 0 : Math.max(0, input.elapsedSeconds ?? 0)
+    const traffic = trafficOf(input, before.estimates.outstanding, seconds)
+    const estimates = learn(before.estimates, input, traffic, seconds)
+    const costs = costsFor(input.spec, estimates)
+    const load = seconds > 0 ? traffic.requestSeconds / seconds : 0
+    const accounts = settle(before.accounts, load, seconds, input.spec.concurrencyLevel, costs)
+    const isPause = input.snapshot.outstanding === 0 && (before.wanted <= 1 || accounts.length === 0)
+    return (isPause ? decidePause : decideLoad)(input, before.wanted, accounts, estimates, costs)
+  },
+  learned: (memory: AdaptiveMemory) => saveEstimates(memory.estimates),
+}
+
+function costsFor(spec: ScaleSpec, estimates: Estimates): Costs {
+  return costsOf(spec.price ?? DEFAULT_PRICE, spec.wear ?? DEFAULT_WEAR, startSecondsOf(estimates))
+}
+
+/** A new leader does not know what the running instances have earned, so it gives them full accounts. */
+function firstMemory(input: Input): AdaptiveMemory {
+  const estimates = restoreEstimates(input)
+  const wanted = Math.min(INSTANCES_MAX, input.snapshot.requested)
+  const { coldStart } = costsFor(input.spec, estimates)
+  return { wanted, accounts: Array.from({ length: Math.max(0, wanted - 1) }, () => coldStart), estimates }
+}
+
+function decideLoad(
+  { spec, snapshot }: Input,
+  wantedBefore: number,
+  accounts: number[],
+  estimates: Estimates,
+  costs: Costs,
+): Outcome {
+  const { outstanding, healthy } = snapshot
+  const slots = spec.concurrencyLevel
+  const needed = Math.max(1, Math.ceil(outstanding / slots))
+  const most = computeMost(estimates, slots)
+  let wanted = Math.max(1, wantedBefore)
+  let worth = balanceOf(accounts, wanted + 1)
+  while (wanted < most) {
+    const next = balanceOf(accounts, wanted + 1) + costs.price * foreseeWaiting(estimates, wanted * slots)
+    if (next < costs.start - BALANCE_TOLERANCE) break
+    worth = next
+    wanted += 1
+    topUp(accounts, wanted, costs.start)
+  }
+  while (wanted > needed && balanceOf(accounts, wanted) === 0) wanted -= 1
+
+  const balance = balanceOf(accounts, wanted)
+  let nextSeconds = Number.POSITIVE_INFINITY
+  if (wanted > needed || outstanding === 0) nextSeconds = balance
+  else if (wanted < needed) {
+    const income = incomeOf(wanted + 1, outstanding, slots, costs)
+    const missing = costs.start - balanceOf(accounts, wanted + 1)
+    nextSeconds = Math.min(QUEUE_REVIEW_SECONDS, wanted < most && income > 0 ? missing / income : nextSeconds)
+  }
+  const facts = { wanted, wantedBefore, outstanding, healthy, slots, worth, startCost: costs.start, balance }
+  return {
+    decision: decideWithinBounds(spec, snapshot, facts, explainLoad),
+    memory: { wanted, accounts, estimates },
+    nextSeconds,
+  }
+}
+
+/** A queue counts only as far as it has arrived lately. Otherwise a slow start would order an instance for each request. */
+function computeMost({ outstanding, healthy, offered }: Estimates, slots: number): number {
+  return Math.min(INSTANCES_MAX, Math.ceil(Math.min(outstanding, healthy * slots + Math.max(1, offered)) / slots))
+}
+
+/** The seconds that the queued requests will still wait in all after a start time, if they have `capacity` slots. */
+function foreseeWaiting(estimates: Estimates, capacity: number): number {
+  const answersPerSecond = capacity / serviceSecondsOf(estimates)
+  const late = Math.max(0, (estimates.outstanding - capacity) / answersPerSecond - startSecondsOf(estimates))
+  return (late * late * answersPerSecond) / 2
+}
+
+function decidePause(
+  { spec, snapshot }: Input,
+  wantedBefore: number,
+  accounts: Accounts,
+  estimates: Estimates,
+  costs: Costs,
+): Outcome {
+  const { idleSeconds } = estimates
+  const age = idleSeconds + TIME_TOLERANCE
+  const warm = planWarmPeriod(estimates.pauses, costs, age)
+  const startAge = warm.from - startSecondsOf(estimates)
+  // A running instance is not stopped for a gap that costs less than starting it again.
+  const wanted = age >= startAge - (wantedBefore > 0 ? costs.start : 0) ? 1 : 0
+  const facts = { wanted, idleSeconds, coldStartCost: costs.coldStart, warm }
+  return {
+    decision: decideWithinBounds(spec, snapshot, facts, explainPause),
+    memory: { wanted, accounts, estimates },
+    nextSeconds: spec.minInstances > 0 ? Number.POSITIVE_INFINITY : (wanted > 0 ? warm.to : startAge) - idleSeconds,
+  }
+}

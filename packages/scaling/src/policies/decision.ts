@@ -1,0 +1,69 @@
+import type { ScaleDecision, ScaleLabel, ScaleSnapshot, ScaleSpec } from '../scaling-policy.ts'
+import { computeReplacements } from './replacements.ts'
+
+type Explain<Facts> = (facts: Facts, decision: ScaleDecision) => string
+
+/** A decision that keeps its numbers, and renders its reason only when somebody reads it. */
+export class Decision<Facts> implements ScaleDecision {
+  readonly target: number
+  readonly scaleTo: number
+  readonly amount: number
+  readonly label: ScaleLabel
+  readonly #facts: Facts
+  readonly #explain: Explain<Facts>
+
+  constructor(target: number, scaleTo: number, requested: number, facts: Facts, explain: Explain<Facts>) {
+    this.target = target
+    this.scaleTo = scaleTo
+    this.amount = scaleTo - requested
+    this.label = labelOf(this.amount)
+    this.#facts = facts
+    this.#explain = explain
+  }
+
+  get reason(): string {
+    return this.#explain(this.#facts, this)
+  }
+}
+
+function labelOf(amount: number): ScaleLabel {
+  if (amount === 0) return 'stable'
+  return amount > 0 ? 'scale-up' : 'scale-down'
+}
+
+/** Applies the service's bounds to the wanted number, and adds replacements for expired instances. */
+export function decideWithinBounds<Facts extends { readonly wanted: number }>(
+  spec: ScaleSpec,
+  snapshot: ScaleSnapshot,
+  facts: Facts,
+  explain: Explain<Facts>,
+): ScaleDecision {
+  const target = clamp(spec.minInstances, spec.maxInstances, facts.wanted)
+  const replacements = target === 0 ? 0 : Math.max(0, computeReplacements(spec, snapshot, target))
+  return new Decision(target, target + replacements, snapshot.requested, facts, explain)
+}
+
+/** Ends the reason of `decideWithinBounds`: what has changed the wanted number, and what happens now. */
+export function conclude(why: string, wanted: number, { target, scaleTo, amount }: ScaleDecision): string {
+  const bound = target === wanted ? '' : `; the ${target > wanted ? 'minimum' : 'maximum'} is ${target}`
+  const replacements = scaleTo === target ? '' : `; expired instances need ${countOf(scaleTo - target, 'replacement')}`
+  return `${why}${bound}${replacements}: ${describeAmount(amount)}.`
+}
+
+export function describeAmount(amount: number): string {
+  return amount === 0 ? 'no change' : `${amount > 0 ? 'start' : 'stop'} ${Math.abs(amount)}`
+}
+
+export function countOf(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+export function describeSeconds(seconds: number): string {
+  if (seconds < 10) return `${Number(seconds.toFixed(seconds < 1 ? 2 : 1))} s`
+  if (seconds < 180) return `${Math.round(seconds)} s`
+  return seconds < 10_800 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`
+}
+
+export function clamp(min: number, max: number, value: number): number {
+  return Math.max(min, Math.min(max, value))
+}

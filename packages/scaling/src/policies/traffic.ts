@@ -1,0 +1,8 @@
+import type { PolicyInput, Traffic } from '../scaling-policy.ts'
+
+/** The reported traffic. Without a report, it is the least traffic that explains the change of outstanding requests. */
+export function trafficOf(input: PolicyInput<unknown>, outstandingBefore: number, seconds: number): Traffic {
+  if (input.traffic !== undefined) return input.traffic
+  const change = input.snapshot.outstanding - outstandingBefore
+  return { requestSeconds: outstandingBefore * seconds, arrivals: Math.max(0, change), answers: Math.max(0, -change) }
+}

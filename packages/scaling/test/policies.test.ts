@@ -1,0 +1,258 @@
+import {
+  adaptivePolicy,
+  type KpaSettings,
+  kpaPolicy,
+  POLICIES,
+  type ScaleSpec,
+  type ScalingPolicy,
+} from '@waiter/scaling'
+import fc from 'fast-check'
+import t from 'tap'
+import { PolicyDriver } from './policy-driver.ts'
+
+const RUNS = { seed: 1, numRuns: process.env.TEST_LONG ? 5_000 : 150 }
+const hundredths = (min: number, max: number) =>
+  fc.integer({ min: min * 100, max: max * 100 }).map(value => value / 100)
+const loads = fc.oneof(fc.constant(0), fc.nat(5), fc.nat(120))
+const histories = fc.record({
+  spec: fc.record({
+    minInstances: fc.constantFrom(0, 0, 1, 3),
+    maxInstances: fc.constantFrom(3, 20, 500),
+    concurrencyLevel: fc.constantFrom(1, 4, 50),
+    price: fc.constantFrom(0.5, 5, 15, 100),
+    wear: fc.constantFrom(0, 3, 10),
+  }),
+  startSeconds: fc.constantFrom(0.05, 2, 20),
+  steps: fc.array(
+    fc.record({ seconds: fc.oneof(hundredths(0, 1), hundredths(0, 200)), load: loads, starting: fc.nat(3) }),
+    { minLength: 1, maxLength: 30, size: 'max' },
+  ),
+})
+type History = typeof histories extends fc.Arbitrary<infer Value> ? Value : never
+
+function replay<Memory>(policy: ScalingPolicy<Memory>, { spec, steps, startSeconds }: History): PolicyDriver<Memory> {
+  const driver = new PolicyDriver(policy, spec)
+  for (const { seconds, load, starting } of steps)
+    driver.step(seconds, load, {
+      ...driver.inputAfter(seconds, load, Math.max(0, driver.instances - starting)),
+      startSeconds,
+    })
+  return driver
+}
+
+/** Tests a claim about the state after any history, and any next load. */
+function always<Memory>(
+  title: string,
+  policy: ScalingPolicy<Memory>,
+  holds: (driver: PolicyDriver<Memory>, load: number, history: History) => boolean,
+): void {
+  void t.test(`${title} (${policy.name})`, async t => {
+    const property = fc.property(histories, loads, (history, load) => holds(replay(policy, history), load, history))
+    t.doesNotThrow(() => fc.assert(property, RUNS))
+  })
+}
+
+const coldStartOf = ({ spec, startSeconds }: History) => startSeconds * (1 + spec.price) + spec.wear
+
+for (const policy of [POLICIES.adaptive, POLICIES.kpa]) {
+  always('P1 the answer is within the bounds, and a request gets an instance', policy, (driver, load, { spec }) => {
+    const { decision, nextSeconds } = driver.step(0.1, load)
+    const fewest = Math.max(spec.minInstances, Math.min(1, load))
+    return (
+      Number.isInteger(decision.scaleTo) &&
+      decision.scaleTo >= fewest &&
+      decision.scaleTo <= spec.maxInstances &&
+      nextSeconds >= 0
+    )
+  })
+  always('P2 equal input gives an equal outcome, and is not changed', policy, (driver, load) => {
+    const input = driver.inputAfter(3, load)
+    const texts = () => JSON.stringify(input) + JSON.stringify(policy.decide(input))
+    const first = texts()
+    return texts() === first
+  })
+  always('P3 the reason is one sentence with numbers and the action', policy, driver =>
+    [...driver.changes, driver.last!.decision].every(
+      ({ reason }) =>
+        /\d.*: (no change|start \d+|stop \d+)\.$/.test(reason) && !/NaN|Infinity|undefined|\. /.test(reason),
+    ),
+  )
+  always('P4 an unused service ends at its minimum and needs no more decisions', policy, (driver, _, { spec }) => {
+    driver.hold(0, 100_000)
+    return driver.instances === spec.minInstances && driver.last!.nextSeconds === Number.POSITIVE_INFINITY
+  })
+  void t.test(`P5 an expired instance is replaced before it stops (${policy.name})`, async t => {
+    const driver = new PolicyDriver(policy, { concurrencyLevel: 10 }).hold(1, 10)
+    const step = () =>
+      driver.step(1, 1, { snapshot: { ...driver.inputAfter(1, 1).snapshot, expiredHealthy: 1 } }).decision
+    t.match(step().reason, /need 1 replacement: start 1\.$/)
+    t.equal(step().amount, -1)
+  })
+}
+
+always('A1 instances that the load needs are not stopped', adaptivePolicy, (driver, load, { spec }) => {
+  const fewest = Math.min(driver.instances, Math.ceil(load / spec.concurrencyLevel))
+  return driver.step(500, load).decision.scaleTo >= fewest
+})
+
+always('A2 more outstanding requests never lead to fewer instances', adaptivePolicy, (driver, load) => {
+  const answers = [0, 1, 7, 100].map(
+    more => adaptivePolicy.decide(driver.inputAfter(0.5, load + more)).decision.scaleTo,
+  )
+  return answers.every((answer, index) => answer >= (answers[index - 1] ?? 0))
+})
+
+always(
+  'A3 balances are bounded, and idle instances are gone when they are spent',
+  adaptivePolicy,
+  (driver, _, history) => {
+    const most = coldStartOf(history) + 0.01
+    const isBounded = driver.last!.memory.accounts.every(balance => balance >= 0 && balance <= most)
+    const from = driver.now
+    driver.hold(0, 2 * most)
+    const fewest = Math.max(1, history.spec.minInstances)
+    const gone = driver.changes[driver.changes.findLastIndex(({ to }) => to > fewest) + 1]
+    return (
+      isBounded &&
+      driver.instances <= fewest &&
+      (driver.changes.every(({ to }) => to <= fewest) || gone!.at <= from + most)
+    )
+  },
+)
+
+always('A4 two half steps book the same as one step', adaptivePolicy, (driver, load, { spec }) => {
+  const served = Math.min(
+    load,
+    driver.last!.memory.wanted * spec.concurrencyLevel,
+    driver.instances * spec.concurrencyLevel,
+  )
+  driver.step(0, served)
+  const whole = adaptivePolicy.decide(driver.inputAfter(1, served)).memory.accounts
+  driver.step(0.5, served)
+  const halves = driver.step(0.5, served).memory.accounts
+  return whole.length === halves.length && whole.every((balance, index) => Math.abs(balance - halves[index]!) < 1e-6)
+})
+
+always('A4 under constant load the answer stops changing', adaptivePolicy, (driver, load, history) => {
+  const { length } = driver.hold(load + 1, coldStartOf(history) + 600).changes
+  return driver.hold(load + 1, 100, 7).changes.length === length
+})
+
+function afterOneRequest(startSeconds: number) {
+  const driver = new PolicyDriver(adaptivePolicy)
+  driver.step(0, 1, { startSeconds })
+  return driver
+}
+
+void t.test('A5 without data, the last instance stays about as long as a cold start costs', async t => {
+  const property = fc.property(fc.oneof(hundredths(0.01, 3), hundredths(3, 300)), startSeconds => {
+    const share = afterOneRequest(startSeconds).hold(0, 10_000).changes[1]!.at / (16 * startSeconds + 10)
+    return share >= 0.8 && share <= 1.2
+  })
+  t.doesNotThrow(() => fc.assert(property, RUNS))
+})
+
+function afterEqualPauses(startSeconds: number, pause: number) {
+  const driver = afterOneRequest(startSeconds)
+  for (let round = 0; round < 100; round++) driver.hold(0, pause).hold(1, 1)
+  driver.changes.length = 0
+  driver.now = 0
+  return driver
+}
+
+void t.test('A6 no instance idles through recurring long pauses', async t => {
+  const property = fc.property(hundredths(0.05, 30), hundredths(1.25, 50), (startSeconds, factor) => {
+    const pause = factor * (16 * startSeconds + 10)
+    return afterEqualPauses(startSeconds, pause).hold(0, pause).changes[0]?.to === 0
+  })
+  t.doesNotThrow(() => fc.assert(property, { ...RUNS, numRuns: Math.floor(RUNS.numRuns / 5) }))
+})
+
+void t.test('A6 an instance is ready before a recurring pause ends', async t => {
+  const { changes } = afterEqualPauses(20, 600).hold(0, 600)
+  t.same(
+    changes.map(({ to }) => to),
+    [0, 1],
+  )
+  t.ok(changes[1]!.at > 400 && changes[1]!.at <= 580)
+  t.match(changes[1]!.reason, /^Idle for 8 min; 100 % of recent pauses ended after 9 min to 12 min, .*: start 1\.$/)
+})
+
+always('A7 the memory is bounded whatever the traffic', adaptivePolicy, driver => {
+  driver.step(1, 0)
+  driver.step(1e7, 1e6)
+  const { memory } = driver.step(10, 1e6)
+  return memory.accounts.length < 2_000 && adaptivePolicy.learned!(memory).length <= 40
+})
+
+void t.test('A8 a new leader continues the plan, and keeps running instances for a while', async t => {
+  const old = afterEqualPauses(20, 600)
+  const next = new PolicyDriver(adaptivePolicy)
+  next.step(0, 0, { restored: { learned: adaptivePolicy.learned!(old.last!.memory), idleSeconds: 300 } })
+  t.equal(next.hold(0, 300).changes[0]!.at + 300, old.hold(0, 600).changes[1]!.at)
+
+  const busy = new PolicyDriver(adaptivePolicy)
+  busy.instances = 5
+  busy.step(0, 1, { restored: { learned: [Number.NaN, -1], idleSeconds: -5 } })
+  t.match(busy.hold(1, 100).changes, [{ at: 42, to: 1 }], 'damaged numbers are ignored')
+})
+
+void t.test('A9 an instance starts when the waiting has cost as much as a start', async t => {
+  const startsAt = (spec: Partial<ScaleSpec>) =>
+    new PolicyDriver(adaptivePolicy, spec).hold(1, 0).hold(2, 5).changes[1]!
+  t.equal(startsAt({ price: 25 }).at, 12 / 24)
+  t.equal(startsAt({ price: 25, wear: 4 }).at, 6 / 24)
+  t.equal(
+    startsAt({ price: 25 }).reason,
+    '2 requests (1 waiting) on 1 instance with 1 slot; instance 2 saves waiting worth 12.0 instance-seconds, and a start costs 12.0: start 1.',
+  )
+  t.ok(afterOneRequest(2).step(0.1, 100).decision.amount > 20, 'a long queue starts instances at once')
+})
+
+const kpa = (settings: Partial<KpaSettings> = {}) =>
+  new PolicyDriver(kpaPolicy, { concurrencyLevel: 10, kpa: settings })
+const courseOf = (driver: Pick<PolicyDriver<unknown>, 'changes'>) =>
+  driver.changes.map(({ at, to }) => `${Math.round(at)}s:${to}`).join(' ')
+
+for (const [title, run, expected] of [
+  ['K1 the target is 70 % of the concurrency level', () => kpa().hold(70, 200), '0s:1 2s:10'],
+  ['K1 a lower target counts', () => kpa({ target: 5, targetUtilizationPercentage: 100 }).hold(70, 9), '0s:1 2s:14'],
+  ['K1 a higher target does not', () => kpa({ target: 50 }).hold(70, 9), '0s:1 2s:10'],
+  ['K1 rps counts arrivals', () => kpa({ metric: 'rps', target: 10 }).hold(70, 9), '0s:1 2s:5'],
+  ['K2 a small rise follows the stable window', () => kpa().hold(70, 100).hold(84, 99), '0s:1 2s:10 102s:11 132s:12'],
+  // The weights of 2, 4 and 6 seconds add up to 0.36, 0.59 and 0.74.
+  [
+    'K2 weights favour recent seconds',
+    () => kpa({ aggregation: 'weighted-exponential', panicWindowPercentage: 100 }).hold(70, 6),
+    '0s:1 2s:4 4s:6 6s:8',
+  ],
+  ['K3 a large rise follows the panic window', () => kpa().hold(7, 100).hold(70, 20), '0s:1 102s:4 104s:7 106s:10'],
+  ['K3 panic holds its peak for a window', () => kpa().hold(70, 2).hold(0, 62), '0s:1 2s:10 64s:5'],
+  ['K4 a tick at most halves the instances', () => kpa().hold(70, 2).hold(0, 99), '0s:1 2s:10 64s:5 66s:2 68s:1 70s:0'],
+  ['K4 the scale-up rate limits growth', () => kpa({ maxScaleUpRate: 3 }).hold(70, 9), '0s:1 2s:3 4s:9 6s:10'],
+  ['K5 the delay keeps the maximum', () => kpa({ scaleDownDelaySecs: 30 }).hold(70, 2).hold(0, 99), '0s:1 2s:10 92s:5'],
+  ['K6 the last instance stops when the window is empty', () => kpa().hold(1, 10).hold(0, 200), '0s:1 70s:0'],
+  ['K6 retention keeps it longer', () => kpa({ scaleToZeroRetentionSecs: 30 }).hold(1, 10).hold(0, 200), '0s:1 100s:0'],
+  [
+    'K6 the window starts again after zero',
+    () => kpa({ panicThresholdPercentage: 1_000 }).hold(1, 10).hold(0, 91).hold(21, 9),
+    '0s:1 70s:0 101s:1 103s:3',
+  ],
+  ['K7 the initial scale holds until it is reached', () => kpa({ initialScale: 4 }).hold(1, 9), '0s:4 2s:2 4s:1'],
+  ['K7 the activation scale holds while there is load', () => kpa({ activationScale: 3 }).hold(1, 99), '0s:1 2s:3'],
+  ['K8 a new leader starts in panic mode', () => Object.assign(kpa(), { instances: 8 }).hold(1, 62), '62s:4'],
+] as const)
+  void t.test(title, async t => {
+    t.equal(courseOf(run()), expected)
+  })
+
+always('K9 skipped ticks change nothing', kpaPolicy, (driver, load, history) => {
+  const eager = replay(kpaPolicy, history).hold(load, 0.5).hold(0, 150, 0.4)
+  const { changes } = driver.hold(load, 0.5).hold(0, 150)
+  return (
+    changes.length === eager.changes.length &&
+    changes.every(
+      ({ at, to }, index) => to === eager.changes[index]!.to && Math.abs(at - eager.changes[index]!.at) < 0.01,
+    )
+  )
+})
