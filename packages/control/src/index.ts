@@ -26,6 +26,7 @@ export type {
   InstanceSignal,
   InstancesChange,
   LeaderLink,
+  MergedOutput,
   ReferenceRow,
   RouterAnswers,
   ServiceBeliefRow,

@@ -1,5 +1,6 @@
 import type { InstanceId, Millis, ServiceId, Term } from '@waiter/base'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
+import type { OutputAnswer, OutputQuery } from './output/output.ts'
 
 /**
  * Runs instances of services somewhere: as local processes, in Kubernetes, on Mesos.
@@ -60,6 +61,8 @@ export interface Scheduler {
   logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]>
   /** Reads at most `LOG_PIECE_BYTES_MAX` bytes of a file there; fewer at its end. */
   readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece>
+  /** The output of all instances of some services, including deleted ones. Absent: `readLog` is used for known instances. */
+  readOutput?(query: OutputQuery): Promise<readonly OutputAnswer[]>
 }
 
 /**

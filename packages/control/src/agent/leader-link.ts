@@ -1,5 +1,13 @@
 import type { InstanceId, Millis, RouterId, ServiceId, Term } from '@waiter/base'
-import type { InstanceRecord, LogEntry, LogPiece, LogRange, PlatformStatus } from '@waiter/schedulers'
+import type {
+  InstanceRecord,
+  LogEntry,
+  LogPiece,
+  LogRange,
+  OutputChunk,
+  OutputQuery,
+  PlatformStatus,
+} from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { PeerChange } from '../peers/slot-exchange.ts'
 
@@ -7,6 +15,16 @@ import type { PeerChange } from '../peers/slot-exchange.ts'
 export interface SourceToken {
   readonly token: string
   readonly version: string
+}
+
+/** The output of some services, from all hosts and platforms. */
+export interface MergedOutput {
+  readonly chunks: readonly OutputChunk[]
+  /** Where the next read continues in each source. */
+  readonly positions: readonly (readonly [source: string, position: number])[]
+  /** There is more than the limits of the query allow. */
+  readonly isCut: boolean
+  readonly warnings: readonly string[]
 }
 
 /** One instance that this router may use, and how many of its slots. */
@@ -264,6 +282,7 @@ export interface LeaderLink {
   deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }>
   listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]>
   readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece>
+  readOutput(query: OutputQuery): Promise<MergedOutput>
   /** `isFound` false: no such instance runs. Resolves when it is under way, not when the instance is gone. */
   signalInstance(signal: InstanceSignal): Promise<{ readonly isFound: boolean }>
   /** Puts a question to every attached router, this one included. */

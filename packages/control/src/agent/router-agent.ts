@@ -1,6 +1,6 @@
 import type { CallOptions, ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type RouterId, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import type { LogEntry, LogPiece, LogRange, PlatformStatus } from '@waiter/schedulers'
+import type { LogEntry, LogPiece, LogRange, OutputQuery, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { type MonotonicClock, systemClock } from '../clock.ts'
 import type {
@@ -13,12 +13,13 @@ import type {
   ListLogsResponse,
   ListServicesResponse,
   ReadLogResponse,
+  ReadOutputResponse,
   ReportExternalMetricsResponse,
   RouterQuestion,
   SignalInstanceResponse,
   WatchInstancesResponse,
 } from '../generated/waiter/v1/coordinator.ts'
-import { callUnary, fromServiceError } from '../rpc/call-unary.ts'
+import { callUnary, isUnimplemented, fromServiceError } from '../rpc/call-unary.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { RpcClients } from '../rpc/clients.ts'
 import { type ControlLocator, leaderChange } from '../rpc/control-locator.ts'
@@ -32,6 +33,7 @@ import type {
   InstanceSignal,
   InstancesChange,
   LeaderLink,
+  MergedOutput,
   RouterAnswers,
   ServiceUseRow,
   ServiceView,
@@ -236,6 +238,20 @@ export class RouterAgent implements LeaderLink {
   async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
     const request = { serviceId, instanceId, path, ...range }
     return await this.#call<ReadLogResponse>((client, ...rest) => client.readLog(request, ...rest))
+  }
+
+  async readOutput(query: OutputQuery): Promise<MergedOutput> {
+    const request = { queryJson: JSON.stringify(query) }
+    const response = await this.#call<ReadOutputResponse>((client, ...rest) =>
+      client.readOutput(request, ...rest),
+    ).catch(error => {
+      if (!isUnimplemented(error)) throw error
+      throw new WaiterError('The leader runs a release that keeps no logs. Upgrade it.', {
+        code: 'WTR_PROTOCOL',
+        status: 404,
+      })
+    })
+    return JSON.parse(response.outputJson) as MergedOutput
   }
 
   async signalInstance({ kind, ...signal }: InstanceSignal): Promise<{ readonly isFound: boolean }> {

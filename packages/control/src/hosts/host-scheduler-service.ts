@@ -106,6 +106,9 @@ export function createHostSchedulerHandlers(hostId: string, seat: HostSeat, log:
     listHostedLogs: unary(async (scheduler, { serviceId, instanceId, path }) => ({
       entriesJson: JSON.stringify(await scheduler.logs({ serviceId, instanceId }, path)),
     })),
+    readHostedOutput: unary(async (scheduler, { queryJson }) => ({
+      answersJson: JSON.stringify((await scheduler.readOutput?.(JSON.parse(queryJson))) ?? []),
+    })),
     readHostedLog: unary(async (scheduler, { serviceId, instanceId, path, offset, length }) => {
       const { content, size } = await scheduler.readLog({ serviceId, instanceId }, path, { offset, length })
       return { content, size }

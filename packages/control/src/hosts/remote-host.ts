@@ -1,4 +1,4 @@
-import { type CallOptions, type ClientReadableStream, type Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import type { CallOptions, ClientReadableStream, Metadata, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type {
   Fence,
@@ -10,6 +10,8 @@ import type {
   LogEntry,
   LogPiece,
   LogRange,
+  OutputAnswer,
+  OutputQuery,
   Scheduler,
   SchedulerEvent,
 } from '@waiter/schedulers'
@@ -21,9 +23,10 @@ import {
   type ListHostedLogsResponse,
   type LowerHostedResponse,
   type ReadHostedLogResponse,
+  type ReadHostedOutputResponse,
   type WatchHostResponse,
 } from '../generated/waiter/v1/host_scheduler.ts'
-import { callUnary, fromServiceError } from '../rpc/call-unary.ts'
+import { callUnary, fromServiceError, isUnimplemented } from '../rpc/call-unary.ts'
 import { channelOptions } from '../rpc/channel-options.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { NodeAuth } from '../rpc/node-auth.ts'
@@ -216,6 +219,21 @@ export class RemoteHost implements FleetHost, Scheduler {
     return await this.#call<ReadHostedLogResponse>((client, ...rest) => client.readHostedLog(request, ...rest))
   }
 
+  async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
+    const request = { order: this.#order(), queryJson: JSON.stringify(query) }
+    try {
+      const { answersJson } = await this.#call<ReadHostedOutputResponse>((client, ...rest) =>
+        client.readHostedOutput(request, ...rest),
+      )
+      return JSON.parse(answersJson) as OutputAnswer[]
+    } catch (error) {
+      if (!isUnimplemented(error)) throw error
+      return [
+        { warning: `Host ${this.hostId} runs a release that keeps no logs. Read the files of its instances instead.` },
+      ]
+    }
+  }
+
   async *#read(
     stream: ClientReadableStream<WatchHostResponse>,
     address: string,
@@ -291,13 +309,6 @@ export class RemoteHost implements FleetHost, Scheduler {
       ...(cause === undefined ? {} : { cause }),
     })
   }
-}
-
-/** The far side does not know the call: its error is somewhere below ours. */
-function isUnimplemented(error: unknown): boolean {
-  for (let cause = error; cause instanceof Error; cause = cause.cause)
-    if ((cause as Partial<ServiceError>).code === status.UNIMPLEMENTED) return true
-  return false
 }
 
 function idsOf({ services }: Extract<SchedulerEvent, { kind: 'listing' }>): ReadonlySet<InstanceId> {

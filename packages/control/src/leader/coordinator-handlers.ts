@@ -74,6 +74,10 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
         const { serviceId, instanceId, path, offset, length } = call.request
         return await current().readLog(serviceId, instanceId, path, { offset, length })
       }),
+    readOutput: (call, callback) =>
+      void unary(callback, async () => ({
+        outputJson: JSON.stringify(await current().readOutput(JSON.parse(call.request.queryJson))),
+      })),
     signalInstance: (
       call: ServerUnaryCall<SignalInstanceRequest, SignalInstanceResponse>,
       callback: sendUnaryData<SignalInstanceResponse>,

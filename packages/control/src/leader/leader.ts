@@ -1,10 +1,11 @@
 import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
-import type { LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
+import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type {
   ClusterView,
   ExternalMetricsRow,
   InstanceSignal,
+  MergedOutput,
   ReferenceRow,
   ServiceLoadRow,
   ServiceUseRow,
@@ -258,6 +259,10 @@ export class Leader {
 
   async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
     return await this.#instances.readLog(serviceId, instanceId, path, range)
+  }
+
+  async readOutput(query: OutputQuery): Promise<MergedOutput> {
+    return await this.#instances.readOutput(query)
   }
 
   async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {

@@ -83,3 +83,10 @@ function statusOf(error: ServiceError): number {
   const given = Number(error.metadata?.get(STATUS_KEY)[0])
   return Number.isInteger(given) && given >= 400 && given < 600 ? given : 500
 }
+
+/** The other node runs an earlier release, which does not know the call. */
+export function isUnimplemented(error: unknown): boolean {
+  for (let cause = error; cause instanceof Error; cause = cause.cause)
+    if ((cause as Partial<ServiceError>).code === status.UNIMPLEMENTED) return true
+  return false
+}

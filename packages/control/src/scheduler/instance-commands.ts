@@ -1,6 +1,6 @@
 import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
-import type { LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
-import type { InstanceSignal } from '../agent/leader-link.ts'
+import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
+import type { InstanceSignal, MergedOutput } from '../agent/leader-link.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -43,6 +43,11 @@ export class InstanceCommands {
   async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
     this.#requireInstance(serviceId, instanceId)
     return await this.#state.scheduler.logs({ serviceId, instanceId }, path)
+  }
+
+  async readOutput(query: OutputQuery): Promise<MergedOutput> {
+    const { mergeOutput } = await import('./merge-output.ts')
+    return mergeOutput((await this.#state.scheduler.readOutput?.(query)) ?? [], query)
   }
 
   /** Ended ones that are remembered count as well. */

@@ -18,6 +18,7 @@ export class Drain {
   #timer: NodeJS.Timeout | undefined
   #since: string | undefined
   #isCrash = false
+  #isStopped = false
 
   /** @param onChange called when draining begins or ends */
   constructor(options: DrainOptions, onChange: (isDraining: boolean) => void) {
@@ -28,6 +29,11 @@ export class Drain {
   /** When it began; undefined: it has not. */
   get since(): string | undefined {
     return this.#since
+  }
+
+  /** The router drains or stops, so calls that wait for news should answer now. */
+  get isLeaving(): boolean {
+    return this.#isStopped || this.#since !== undefined
   }
 
   get willEnd(): boolean {
@@ -66,6 +72,7 @@ export class Drain {
   }
 
   stop(): void {
+    this.#isStopped = true
     clearTimeout(this.#timer)
   }
 }

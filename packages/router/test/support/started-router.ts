@@ -69,6 +69,8 @@ export class FakeLink implements LeaderLink {
   /** Set by `startTestRouter`: this router answers for itself. */
   answer: AnswerQuestion = async () => null
 
+  readOutput: LeaderLink['readOutput'] = async () => ({ chunks: [], positions: [], isCut: false, warnings: [] })
+
   async readLog(_service: string, _instance: string, _path: string, range: LogRange): Promise<LogPiece> {
     const { offset, length } = range
     return { content: this.logContent.subarray(offset, offset + length), size: this.logContent.length }

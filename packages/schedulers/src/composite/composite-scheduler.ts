@@ -1,6 +1,8 @@
 import { type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
+import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
+import { readPlatformOutput } from '../output/platform-output.ts'
 import type { LeaderStore } from '../platform/leader-store.ts'
 import type {
   Fence,
@@ -130,6 +132,18 @@ export class CompositeScheduler implements Scheduler {
 
   async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
     return await (await this.#driverOf(instance)).readLog(instance, path, range)
+  }
+
+  async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
+    const answers = Array.from(this.#links, ([name, link]) =>
+      readOrWarn(`platform ${name}`, async () => {
+        const instances = query.serviceIds.flatMap(id => link.mirror.find(id)?.instances ?? [])
+        if (link.platform.isRemote && instances.length === 0) return []
+        const driver = await link.reach(0)
+        return await (driver.readOutput?.(query) ?? readPlatformOutput(driver, instances, query))
+      }),
+    )
+    return (await Promise.all(answers)).flat()
   }
 
   /** Fails at once during an outage, because a person waits for the answer. */

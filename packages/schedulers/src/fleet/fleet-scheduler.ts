@@ -1,6 +1,7 @@
 import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
+import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import type {
   Fence,
   InstanceRecord,
@@ -218,6 +219,17 @@ export class FleetScheduler implements Scheduler {
 
   async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
     return await (await this.#logOwnerOf(instance)).host.scheduler.readLog(instance, path, range)
+  }
+
+  /** Asks every host, because any of them may have run the services once. */
+  async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
+    const answers = Array.from(this.#followers.values(), ({ host, isReachable }) =>
+      readOrWarn(`host ${host.hostId}`, async () => {
+        if (!isReachable) throw new Error('it is unreachable')
+        return await host.scheduler.readOutput?.(query)
+      }),
+    )
+    return (await Promise.all(answers)).flat()
   }
 
   /** Ends watches; nothing that runs is touched. */

@@ -16,6 +16,8 @@ const SERVICES_PER_TURN_MAX = 25
 export interface Adoption {
   readonly services: Map<ServiceId, ServiceState>
   readonly adopted: readonly Instance[]
+  /** Instances that ended while no scheduler watched them. */
+  readonly lost: readonly InstanceRecord[]
 }
 
 /**
@@ -38,7 +40,9 @@ export async function adoptServices(context: InstanceContext): Promise<Adoption>
     }
   }
   await endOrphans(context, adopted, others)
-  return { services, adopted }
+  const unended = new Set(others.filter(({ hasEnded }) => !hasEnded).map(({ record }) => record.instanceId))
+  const lost = [...services.values()].flatMap(({ ended }) => ended.filter(({ instanceId }) => unended.has(instanceId)))
+  return { services, adopted, lost }
 }
 
 function adoptInstance(context: InstanceContext, service: ServiceState, stored: StoredInstance): Instance | null {

@@ -80,7 +80,12 @@ function firstWholeCharacter(buffer: Buffer, from: number): number {
  * Keeps an output file below `bytesMax` by copying its newest part to `<name>.1` and truncating it in place; the
  * writer keeps its descriptor. Lines written between copy and truncation are lost.
  */
-export async function rotateOutput(sandbox: string, name: string, bytesMax: number): Promise<boolean> {
+export async function rotateOutput(
+  sandbox: string,
+  name: string,
+  bytesMax: number,
+  beforeTruncation?: () => void,
+): Promise<boolean> {
   const path = join(sandbox, name)
   try {
     if (lstatSync(path).size <= bytesMax) return false
@@ -92,6 +97,7 @@ export async function rotateOutput(sandbox: string, name: string, bytesMax: numb
     await copyTail(source, `${path}.new`, bytesMax)
     for (let copy = LOG_COPIES_KEPT; copy > 1; copy--) moveIfPresent(`${path}.${copy - 1}`, `${path}.${copy}`)
     renameSync(`${path}.new`, `${path}.1`)
+    beforeTruncation?.()
     ftruncateSync(source, 0)
     return true
   } finally {
@@ -129,7 +135,7 @@ function moveIfPresent(from: string, to: string): void {
  * Opens a file that an instance could have replaced: no links to elsewhere, no pipes that block. Waiter may be root
  * where the instance is not.
  */
-function openOwnFile(path: string, mode: number): number {
+export function openOwnFile(path: string, mode: number): number {
   const file = openSync(path, mode | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   const stats = fstatSync(file)
   if (stats.isFile() && stats.nlink === 1) return file

@@ -1,4 +1,5 @@
 import type { ServiceId } from '@waiter/base'
+import type { OutputCollector } from '../output/output-collector.ts'
 import type { Timer } from '../timers.ts'
 import { removeForgottenDirectories } from './adopt.ts'
 import type { Instance, InstanceContext } from './instance.ts'
@@ -30,6 +31,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 export interface PatrolOptions {
   readonly context: InstanceContext
   readonly options: ResolvedProcessOptions
+  readonly output: OutputCollector | undefined
   services(): ReadonlyMap<ServiceId, ServiceState>
   /** False when the directory has been taken over; the patrol then ends by being cancelled. */
   isOwner(): boolean
@@ -167,7 +169,8 @@ async function rotateOutputs(patrol: PatrolOptions, outputs: OutputWatch): Promi
   for (const instance of runningInstances(patrol)) {
     if (!outputs.hasWorked(instance)) continue
     for (const name of OUTPUT_NAMES) {
-      await rotateOutput(instance.setup.sandbox, name, patrol.options.outputBytesMax).catch(cause =>
+      const archiveRest = (): void => patrol.output?.beforeTruncation(instance.record.instanceId, name)
+      await rotateOutput(instance.setup.sandbox, name, patrol.options.outputBytesMax, archiveRest).catch(cause =>
         log.warn({ instanceId: instance.record.instanceId, name, cause: String(cause) }, 'cannot rotate output'),
       )
     }

@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto'
 import type { InstanceId, Logger, Prng, ServiceId } from '@waiter/base'
 import { createPrng, silentLogger } from '@waiter/base'
 import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
+import type { OutputSettings } from '../output/output-collector.ts'
 import type { Fence } from '../scheduler.ts'
 import { systemTimers, type Timers } from '../timers.ts'
 import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
@@ -71,6 +72,8 @@ export interface ProcessSchedulerOptions {
   readonly adoptedPollIntervalMs?: number
   /** Size at which stdout and stderr are rotated. Default 16 MiB. */
   readonly outputBytesMax?: number
+  /** How output is archived. Default: it stays in the working directories only. */
+  readonly output?: OutputSettings | null
   /** Starts in progress at once. Default 64. */
   readonly startsMax?: number
   /** Working directories that no record names any more (deleted services) are removed after this. Default 1 h. */
@@ -101,6 +104,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     memoryCheckIntervalMs: 1000,
     adoptedPollIntervalMs: 200,
     outputBytesMax: 16 * 1024 * 1024,
+    output: null,
     startsMax: 64,
     deletedDirectoryKeepMs: 3_600_000,
     shell: findShell() ?? '/bin/bash',

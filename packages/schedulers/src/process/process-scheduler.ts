@@ -1,13 +1,16 @@
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { InstanceId, Logger, ServiceId } from '@waiter/base'
 import { WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
 import { isResting } from '../health/resting.ts'
+import type { OutputAnswer, OutputQuery } from '../output/output.ts'
+import type { OutputCollector } from '../output/output-collector.ts'
 import type {
   Fence,
   HostScheduler,
+  InstanceRecord,
   InstanceRef,
   KillRequest,
   KillResult,
@@ -81,6 +84,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #adoptedIds = new Set<InstanceId>()
   #services = new Map<ServiceId, ServiceState>()
   #patrol: Timer = { cancel: () => undefined }
+  #output: OutputCollector | undefined
   #isClosed = false
 
   constructor(options: ResolvedProcessOptions) {
@@ -96,17 +100,34 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   /** Adopts what is there and begins to act. Called once, by {@link createProcessScheduler}. */
   async open(): Promise<void> {
-    const { services, adopted } = await adoptServices(this.#context)
+    const { services, adopted, lost } = await adoptServices(this.#context)
     this.#services = services
+    await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const [place, instance] of adopted.entries()) instance.start(place)
     this.#patrol = startPatrol({
       context: this.#context,
       options: this.#options,
+      output: this.#output,
       services: () => this.#services,
       isOwner: () => this.#checkOwner(),
     })
     for (const service of services.values()) this.#reconcile(service)
+  }
+
+  async #openOutput(adopted: readonly Instance[], lost: readonly InstanceRecord[]): Promise<void> {
+    const { output, timers, log } = this.#options
+    if (output === null) return
+    const { OutputCollector } = await import('../output/output-collector.ts')
+    const directory = join(this.#files.dataDir, 'output')
+    this.#output = new OutputCollector({ ...output, directory, timers, log, isOwner: () => this.#checkOwner() })
+    for (const { serviceId, instanceId } of [...adopted.map(({ record }) => record), ...lost])
+      this.#output.follow(
+        this.#find(serviceId).definition,
+        instanceId,
+        this.#files.sandboxes.find(serviceId, instanceId),
+      )
+    for (const record of lost) this.#output.finish(record)
   }
 
   admit(fence: Fence): void {
@@ -224,6 +245,10 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     return await readLogPiece(this.#sandboxOf(instance), path, range)
   }
 
+  async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
+    return this.#output === undefined ? [] : [await this.#output.read(query)]
+  }
+
   #sandboxOf(instance: InstanceRef): string {
     const service = this.#services.get(instance.serviceId)
     const isKnown =
@@ -246,6 +271,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (!this.#isClosed) {
       this.#isClosed = true
       this.#patrol.cancel()
+      this.#output?.stop()
       for (const service of this.#services.values()) {
         service.retryTimer?.cancel()
         for (const instance of service.running.values()) instance.detach()
@@ -460,6 +486,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       return
     }
     service.running.set(instance.record.instanceId, instance)
+    this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     instance.start()
   }
@@ -502,6 +529,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   /** Its place is free. */
   #onFinish({ record }: Instance): void {
+    this.#output?.finish(record)
     const service = this.#services.get(record.serviceId)
     if (service?.running.delete(record.instanceId)) this.#reconcile(service)
   }

@@ -6,6 +6,7 @@ import { identityProvider } from './identity-provider-schema.ts'
 import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
 import { ms, positive, section } from './schema-parts.ts'
+import { instanceLogs } from './telemetry-schema.ts'
 
 const userName = z.string().min(1).max(256)
 
@@ -490,6 +491,7 @@ export const settingsSchema = z.strictObject({
     level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Less important lines are not written.'),
     'file-bytes-max': positive(32 * 1024 * 1024, 'Size at which a log file is put aside. One older file is kept.'),
   }),
+  'instance-logs': instanceLogs,
   'request-log': requestLog,
   'shutdown-notice-ms': ms(
     0,

@@ -11,11 +11,14 @@ import { instanceNetworkOf } from '../host.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
 
+const DAY_MS = 86_400_000
+
 /** Opens the scheduler of this host, as the configuration says; what runs already is adopted. */
 export function openHostScheduler(message: ControlStart, log: Logger, fence?: Fence): Promise<HostScheduler> {
   const { settings } = message
   const processSettings = settings['scheduler-config'].process
   const [first, last] = processSettings['port-range']
+  const logs = settings['instance-logs']
   return createProcessScheduler({
     dataDir: message.schedulerDirectory,
     ...(fence === undefined ? {} : { fence }),
@@ -40,6 +43,11 @@ export function openHostScheduler(message: ControlStart, log: Logger, fence?: Fe
     portQuarantineMs: processSettings['port-grace-period-ms'],
     memoryCheckIntervalMs: processSettings['memory-check-interval-ms'],
     outputBytesMax: processSettings['log-bytes-max'],
+    output: {
+      ageMsMax: logs['retention-days'] * DAY_MS,
+      serviceBytesMax: logs['service-bytes-max'],
+      hostBytesMax: logs['host-bytes-max'],
+    },
     openFiles: message.openFiles,
     ...(processSettings.cgroups ? {} : { cgroupPlace: null }),
   })

@@ -385,6 +385,16 @@ export interface ListLogsResponse {
   entriesJson: string;
 }
 
+export interface ReadOutputRequest {
+  /** OutputQuery (packages/schedulers). */
+  queryJson: string;
+}
+
+export interface ReadOutputResponse {
+  /** MergedOutput (packages/control). */
+  outputJson: string;
+}
+
 export interface ReadLogRequest {
   serviceId: string;
   instanceId: string;
@@ -3437,6 +3447,98 @@ export const ListLogsResponse: MessageFns<ListLogsResponse> = {
   },
 };
 
+function createBaseReadOutputRequest(): ReadOutputRequest {
+  return { queryJson: "" };
+}
+
+export const ReadOutputRequest: MessageFns<ReadOutputRequest> = {
+  encode(message: ReadOutputRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryJson !== "") {
+      writer.uint32(10).string(message.queryJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadOutputRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadOutputRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.queryJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadOutputResponse(): ReadOutputResponse {
+  return { outputJson: "" };
+}
+
+export const ReadOutputResponse: MessageFns<ReadOutputResponse> = {
+  encode(message: ReadOutputResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.outputJson !== "") {
+      writer.uint32(10).string(message.outputJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadOutputResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadOutputResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.outputJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseReadLogRequest(): ReadLogRequest {
   return { serviceId: "", instanceId: "", path: "", offset: 0, length: 0 };
 }
@@ -4310,6 +4412,16 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadLogResponse): Buffer => Buffer.from(ReadLogResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadLogResponse => ReadLogResponse.decode(value),
   },
+  /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
+  readOutput: {
+    path: "/waiter.v1.CoordinatorService/ReadOutput" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadOutputRequest): Buffer => Buffer.from(ReadOutputRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadOutputRequest => ReadOutputRequest.decode(value),
+    responseSerialize: (value: ReadOutputResponse): Buffer => Buffer.from(ReadOutputResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadOutputResponse => ReadOutputResponse.decode(value),
+  },
   /** Replaces or stops one instance at a user's request. */
   signalInstance: {
     path: "/waiter.v1.CoordinatorService/SignalInstance" as const,
@@ -4369,6 +4481,8 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   listLogs: handleUnaryCall<ListLogsRequest, ListLogsResponse>;
   /** Reads a piece of a file in one instance's working directory. */
   readLog: handleUnaryCall<ReadLogRequest, ReadLogResponse>;
+  /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
+  readOutput: handleUnaryCall<ReadOutputRequest, ReadOutputResponse>;
   /** Replaces or stops one instance at a user's request. */
   signalInstance: handleUnaryCall<SignalInstanceRequest, SignalInstanceResponse>;
   /** Puts a question to every attached router and gathers the answers. */
@@ -4447,6 +4561,22 @@ export interface CoordinatorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadLogResponse) => void,
+  ): ClientUnaryCall;
+  /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
+  readOutput(
+    request: ReadOutputRequest,
+    callback: (error: ServiceError | null, response: ReadOutputResponse) => void,
+  ): ClientUnaryCall;
+  readOutput(
+    request: ReadOutputRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadOutputResponse) => void,
+  ): ClientUnaryCall;
+  readOutput(
+    request: ReadOutputRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadOutputResponse) => void,
   ): ClientUnaryCall;
   /** Replaces or stops one instance at a user's request. */
   signalInstance(

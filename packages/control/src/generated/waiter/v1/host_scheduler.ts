@@ -168,6 +168,19 @@ export interface ReadHostedLogResponse {
   size: number;
 }
 
+export interface ReadHostedOutputRequest {
+  order:
+    | HostOrder
+    | undefined;
+  /** OutputQuery (packages/schedulers). */
+  queryJson: string;
+}
+
+export interface ReadHostedOutputResponse {
+  /** OutputAnswer list (packages/schedulers). */
+  answersJson: string;
+}
+
 function createBaseHostOrder(): HostOrder {
   return { hostId: "", term: 0 };
 }
@@ -1617,6 +1630,109 @@ export const ReadHostedLogResponse: MessageFns<ReadHostedLogResponse> = {
   },
 };
 
+function createBaseReadHostedOutputRequest(): ReadHostedOutputRequest {
+  return { order: undefined, queryJson: "" };
+}
+
+export const ReadHostedOutputRequest: MessageFns<ReadHostedOutputRequest> = {
+  encode(message: ReadHostedOutputRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.order !== undefined) {
+      HostOrder.encode(message.order, writer.uint32(10).fork()).join();
+    }
+    if (message.queryJson !== "") {
+      writer.uint32(18).string(message.queryJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadHostedOutputRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadHostedOutputRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.order = HostOrder.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.queryJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadHostedOutputResponse(): ReadHostedOutputResponse {
+  return { answersJson: "" };
+}
+
+export const ReadHostedOutputResponse: MessageFns<ReadHostedOutputResponse> = {
+  encode(message: ReadHostedOutputResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.answersJson !== "") {
+      writer.uint32(10).string(message.answersJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadHostedOutputResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadHostedOutputResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.answersJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /**
  * The leader's calls to the scheduler of one host. One control process of the host serves it; the others refuse with
  * WTR_NOT_HOST_KEEPER. Every call names the host that is meant and the leader's term: a lower one than any before is
@@ -1734,6 +1850,18 @@ export const HostSchedulerServiceService = {
       Buffer.from(ReadHostedLogResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadHostedLogResponse => ReadHostedLogResponse.decode(value),
   },
+  /** Reads the host's archive of output. Hosts of earlier releases do not know it. */
+  readHostedOutput: {
+    path: "/waiter.v1.HostSchedulerService/ReadHostedOutput" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadHostedOutputRequest): Buffer =>
+      Buffer.from(ReadHostedOutputRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadHostedOutputRequest => ReadHostedOutputRequest.decode(value),
+    responseSerialize: (value: ReadHostedOutputResponse): Buffer =>
+      Buffer.from(ReadHostedOutputResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadHostedOutputResponse => ReadHostedOutputResponse.decode(value),
+  },
 } as const;
 
 export interface HostSchedulerServiceServer extends UntypedServiceImplementation {
@@ -1760,6 +1888,8 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
   listHostedLogs: handleUnaryCall<ListHostedLogsRequest, ListHostedLogsResponse>;
   /** Reads a piece of a file there. */
   readHostedLog: handleUnaryCall<ReadHostedLogRequest, ReadHostedLogResponse>;
+  /** Reads the host's archive of output. Hosts of earlier releases do not know it. */
+  readHostedOutput: handleUnaryCall<ReadHostedOutputRequest, ReadHostedOutputResponse>;
 }
 
 export interface HostSchedulerServiceClient extends Client {
@@ -1916,6 +2046,22 @@ export interface HostSchedulerServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadHostedLogResponse) => void,
+  ): ClientUnaryCall;
+  /** Reads the host's archive of output. Hosts of earlier releases do not know it. */
+  readHostedOutput(
+    request: ReadHostedOutputRequest,
+    callback: (error: ServiceError | null, response: ReadHostedOutputResponse) => void,
+  ): ClientUnaryCall;
+  readHostedOutput(
+    request: ReadHostedOutputRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadHostedOutputResponse) => void,
+  ): ClientUnaryCall;
+  readHostedOutput(
+    request: ReadHostedOutputRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadHostedOutputResponse) => void,
   ): ClientUnaryCall;
 }
 

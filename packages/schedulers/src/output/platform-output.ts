@@ -1,0 +1,62 @@
+import { hash } from 'node:crypto'
+import type { InstanceRecord, Scheduler } from '../scheduler.ts'
+import { type OutputAnswer, type OutputPage, type OutputQuery, readOrWarn } from './output.ts'
+import { findLineStart, splitLines } from './split-lines.ts'
+
+/** Each instance costs up to four calls to its platform. */
+export const PLATFORM_INSTANCES_MAX = 16
+const STREAMS = ['stdout', 'stderr'] as const
+
+/** Reads the output that a remote platform keeps. Its lines have no times, so the query's times select whole instances. */
+export async function readPlatformOutput(
+  driver: Pick<Scheduler, 'readLog'>,
+  records: readonly InstanceRecord[],
+  query: OutputQuery,
+): Promise<readonly OutputAnswer[]> {
+  const endOf = (record: InstanceRecord): number => record.endedAtMs ?? Number.MAX_SAFE_INTEGER
+  const wanted = records
+    .filter(record => record.instanceId.endsWith(query.instance))
+    .filter(record => record.startedAtMs <= query.untilMs && endOf(record) >= query.sinceMs)
+    .sort((a, b) => endOf(a) - endOf(b) || a.startedAtMs - b.startedAtMs)
+  const answers = await Promise.all(
+    wanted
+      .slice(-PLATFORM_INSTANCES_MAX)
+      .map(record =>
+        readOrWarn(`instance ${record.instanceId}`, () =>
+          Promise.all(STREAMS.map(stream => readStream(driver, record, stream, query))),
+        ),
+      ),
+  )
+  if (wanted.length > PLATFORM_INSTANCES_MAX)
+    answers.push([{ warning: `Only the newest ${PLATFORM_INSTANCES_MAX} instances are shown. Ask for others by id.` }])
+  return answers.flat()
+}
+
+async function readStream(
+  driver: Pick<Scheduler, 'readLog'>,
+  record: InstanceRecord,
+  stream: (typeof STREAMS)[number],
+  { after, charsMax: length }: OutputQuery,
+): Promise<OutputPage> {
+  const { serviceId, instanceId } = record
+  const source = hash('sha256', `${instanceId} ${stream}`).slice(0, 8)
+  const expected = after?.[source] ?? 0
+  const first = await driver.readLog(record, stream, { offset: expected, length })
+  // A file that has become shorter was rotated.
+  const next = first.size < expected ? 0 : expected
+  const offset = after === null ? Math.max(0, first.size - length) : next
+  const { content, size } = offset === expected ? first : await driver.readLog(record, stream, { offset, length })
+  const bytes = Buffer.from(content)
+  const hasOlder = after === null && offset > 0
+  const hasNewer = offset + bytes.length < size
+  const lines = splitLines(bytes, hasOlder ? findLineStart(bytes) : 0, record.endedAtMs !== null && !hasNewer)
+  const chunks = Array.from(lines, ({ text, end }) => ({
+    position: offset + end,
+    timeMs: null,
+    serviceId,
+    instanceId,
+    stream,
+    text,
+  }))
+  return { source, chunks, end: chunks.at(-1)?.position ?? offset, isCut: hasOlder || (hasNewer && chunks.length > 0) }
+}
