@@ -10,6 +10,7 @@ import { enterApi } from './api-access.ts'
 import type { ApiEnvironment, ApiParts } from './api-context.ts'
 import { addInstanceRoutes } from './apps/app-instances.ts'
 import { addLogRoutes } from './apps/app-logs.ts'
+import { addServiceLogRoutes } from './apps/service-logs.ts'
 import { addSwitchRoutes } from './apps/app-switches.ts'
 import { addAppRoutes } from './apps/apps.ts'
 import { addAsyncRoutes } from './apps/async-routes.ts'
@@ -130,6 +131,7 @@ function addEndpoints(app: Hono<ApiEnvironment>, parts: ApiParts, watch: Instanc
   addAppRoutes(endpoints, parts)
   addInstanceRoutes(endpoints, parts)
   addLogRoutes(endpoints, parts)
+  addServiceLogRoutes(endpoints, parts)
   addSwitchRoutes(endpoints, parts)
   addStateRoutes(endpoints, parts, { instances: watch, tokens: tokenWatchers })
   addPingRoutes(endpoints, parts)
