@@ -52,6 +52,11 @@ t.test('instances run on all hosts, outlive changes of the leader, and the loss 
     const logs = `/apps/${serviceId}/logs?instance-id=${id}&host=${host}`
     t.equal((await b.request({ path: `${logs}&file=stdout` })).text, 'started\n', 'its host is asked for its logs')
   }
+  const log: { text: string; 'instance-id': string }[] = (await b.api(`/logs?service-id=${serviceId}`)).lines
+  t.ok(
+    first.every(({ id }) => log.some(line => line['instance-id'] === id && line.text === 'started')),
+    'one log has the lines of all hosts',
+  )
 
   let { leaderId, term } = await untilLed(a)
   for (const heir of ['a-1', 'b-1', 'c-1'].filter(node => node !== leaderId)) {

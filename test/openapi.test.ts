@@ -142,6 +142,7 @@ t.test('a service from its start to its end', async t => {
   const instance = details.instances['active-instances'][0]
   const logs = `/apps/${id}/logs?instance-id=${instance.id}&host=${instance.host}`
   await check(t, { path: logs })
+  await check(t, { path: `/logs?service-id=${id}` })
   await check(t, { path: `${logs}&file=stdout` })
   await check(t, { path: `${logs}&file=stderr`, headers: { range: 'bytes=999999-' }, status: 416 })
 

@@ -74,6 +74,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/apps': 'run-as-user=*&include=effective-parameters',
   '/tokens': 'parameters=env&parameters=previous',
   '/token': 'token=hers&include=metadata',
+  '/logs': 'token=hers',
   '/token-history': 'token=hers',
 }
 const BODIES: Readonly<Record<string, unknown>> = {

@@ -302,13 +302,25 @@ function addPing(add: AddCommand): void {
 }
 
 function addLogs(add: AddCommand): void {
-  add('logs <token-or-id>', 'show the output of an instance', async (context, name, options) => {
-    const { showLogs } = await import('./commands/logs.ts')
-    return await showLogs(context, name, options)
-  })
+  add(
+    'logs <token-or-id>',
+    'show the output of all instances, also of those that have ended',
+    async (context, name, options) => {
+      const { showLogs } = await import('./commands/logs.ts')
+      return await showLogs(context, name, options)
+    },
+  )
     .option('-s, --service-id', 'the name is the id of a service')
-    .option('-i, --instance <id>', 'which instance (default: the newest healthy one, else the one that ended last)')
-    .option('--file <name>', 'a file of its working directory; may be repeated (default: stdout, stderr)', collect)
-    .option('-n, --lines <count>', 'how many of the last lines', wholeNumber(0, LINES_MAX), LINES)
-    .option('--follow', 'print new lines until the instance ends')
+    .option('-i, --instance <id>', 'only this instance; the end of its id is enough')
+    .option('--file <name>', "show a file of one instance's working directory; may be repeated", collect)
+    .option(
+      '-n, --lines <count>',
+      'how many of the last lines (default: 200, or all with --since)',
+      wholeNumber(0, LINES_MAX),
+    )
+    .option('--since <time>', 'only lines after this time: 10m, 12h, 2d, or "2026-01-31 22:00"')
+    .option('--until <time>', 'only lines before this time')
+    .option('-f', 'keep printing new lines, also of new instances and versions')
+    .option('--follow', 'like -f; in a pipe, it follows one instance until that ends')
+    .option('--json', 'print each line as a JSON object')
 }

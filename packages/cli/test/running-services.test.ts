@@ -36,6 +36,39 @@ t.test('logs --follow until the instance has ended', async t => {
   await run(['delete', 'ending', '--force'])
 })
 
+t.test('logs outlive the service, and -f follows the token to its next version', async t => {
+  const deploy = async (version: string): Promise<void> => {
+    const cmd = `echo version ${version}; ${HELLO.cmd}`
+    await run(['apply', 'night', '-f', '-'], { stdin: JSON.stringify({ ...HELLO, name: 'night', cmd }) })
+    t.equal((await run(['ping', 'night'])).code, 0)
+  }
+  await deploy('one')
+  await run(['kill', 'night', '--force'])
+  const { stdout } = await run(['logs', 'night', '--since', '12h'])
+  t.match(stdout, /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \w{6} stdout version one$/m)
+  t.match(stdout, / stderr to stderr\n/)
+  t.match(JSON.parse((await run(['logs', 'night', '-n', '1', '--json'])).stdout), {
+    stream: 'waiter',
+    text: /^Instance stopped/,
+  })
+  t.match(await run(['logs', 'night', '--until', '2020-01-01']), {
+    code: 0,
+    stdout: /^$/,
+    stderr: /no logs of night from that time/,
+  })
+  t.match(await run(['logs', 'night', '--since', 'dusk']), { stderr: /--since takes a duration/ })
+
+  const child = spawn(process.execPath, [BIN, '--url', waiter.url, 'logs', 'night', '-f'], {
+    cwd: directory,
+    env: environment,
+  })
+  t.teardown(() => void child.kill())
+  await waitForLine(child.stdout, /version one$/)
+  await Promise.all([waitForLine(child.stdout, /version two$/), deploy('two')])
+  t.match((await run(['logs', 'night', '--since', '1h'])).stdout, /version one\n.*version two\n/s)
+  await run(['delete', 'night', '--force'])
+})
+
 function endOf(child: ChildProcess): Promise<{ code: number | null; stderr: string }> {
   let stderr = ''
   child.stderr?.on('data', (piece: Buffer) => {

@@ -31,6 +31,7 @@ const rows: readonly Row[] = [
   [`/ejected/${ID}`, 'users', { GET: 200 }],
   ['/favicon.ico', 'anybody', { GET: 200 }],
   ['/images/waiter.svg', 'anybody', { GET: 200 }],
+  ['/logs?token=hello', 'users', { GET: 200 }],
   ['/metrics', 'anybody', { GET: 200 }],
   ['/metrics/external', 'users', { GET: 400, POST: 400, PUT: 400, DELETE: 400 }],
   ['/oidc/v1/callback', 'anybody', { GET: 501 }],

@@ -1,156 +1,113 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
-import { type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
-import { lastLines } from '../output/last-lines.ts'
+import { type Json, listOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
+import { parseLogTime, renderOutputLine } from '../output/output-line.ts'
 import { chooseService, findDestination } from './find.ts'
+import { chooseInstance, FAILURES_MAX, type Instance, listInstances, POLL_MS, showFiles } from './instance-files.ts'
 
 export interface LogsOptions {
   readonly instance?: string
   readonly serviceId?: boolean
   readonly file?: readonly string[]
-  readonly lines: number
+  readonly lines?: number
+  readonly since?: string
+  readonly until?: string
+  readonly json?: boolean
+  readonly f?: boolean
   readonly follow?: boolean
 }
 
-/** Without `--file`: what an instance prints. */
-const OUTPUT_FILES = ['stdout', 'stderr']
-/** The last lines are looked for in so much of a file's end. */
-const TAIL_BYTES_MAX = 4 * 1024 * 1024
-const POLL_MS = 500
-/** A Waiter that cannot be asked for so many polls in a row (its leader restarts, say) ends `--follow`. */
-const FAILURES_MAX = 20
+type LogQuery = Readonly<Record<string, string | undefined>>
 
-interface Followed {
-  readonly file: string
-  offset: number
-}
+const LINES_DEFAULT = 200
+/** What `/logs` accepts. */
+const LINES_MAX = 10_000
+/** Below the time for which the client waits for an answer. */
+const WAIT_SECS = '5'
 
-interface Instance {
-  readonly serviceId: string
-  readonly instanceId: string
-  readonly host: string
-  readonly isEnded: boolean
-}
-
-/** `waiter logs`: what an instance wrote, of ended ones as well while Waiter remembers them. */
+/** `waiter logs`: what the instances of a token or a service wrote, including those that have ended. */
 export async function showLogs(context: CommandContext, name: string, options: LogsOptions): Promise<number> {
   const { io } = context
-  const { api, serviceId } = await findServiceId(context, name, options.serviceId === true)
-  const instance = await chooseInstance(api, serviceId, options.instance)
-  io.err(`waiter: instance ${instance.instanceId}${instance.isEnded ? ', which has ended' : ''}`)
-  const files = options.file ?? OUTPUT_FILES
-  const output = createOutput(context, files.length > 1)
-  const followed: Followed[] = []
-  for (const file of files) {
-    const piece = await api.readFile({ ...instance, file }, { tailBytes: TAIL_BYTES_MAX })
-    if (piece === undefined)
-      throw cliError('notFound', `instance ${instance.instanceId} has no file ${JSON.stringify(file)}`)
-    followed.push({ file, offset: piece.offset + piece.bytes.length })
-    await output(file, lastLines(piece.bytes, options.lines))
+  const filters = readFilters(options)
+  const { api, kind } = await findDestination(context, name, options.serviceId === true)
+  const serviceId =
+    kind === 'service' ? name : textOf(chooseService(await api.listServicesOf(name), name) ?? {}, 'service-id')
+  const instances = serviceId === '' ? [] : await listInstances(api, serviceId)
+  const { lines = LINES_DEFAULT } = options
+  const follow = options.f === true || options.follow === true
+  const showOne = (): Promise<number> =>
+    showFiles(context, api, chooseInstance(name, instances, options.instance), { ...options, lines, follow })
+  if (wantsFiles(io, options, instances)) return await showOne()
+
+  const query = { [kind === 'service' ? 'service-id' : 'token']: name, ...filters }
+  const wantsAll = options.since !== undefined && options.lines === undefined
+  const first = await api.readLog({
+    ...query,
+    ...(wantsAll ? { cursor: 'start' } : { lines: String(Math.min(lines, LINES_MAX)) }),
+  })
+  if (first === undefined) {
+    io.err('waiter: this Waiter is too old to keep logs; showing the files of one instance')
+    return await showOne()
   }
-  if (options.follow === true) await follow({ context, api, instance, followed, output })
+  if (lines > LINES_MAX) io.err(`waiter: showing at most ${LINES_MAX} lines; use --since for more`)
+  if (listOf(first, 'lines').length === 0 && lines > 0) explainEmpty(io, name, options, instances)
+  await printPages(io, readPages(api, query, first, follow), options.json === true)
   return EXIT.ok
 }
 
-async function findServiceId(
-  context: CommandContext,
-  name: string,
-  isServiceId: boolean,
-): Promise<{ readonly api: WaiterApi; readonly serviceId: string }> {
-  const found = await findDestination(context, name, isServiceId)
-  if (found.kind === 'service') return found
-  const service = chooseService(await found.api.listServicesOf(name), name)
-  if (service !== undefined) return { api: found.api, serviceId: textOf(service, 'service-id') }
-  throw cliError('notFound', `nothing runs for token ${name}, or has run lately; \`waiter ping ${name}\` starts it`)
+function readFilters({ instance, since, until, file, json, f, follow }: LogsOptions): LogQuery {
+  if (file !== undefined && (since ?? until ?? json) !== undefined)
+    throw cliError('usage', '--file shows a file as it is; leave out --since, --until and --json')
+  if (until !== undefined && (f || follow)) throw cliError('usage', 'give either --until or -f')
+  const nowMs = Date.now()
+  return { instance, since: parseLogTime('--since', since, nowMs), until: parseLogTime('--until', until, nowMs) }
 }
 
-/** The wanted instance, else the newest healthy one, else the newest that runs, else the one that ended last. */
-async function chooseInstance(api: WaiterApi, serviceId: string, wanted: string | undefined): Promise<Instance> {
-  const instances = objectOf((await api.readService(serviceId)) ?? {}, 'instances')
-  const active = listOf(instances, 'active-instances').toSorted(newestFirst)
-  const ended = [...listOf(instances, 'failed-instances'), ...listOf(instances, 'killed-instances')].toSorted(
-    newestFirst,
-  )
-  const all = [...active.filter(({ 'healthy?': isHealthy }) => isHealthy === true), ...active, ...ended]
-  const chosen = wanted === undefined ? all[0] : all.find(instance => textOf(instance, 'id') === wanted)
-  if (chosen !== undefined) {
-    const isEnded = !active.includes(chosen)
-    return { serviceId, instanceId: textOf(chosen, 'id'), host: textOf(chosen, 'host'), isEnded }
-  }
-  const ids = [...new Set(all.map(instance => `\n  ${textOf(instance, 'id')}`))].join('')
-  if (wanted === undefined)
-    throw cliError('notFound', `service ${serviceId} has no instance, and none that ended lately`)
-  throw cliError(
-    'notFound',
-    `service ${serviceId} has no instance ${JSON.stringify(wanted)}; there are:${ids || ' none'}`,
-  )
+/** Scripts written for 0.1.0 parse the unchanged bytes of one instance, and expect `--follow` to end with it. */
+function wantsFiles(io: Io, options: LogsOptions, instances: readonly Instance[]): boolean {
+  const { file, since, until, json, f, follow, instance } = options
+  if (file !== undefined) return true
+  if (io.columns !== undefined || (since ?? until ?? json ?? f) !== undefined) return false
+  if (instance !== undefined) return instances.some(({ instanceId }) => instanceId === instance)
+  return instances.length === 1 || (follow === true && instances.length > 0)
 }
 
-function newestFirst(a: Json, b: Json): number {
-  return textOf(b, 'started-at').localeCompare(textOf(a, 'started-at'))
+function explainEmpty(io: Io, name: string, options: LogsOptions, instances: readonly Instance[]): void {
+  const hasTimes = (options.since ?? options.until) !== undefined
+  // Throws if there is no such instance.
+  if (options.instance !== undefined && !hasTimes) chooseInstance(name, instances, options.instance)
+  io.err(`waiter: there are no logs of ${name}${hasTimes ? ' from that time' : ''}`)
 }
 
-type Output = (file: string, bytes: Uint8Array) => Promise<void>
-
-/** Several files get headings, as with `tail`. */
-function createOutput({ io }: CommandContext, hasHeadings: boolean): Output {
-  let current: string | undefined
-  return async (file, bytes) => {
-    if (bytes.length === 0) return
-    if (hasHeadings && current !== file) io.out(`${current === undefined ? '' : '\n'}==> ${file} <==`)
-    current = file
-    await io.outBytes(bytes)
-  }
-}
-
-interface Following {
-  readonly context: CommandContext
-  readonly api: WaiterApi
-  readonly instance: Instance
-  readonly followed: readonly Followed[]
-  readonly output: Output
-}
-
-/** Until the instance has ended and everything that it wrote was shown; Ctrl-C ends the process. */
-async function follow(parts: Following): Promise<void> {
-  const { context, api, instance } = parts
+async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows: boolean): AsyncIterable<Json> {
+  yield first
   let failures = 0
-  for (let isEnded = instance.isEnded; ; ) {
+  for (let page = first; page.more === true || follows; ) {
     try {
-      // Asked before reading: what an ended instance wrote last is read after it is known to have ended.
-      const wasEnded = isEnded
-      const hasNews = await showNews(parts)
-      if (wasEnded && !hasNews) break
-      if (!hasNews) isEnded ||= await hasEnded(api, instance)
+      const next = await api.readLog({ ...query, cursor: textOf(page, 'cursor'), wait: page.more ? '0' : WAIT_SECS })
+      if (next === undefined) throw cliError('notFound', 'the token or service does not exist any more')
+      page = next
       failures = 0
+      yield page
+      // A router that drains answers without waiting.
+      if (follows && listOf(page, 'lines').length === 0) await wait(POLL_MS)
     } catch (error) {
       failures += 1
       if (failures > FAILURES_MAX) throw error
-    }
-    await wait(POLL_MS)
-  }
-  context.io.err(`waiter: instance ${instance.instanceId} has ended`)
-}
-
-async function showNews({ api, instance, followed, output }: Following): Promise<boolean> {
-  let hasNews = false
-  for (const state of followed) {
-    const piece = await api.readFile({ ...instance, file: state.file }, { from: state.offset })
-    if (piece === undefined) continue
-    // Shorter than before: it was rotated, and a new one begins.
-    if (piece.size < state.offset) state.offset = 0
-    else if (piece.bytes.length > 0) {
-      hasNews = true
-      state.offset = piece.offset + piece.bytes.length
-      await output(state.file, piece.bytes)
+      await wait(POLL_MS)
     }
   }
-  return hasNews
 }
 
-async function hasEnded(api: WaiterApi, { serviceId, instanceId }: Instance): Promise<boolean> {
-  const service = await api.readService(serviceId)
-  const active = listOf(objectOf(service ?? {}, 'instances'), 'active-instances')
-  return !active.some(instance => textOf(instance, 'id') === instanceId)
+async function printPages(io: Io, pages: AsyncIterable<Json>, asJson: boolean): Promise<void> {
+  let shown: readonly unknown[] = []
+  for await (const page of pages) {
+    const warnings = Array.isArray(page.warnings) ? page.warnings : []
+    for (const warning of warnings) if (!shown.includes(warning)) io.err(`waiter: ${warning}`)
+    shown = warnings
+    const lines = listOf(page, 'lines').map(line => `${asJson ? JSON.stringify(line) : renderOutputLine(line, io)}\n`)
+    await io.outBytes(Buffer.from(lines.join('')))
+  }
 }

@@ -243,6 +243,13 @@ export class WaiterApi {
     return { bytes: answer.body.subarray(offset), offset, size: answer.body.length }
   }
 
+  /** One page of `/logs`. Undefined: there is no such log, or no such endpoint. */
+  async readLog(parameters: Query): Promise<Json | undefined> {
+    const request: ApiRequest = { method: 'GET', path: `/logs?${query(parameters)}` }
+    const answer = await this.#client.send(request)
+    return isAbsent(answer) ? undefined : this.#json(request, answer)
+  }
+
   async #expect(request: ApiRequest): Promise<ApiAnswer> {
     const answer = await this.#client.send(request)
     if (answer.status !== 200) throw refusal(this.cluster, request, answer)
