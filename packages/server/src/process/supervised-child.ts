@@ -9,6 +9,8 @@ const RESTART_DELAY_MS_FIRST = 100
 const HEALTHY_AFTER_MS = 10_000
 /** Beyond its own grace a child gets this much to say good-bye before SIGKILL. */
 const STOP_SLACK_MS = 2_000
+/** By default glibc gives each thread a heap of its own, which wastes 2 to 3 MiB in a process. */
+const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
 
 /** The flags of a child, and the listeners for its events. */
 export interface SupervisedChildOptions {
@@ -112,7 +114,8 @@ export class SupervisedChild {
   #launch(): Promise<string> {
     this.#startedAtMs = performance.now()
     const execArgv = [...process.execArgv, ...(this.#options.engineFlags ?? [])]
-    const child = fork(this.#entry, [], { execArgv, stdio: ['ignore', 2, 2, 'ipc'] })
+    const env = { ...MALLOC_SETTINGS, ...process.env }
+    const child = fork(this.#entry, [], { execArgv, env, stdio: ['ignore', 2, 2, 'ipc'] })
     this.#process = child
     child.send(this.#startMessage(this.#address) satisfies ToChild)
     return new Promise((resolve, reject) => {
