@@ -16,10 +16,12 @@ export interface MonotonicClock extends Turns {
   elapsedMs(): number
 }
 
+const { timeOrigin } = performance
+
 /** The system's clock. */
 export const systemClock: LeaderClock & MonotonicClock = {
   // A large number from the start: 0 stands for long ago.
-  nowMs: () => performance.timeOrigin + performance.now(),
+  nowMs: () => timeOrigin + performance.now(),
   wallMs: Date.now,
   elapsedMs: () => performance.now(),
   schedule: (delayMs, task) => {

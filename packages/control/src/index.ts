@@ -56,7 +56,7 @@ export {
   type MemberAddress,
   type RouterState,
 } from './generated/waiter/v1/cluster.ts'
-export { CoordinatorServiceService } from './generated/waiter/v1/coordinator.ts'
+export { CoordinatorServiceService } from './rpc/coordinator-service.ts'
 export { HostSchedulerServiceService } from './generated/waiter/v1/host_scheduler.ts'
 export { KeyValueServiceService } from './generated/waiter/v1/key_value.ts'
 export { type MetricFamily, RouterServiceService } from './generated/waiter/v1/router.ts'

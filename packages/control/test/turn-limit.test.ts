@@ -2,12 +2,16 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { type Source, TurnLimit } from '../src/rpc/turn-limit.ts'
 
-/** Brings its messages as long as nobody holds it up. */
+/** Delivers its messages until it is paused. */
 class Crowd implements Source {
   readonly received: number[] = []
-  readonly #limit = new TurnLimit(this, 2)
+  readonly #limit: TurnLimit
   #waiting: number[] = []
   #isPaused = false
+
+  constructor(limit = new TurnLimit(2)) {
+    this.#limit = limit
+  }
 
   bring(count: number): void {
     this.#waiting = Array.from({ length: count }, (_, index) => index)
@@ -21,7 +25,7 @@ class Crowd implements Source {
   resume(): void {
     this.#isPaused = false
     while (!this.#isPaused && this.#waiting.length > 0) {
-      this.#limit.count()
+      this.#limit.count(this)
       this.received.push(this.#waiting.shift() as number)
     }
   }
@@ -40,6 +44,16 @@ t.test('of much work that comes at once, a few messages are read in each turn, a
     }
     t.same(perTurn, [2, 2, 2, 2, 3, 3, 2], title)
     t.same(crowd.received, [...crowd.received.keys()], 'in order, and all of them')
+    await nextTurn()
+  }
+})
+
+t.test('the limit grows faster when many sources deliver at once', async t => {
+  const limit = new TurnLimit(2)
+  const crowds = Array.from({ length: 40 }, () => new Crowd(limit))
+  for (const crowd of crowds) crowd.bring(30)
+  for (const received of [2, 14, 30]) {
+    t.same(new Set(crowds.map(crowd => crowd.received.length)), new Set([received]))
     await nextTurn()
   }
 })

@@ -75,7 +75,11 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
     serviceId: service.definition.id,
     definitionJson: isKnown ? '' : renderOnce(service.definition),
     instances: service.leases.map(lease => ({
-      ...lease,
+      instanceId: lease.instanceId,
+      host: lease.host,
+      port: lease.port,
+      slots: lease.slots,
+      expired: lease.expired,
       // Schedulers know the start to the microsecond; the wire carries whole milliseconds.
       startedAtMs: Math.round(lease.startedAtMs),
       extraPorts: [...lease.extraPorts],

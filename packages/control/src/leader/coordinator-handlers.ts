@@ -51,8 +51,9 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       callback(toServiceError(error))
     }
   }
+  const needs = new TurnLimit(NEEDS_PER_TURN_FIRST)
   return {
-    attach: (call: ServerDuplexStream<AttachRequest, AttachResponse>) => serveRouter(current, call, log),
+    attach: (call: ServerDuplexStream<AttachRequest, AttachResponse>) => serveRouter(current, call, needs, log),
     listServices: (
       call: ServerUnaryCall<ListServicesRequest, ListServicesResponse>,
       callback: sendUnaryData<ListServicesResponse>,
@@ -153,11 +154,11 @@ const NEEDS_PER_TURN_FIRST = 1
 function serveRouter(
   current: () => Leader,
   call: ServerDuplexStream<AttachRequest, AttachResponse>,
+  needs: TurnLimit,
   log: Logger,
 ): void {
   let leader: Leader | undefined
   let session: RouterSession | undefined
-  const needs = new TurnLimit(call, NEEDS_PER_TURN_FIRST)
   const leave = (): void => {
     if (session !== undefined) leader?.detach(session)
     session = undefined
@@ -186,7 +187,7 @@ function serveRouter(
         leader.report(session, message.value.services)
         return
       case 'needed':
-        needs.count()
+        needs.count(call)
         leader.need(
           leader.definitionOf(message.value.serviceId) ?? parseDefinition(message.value.definitionJson),
           parseSourceTokens(message.value.sourceTokensJson),

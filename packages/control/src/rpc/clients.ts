@@ -1,8 +1,9 @@
 import { ClusterServiceClient } from '../generated/waiter/v1/cluster.ts'
-import { CoordinatorServiceClient } from '../generated/waiter/v1/coordinator.ts'
+import type { CoordinatorServiceClient } from '../generated/waiter/v1/coordinator.ts'
 import { KeyValueServiceClient } from '../generated/waiter/v1/key_value.ts'
 import { RouterServiceClient } from '../generated/waiter/v1/router.ts'
 import { channelOptions } from './channel-options.ts'
+import { CoordinatorClient } from './coordinator-service.ts'
 import type { NodeAuth } from './node-auth.ts'
 
 /**
@@ -20,7 +21,7 @@ export function createRpcClients(auth: NodeAuth): RpcClients {
   const rest = [auth.channelCredentials, channelOptions(auth)] as const
   return {
     cluster: address => new ClusterServiceClient(address, ...rest),
-    coordinator: address => new CoordinatorServiceClient(address, ...rest),
+    coordinator: address => new CoordinatorClient(address, ...rest),
     keyValue: address => new KeyValueServiceClient(address, ...rest),
     router: address => new RouterServiceClient(address, ...rest),
   }

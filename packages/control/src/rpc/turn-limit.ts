@@ -1,41 +1,42 @@
-/** What brings messages. */
+/** A stream of messages. */
 export interface Source {
   pause(): unknown
   resume(): unknown
 }
 
-/** After so many full turns in a row, each takes one message more. */
-const TURNS_PER_STEP = 4
+/** After so many pauses in one burst, each source may deliver one more message per turn. */
+const PAUSES_PER_STEP = 4
 
 /**
- * Holds up a source that brings much work at once until the next turn of the event loop, so that timers and other sockets
- * get their turn in between. The longer it goes on, the more messages a turn takes: fewer turns take less time in all.
+ * Pauses a source that delivers much work at once until the next turn of the event loop, so that timers and other sockets
+ * are served in between. The limit grows with the length of the burst and the number of its sources, because fewer turns
+ * take less time in all.
  */
 export class TurnLimit {
-  readonly #source: Source
   readonly #first: number
-  #fullTurns = 0
-  #count = 0
+  readonly #counts = new Map<Source, number>()
+  #paused: Source[] = []
+  #pauses = 0
 
-  constructor(source: Source, first: number) {
-    this.#source = source
+  constructor(first: number) {
     this.#first = first
   }
 
-  /** One message has come that makes work. */
-  count(): void {
-    if (this.#count === 0) setImmediate(() => this.#endTurn())
-    this.#count += 1
-    if (this.#isFull) this.#source.pause()
-  }
-
-  get #isFull(): boolean {
-    return this.#count >= this.#first + Math.floor(this.#fullTurns / TURNS_PER_STEP)
+  /** Counts a message that causes work. */
+  count(source: Source): void {
+    if (this.#counts.size === 0) setImmediate(() => this.#endTurn())
+    const count = (this.#counts.get(source) ?? 0) + 1
+    this.#counts.set(source, count)
+    if (count < this.#first + Math.floor(this.#pauses / PAUSES_PER_STEP)) return
+    source.pause()
+    this.#paused.push(source)
   }
 
   #endTurn(): void {
-    this.#fullTurns = this.#isFull ? this.#fullTurns + 1 : 0
-    this.#count = 0
-    this.#source.resume()
+    const paused = this.#paused
+    this.#paused = []
+    this.#pauses = paused.length === 0 ? 0 : this.#pauses + paused.length
+    this.#counts.clear()
+    for (const source of paused) source.resume()
   }
 }

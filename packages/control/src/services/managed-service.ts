@@ -22,6 +22,7 @@ import { LenderLists } from './lender-lists.ts'
 import { ServiceReferences } from './service-references.ts'
 import type { Succession } from './succession.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
+import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import type { Deletion, Removal } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
@@ -55,6 +56,7 @@ export interface Usage {
 export class ManagedService {
   readonly id: ServiceId
   #definition: ServiceDefinition
+  #isBypass: boolean
   /** `hashText` of the id. */
   readonly hash: number
   readonly ledger: SlotLedger
@@ -132,6 +134,7 @@ export class ManagedService {
     this.ledger = new SlotLedger(expected)
     this.lenders = new LenderLists(this.ledger, this.subscribers)
     this.#definition = definition
+    this.#isBypass = isBypassService(definition.effective)
     this.lastModifiedMs = nowMs
   }
 
@@ -142,9 +145,10 @@ export class ManagedService {
   /** Takes changed overrides, and what was learnt of its status page. @returns false when nothing follows from them */
   redefine(effective: EffectiveDescription, statusPage: StatusPage | undefined): boolean {
     const { id, core, ...known } = this.#definition
-    const isSame = JSON.stringify(effective) === JSON.stringify(known.effective)
+    const isSame = isSameDescription(effective, known.effective)
     if (isSame && statusPage === known.statusPage) return false
     this.#definition = { id, core, effective, ...(statusPage && { statusPage }) }
+    this.#isBypass = isBypassService(effective)
     this.#change()
     return true
   }
@@ -346,7 +350,7 @@ export class ManagedService {
   usage(): Usage {
     const { waiting, total } = this.loads
     let { outstanding, lastRequestMs } = this.loads
-    if (isBypassService(this.definition.effective)) {
+    if (this.#isBypass) {
       // Its requests do not come through routers; those that wait here for it to start count as well.
       outstanding = waiting
       for (const row of this.externalMetrics.values()) {
@@ -436,8 +440,8 @@ export class ManagedService {
       config,
       nowMs,
     })
-    const { nextMs, ...known } = this.#starts
-    const { isDue, postponedUntilMs } = this.#throttle.offer(this.summary(), known, this.subscribers.size, nowMs)
+    const { nextMs } = this.#starts
+    const { isDue, postponedUntilMs } = this.#throttle.offer(this.summary(), this.subscribers.size, nowMs)
     this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
     return isDue
   }
@@ -466,6 +470,7 @@ export class ManagedService {
   summary(): ServiceSummary {
     const staying = this.staying()
     const healthy = this.healthyCount
+    const { outstanding, total, lastRequestMs } = this.usage()
     return {
       status: statusLabel({
         hasDeploymentError: this.problem !== null,
@@ -486,7 +491,9 @@ export class ManagedService {
       isOnTheFly: this.references.isOnTheFly,
       isStale: this.staleness !== undefined,
       successions: [...this.successions.values()].map(succession => succession.describe()),
-      ...this.usage(),
+      outstanding,
+      total,
+      lastRequestMs,
     }
   }
 

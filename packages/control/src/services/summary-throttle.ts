@@ -1,7 +1,6 @@
 import type { Millis } from '@waiter/base'
 import { EVERYBODY_MAX } from '@waiter/slots'
 import type { ServiceSummary } from '../agent/leader-link.ts'
-import type { StartReview } from './examine-starts.ts'
 
 /** With many subscribers, changed counts are sent at most this often. The interval grows with their number. */
 const INTERVAL_MS_MIN = 1_000
@@ -16,12 +15,12 @@ export class SummaryThrottle {
   /** A summary that is due counts as sent. */
   offer(
     summary: ServiceSummary,
-    starts: Omit<StartReview, 'nextMs'>,
     subscribers: number,
     nowMs: Millis,
   ): { readonly isDue: boolean; readonly postponedUntilMs?: Millis } {
-    const { status, healthy, unhealthy, requested, startTrouble } = summary
-    const state = JSON.stringify({ ...starts, startTrouble, status, isHealthy: healthy > 0, isSick: unhealthy > 0 })
+    const { status, healthy, unhealthy, requested, problem } = summary
+    const texts = [summary.startTrouble, summary.startProgress, summary.startOutput, summary.recentFailure]
+    const state = JSON.stringify([status, healthy > 0, unhealthy > 0, problem, texts])
     const counts = `${healthy} ${unhealthy} ${requested}`
     if (state === this.#state) {
       if (counts === this.#counts) return { isDue: false }

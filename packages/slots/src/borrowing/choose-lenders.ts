@@ -21,8 +21,10 @@ export function chooseLenders(
   // A copy has room for what it has, and no more: there are very many of these lists.
   if (others.length <= LENDERS_MAX) return isSame(others, current) ? current : others.slice()
   let keptCount = 0
-  for (const id of current) if (known.has(id) && id !== borrowerId) keptCount += 1
-  if (keptCount * 2 >= LENDERS_MAX) return current
+  for (const id of current) {
+    if (known.has(id) && id !== borrowerId) keptCount += 1
+    if (keptCount * 2 >= LENDERS_MAX) return current
+  }
   const kept = current.filter(id => known.has(id) && id !== borrowerId)
   const hash = hashText(borrowerId)
   const best: Ranked[] = []
@@ -36,7 +38,7 @@ export function chooseLenders(
     best.sort((a, b) => (isBefore(a, b) ? -1 : 1))
     best.length = Math.min(best.length, count)
   }
-  return [...kept, ...best.map(({ id }) => id)]
+  return kept.concat(best.map(({ id }) => id))
 }
 
 interface Ranked {

@@ -62,8 +62,7 @@ interface Party {
 
 function createParty(router: DistributeRouter): Party {
   const { routerId, demand, inUse, current, isStarved = false } = router
-  const shares = { shares: current, ownShares: undefined, total: 0 }
-  return { routerId, demand, inUse, isStarved, ...shares }
+  return { routerId, demand, inUse, isStarved, shares: current, ownShares: undefined, total: 0 }
 }
 
 /** Takes so many slots of one instance from the routers, free ones first. */

@@ -45,7 +45,7 @@ export class RouterLease {
   /** What it said it has, until it works from something newer. */
   #believed: Shares = NOTHING
   #unacked: readonly SentShares[] = NONE_SENT
-  #held: ReadonlyMap<InstanceId, number> = new Map()
+  #held: Shares = NOTHING
 
   constructor(routerId: RouterId) {
     this.routerId = routerId

@@ -1,0 +1,18 @@
+import { makeGenericClientConstructor } from '@grpc/grpc-js'
+import * as generated from '../generated/waiter/v1/coordinator.ts'
+import { serialize } from './serialize.ts'
+
+/** The generated service, with cheaper encoding on the stream that carries all reports and assignments. */
+export const CoordinatorServiceService: generated.CoordinatorServiceService = {
+  ...generated.CoordinatorServiceService,
+  attach: {
+    ...generated.CoordinatorServiceService.attach,
+    requestSerialize: request => serialize(generated.AttachRequest, request),
+    responseSerialize: response => serialize(generated.AttachResponse, response),
+  },
+}
+
+export const CoordinatorClient = makeGenericClientConstructor(
+  CoordinatorServiceService,
+  generated.CoordinatorServiceClient.serviceName,
+) as unknown as typeof generated.CoordinatorServiceClient

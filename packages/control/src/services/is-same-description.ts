@@ -1,0 +1,13 @@
+import type { EffectiveDescription } from '@waiter/services'
+
+/** The order of the parameters does not matter. */
+export function isSameDescription(a: EffectiveDescription, b: EffectiveDescription): boolean {
+  return isPartOf(a, b) && isPartOf(b, a)
+}
+
+function isPartOf(part: EffectiveDescription, whole: EffectiveDescription): boolean {
+  let name: keyof EffectiveDescription
+  for (name in part)
+    if (part[name] !== whole[name] && JSON.stringify(part[name]) !== JSON.stringify(whole[name])) return false
+  return true
+}

@@ -1,0 +1,19 @@
+import t from 'tap'
+import { AttachResponse } from '../src/messages.ts'
+import { serialize } from '../src/rpc/serialize.ts'
+
+const welcome = (leaderId, term = 1) => ({ message: { $case: 'welcome', value: { term, leaderId } } })
+
+t.test('a later message does not change an earlier one', async t => {
+  const messages = ['a', 'ü'.repeat(500), 'b', 'c'.repeat(300_000), 'd'].map(id => welcome(id))
+  const encoded = messages.map(message => serialize(AttachResponse, message))
+  t.same(
+    encoded.map(bytes => AttachResponse.decode(bytes)),
+    messages,
+  )
+})
+
+t.test('a message that cannot be encoded leaves nothing in the next one', async t => {
+  t.throws(() => serialize(AttachResponse, welcome('a', 1.5)))
+  t.same(AttachResponse.decode(serialize(AttachResponse, welcome('b'))), welcome('b'))
+})
