@@ -30,5 +30,5 @@ t.test('an instance has its times by the clock of who follows it, and tells peop
     healthyAtMs: beganMs + 1_000 - HOUR,
     endedAtMs: beganMs + 2_000 + HOUR,
   })
-  t.notOk('told' in recordOf(instance))
+  t.notOk('reported' in recordOf(instance))
 })

@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8'
 import t from 'tap'
-import { controlEngineFlags, platformEngineFlags } from '../src/process/control-engine-flags.ts'
+import { controlEngineFlags } from '../src/process/control-engine-flags.ts'
 
 t.test('a control process has a bound for its old objects, no higher than Node has it', async t => {
   const [flag] = controlEngineFlags([])
@@ -9,13 +9,8 @@ t.test('a control process has a bound for its old objects, no higher than Node h
   t.ok(mb * 2 ** 20 <= getHeapStatistics().heap_size_limit)
 })
 
-t.test('whoever gives a bound keeps it', async t => {
-  t.same(controlEngineFlags(['--enable-source-maps', '--max-old-space-size=4096']), [])
-  t.same(controlEngineFlags(['--trace-gc --max_old_space_size=300']), [])
-})
-
-t.test('the young generation is limited with Kubernetes, unless the operator has sized it', async t => {
-  t.same(platformEngineFlags([], ['process', 'kubernetes']), ['--max-semi-space-size=16'])
-  t.same(platformEngineFlags([], ['process']), [])
-  t.same(platformEngineFlags(['--max_semi_space_size=64'], ['kubernetes']), [])
+t.test("the operator's limits are kept", async t => {
+  t.notMatch(controlEngineFlags(['--enable-source-maps', '--max-old-space-size=4096']).join(), /old-space/)
+  t.notMatch(controlEngineFlags(['--min_semi_space_size=64']).join(), /semi-space/)
+  t.same(controlEngineFlags(['--max-semi-space-size=8 --max_old_space_size=300']), [])
 })

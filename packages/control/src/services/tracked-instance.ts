@@ -9,8 +9,8 @@ type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
  * present, whatever becomes of wall clocks here and on other hosts.
  */
 export interface TrackedInstance extends InstanceRecord {
-  /** The times as its host reported them, for display. */
-  readonly reported: Times
+  /** The record with the times of its host, for display. */
+  readonly reported: InstanceRecord
 }
 
 /** @param known the instance as it was followed before: what its record says now and did not say then has happened now */
@@ -25,13 +25,13 @@ export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: Tr
     startedAtMs: moment(startedAtMs, 'startedAtMs'),
     healthyAtMs: healthyAtMs === null ? null : moment(healthyAtMs, 'healthyAtMs'),
     endedAtMs: endedAtMs === null ? null : moment(endedAtMs, 'endedAtMs'),
-    reported: { startedAtMs, healthyAtMs, endedAtMs },
+    reported: record,
   }
 }
 
 /** The instance for people. */
-export function recordOf({ reported, ...instance }: TrackedInstance): InstanceRecord {
-  return { ...instance, ...reported }
+export function recordOf({ reported }: TrackedInstance): InstanceRecord {
+  return reported
 }
 
 export function isEnded(record: InstanceRecord): boolean {

@@ -4,9 +4,8 @@ import { type Logger, WaiterError } from '@waiter/base'
 import type { AddressFile, Members } from '@waiter/cluster/host'
 import type { MemberAddress } from '@waiter/control'
 import { findOpenFilesLimit } from '@waiter/schedulers/machine'
-import { listPlatforms } from '../config/platforms.ts'
 import type { NodePorts } from '../host.ts'
-import { controlEngineFlags, platformEngineFlags } from '../process/control-engine-flags.ts'
+import { controlEngineFlags } from '../process/control-engine-flags.ts'
 import type { ChildContext, ChildNews, ControlStart, HostContext } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
 import { portOf } from './router-workers.ts'
@@ -203,9 +202,8 @@ export class ControlGroup {
     while (taken.has(index)) index += 1
     const place: SeatPlace = { id, nodeId, index }
     const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? '']
-    const kinds = listPlatforms(this.#options.context(nodeId).settings).map(([, { kind }]) => kind)
     const child: SupervisedChild = new SupervisedChild(entry(), () => this.#startOf(place, child), log, {
-      engineFlags: [...controlEngineFlags(given), ...platformEngineFlags(given, kinds)],
+      engineFlags: controlEngineFlags(given),
       onReady: () => {
         if (this.#isStarted) this.#announce()
         if (this.#drains) child.send({ kind: 'drain', drains: true })
