@@ -182,6 +182,14 @@ t.test('asynchronous requests: addresses that nobody was given; real ones are in
     await check(t, { method, path: '/waiter-async/v2/result/x', status: 404 })
 })
 
+t.test('status and deployments', async t => {
+  for (const version of ['1', '2']) await check(t, post('/token?token=shown', helloService('shown', { version })))
+  await waiter.request({ headers: { 'x-waiter-token': 'shown' } })
+  for (const path of ['/overview', '/explain?name=shown', '/token-versions?token=shown']) await check(t, { path })
+  for (const action of ['deploy', 'restart', 'rollback']) await check(t, post(`/token-${action}?token=shown`, {}))
+  await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
+})
+
 t.test('at the end of a node', async t => {
   await check(t, { method: 'POST', path: '/cluster/transfer-leader?node=node-1' })
   const { text: snapshot } = await check(t, { path: '/cluster/snapshot' })

@@ -76,6 +76,13 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token': 'token=hers&include=metadata',
   '/logs': 'token=hers',
   '/token-history': 'token=hers',
+  '/overview': 'owner=*',
+  '/explain': 'name=failing',
+  '/token-versions': 'token=hers',
+  '/token-deploy': 'token=failing',
+  '/token-rollback': 'token=hers',
+  '/token-retry': 'token=hers',
+  '/token-restart': 'token=failing',
 }
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
@@ -140,7 +147,13 @@ t.test('others', async t => {
 
 t.test('what a failed start wrote', async t => {
   t.match(failed.text, SECRET, 'its owner is told at once')
-  const paths = [`/apps/${failingId}`, `/state/${failingId}`, '/apps?run-as-user=*', '/state/maintainer']
+  const paths = [
+    `/apps/${failingId}`,
+    `/state/${failingId}`,
+    '/apps?run-as-user=*',
+    '/state/maintainer',
+    '/explain?name=failing',
+  ]
   for (const path of paths)
     for (const user of ['alice', 'root', 'bob', 'carol'] as const) {
       const { text } = await waiter.request({ path, headers: as(user) })

@@ -2,12 +2,14 @@
  * The control plane: the leader, the router's line to it, and the calls between nodes.
  *
  * - `leader/`: takes the reports of routers and scheduler, and decides. Start with `leader.ts`.
+ * - `status/`: tells routers what runs, and why.
  * - `routers/`: which routers there are, and which services each of them follows.
  * - `versions/`: which version of a token serves.
  * - `scheduler/`: calls to the scheduler about single instances.
  * - `state/`: `LeaderState`, which these parts share: services, attached routers, and what is to be reviewed.
  * - `services/`: what is known of one service: its instances, load and problems.
  * - `agent/`: a router's side: reports load, applies assignments, acknowledges.
+ * - `journal/`: the events and cold starts of one service.
  * - `hosts/`: the scheduler of a host, offered to the leader and driven by it.
  * - `peers/`: routers lend each other slots.
  * - `rpc/`: gRPC with proofs of membership; the store offered to other nodes and used from them.
@@ -69,6 +71,7 @@ export {
 export { RemoteHost, type RemoteHostOptions } from './hosts/remote-host.ts'
 export { createCoordinatorHandlers } from './leader/coordinator-handlers.ts'
 export { Leader } from './leader/leader.ts'
+export { detailsOfView } from './agent/describe-service.ts'
 export type { LeaderOptions } from './state/leader-options.ts'
 export type { LeaderSettings } from './state/leader-settings.ts'
 export type { RouterIntroduction } from './routers/router-registry.ts'

@@ -5,6 +5,7 @@
  *
  * - `api/`: the REST API, with a folder for each group of endpoints.
  * - `pipeline/`: takes each request to the API or to a service. Start reading here.
+ * - `status/`: what runs and why; rollbacks and restarts. It is loaded at first use.
  * - `cluster/`: draining, snapshots, and the answers to other routers.
  * - `gates/`: the checks that a request must pass. `request/`: its way through a slot. `reports/`: renders metrics.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: news of other routers.

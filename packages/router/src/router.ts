@@ -4,6 +4,7 @@ import type { AnswerQuestion, LeaderLink, Measures, SlotExchange } from '@waiter
 import type { Certificates, ListenOptions, ProxyServer, ProxyServerOptions } from '@waiter/proxy'
 import { type OverridesRecord, STORE_PREFIXES, type SuspensionRecord, type WithdrawalRecord } from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import type { ApiParts } from './api/api-context.ts'
 import { createApi } from './api/create-api.ts'
 import { createAsyncRequests } from './async/create-async-requests.ts'
 import { createAnswers } from './cluster/answers.ts'
@@ -18,6 +19,7 @@ import { OWN_COOKIES, withoutOwnCookies } from './http/own-cookies.ts'
 import type { RouterOptions } from './router-options.ts'
 import { KnownDescriptions } from './services/known-descriptions.ts'
 import { ServiceTable } from './services/service-table.ts'
+import type { Overview } from './status/overview.ts'
 import { stopServing } from './stop-serving.ts'
 import { SuspensionService } from './services/suspension-service.ts'
 import { logNameCollisions } from './tokens/log-name-collisions.ts'
@@ -63,12 +65,19 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   const mirror = <Stored>(name: keyof typeof STORE_PREFIXES, onChange: (id: string) => void): StoreMirror<Stored> =>
     new StoreMirror({ ...options, prefix: STORE_PREFIXES[name], parse: text => JSON.parse(text) as Stored, onChange })
   const overrides = mirror<OverridesRecord>('overrides', () => pipeline.forgetDescriptors())
-  const suspensions = mirror<SuspensionRecord>('suspensions', serviceId => table.onSuspension(serviceId))
-  const withdrawals = mirror<WithdrawalRecord>('withdrawals', () => pipeline.forgetDescriptors())
+  const suspensions = mirror<SuspensionRecord>('suspensions', serviceId => {
+    table.onSuspension(serviceId)
+    overview?.suspensionChanged(serviceId)
+  })
+  const withdrawals = mirror<WithdrawalRecord>('withdrawals', token => {
+    pipeline.forgetDescriptors()
+    overview?.tokenChanged(token)
+  })
   const references = new ReferenceRecorder()
   const mirrors = [tokens, overrides, suspensions, withdrawals]
   let proxy: ProxyServer | undefined
   let link: LeaderLink | undefined
+  let overview: Overview | undefined
   const drain = new Drain(options, isDraining => {
     link?.setDraining(isDraining)
     // A TCP load balancer moves only new connections to other routers.
@@ -103,7 +112,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     stats: () => proxy?.stats(),
     leader: () => link,
   }
-  const api = createApi({
+  const parts: ApiParts = {
     ...measures,
     descriptions,
     drain,
@@ -112,7 +121,13 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     overrides: new OverrideService({ ...options, mirror: overrides }),
     suspensions: new SuspensionService({ ...options, mirror: suspensions }),
     pipeline: () => pipeline,
-  })
+    overview: async () => {
+      const { Overview } = await import('./status/overview.ts')
+      overview ??= new Overview(parts)
+      return overview
+    },
+  }
+  const api = createApi(parts)
   const pipeline = new Pipeline(options, { table, tokens, overrides, descriptions, versions, asyncRequests, api })
 
   // These parts were built before the parts that they notify.
@@ -150,7 +165,8 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     setDraining: isDraining => drain.set(isDraining),
     stopAccepting: lingerMs => server.stopAccepting(lingerMs),
     stop: async graceMs => {
-      for (const part of [drain, gossip, asyncRequests, pipeline.authentication.identityProvider]) part?.stop()
+      for (const part of [drain, gossip, overview, asyncRequests, pipeline.authentication.identityProvider])
+        part?.stop()
       api.close()
       await stopServing({ server, table, leader: link?.leader }, graceMs)
       for (const part of [exchange, link]) part?.close()

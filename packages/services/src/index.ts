@@ -118,7 +118,7 @@ export {
   type VersionVerdict,
 } from './versions/judge-version.ts'
 export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
-export { LATENCY_BUCKETS, latencyBucket } from './versions/latency-histogram.ts'
+export { estimateMedianMs, LATENCY_BUCKETS, latencyBucket } from './versions/latency-histogram.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export {
@@ -138,6 +138,7 @@ export {
   ROLES,
   type Role,
   roleTowards,
+  roleTowardsToken,
 } from './access/permissions.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export {

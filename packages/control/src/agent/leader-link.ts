@@ -9,6 +9,7 @@ import type {
   PlatformStatus,
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
 import type { PeerChange } from '../peers/slot-exchange.ts'
 
 /** A token that led to a service, with the version that was read. */
@@ -279,6 +280,11 @@ export interface LeaderLink {
   noteReducedUse(): void
   /** @throws WaiterError WTR_CONTROL_UNREACHABLE */
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
+  /** This and the next call give undefined if the leader is of release ea603dc. */
+  readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
+  explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined>
+  /** What follows from `viewServices`, for such a leader. */
+  describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]>
   deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }>
   listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]>
   readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece>

@@ -1,7 +1,8 @@
-import type { CallOptions, ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js'
+import { type CallOptions, type ClientDuplexStream, type Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type RouterId, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { LogEntry, LogPiece, LogRange, OutputQuery, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
 import { type MonotonicClock, systemClock } from '../clock.ts'
 import type {
   AskRoutersResponse,
@@ -23,6 +24,7 @@ import { callUnary, isUnimplemented, fromServiceError } from '../rpc/call-unary.
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { RpcClients } from '../rpc/clients.ts'
 import { type ControlLocator, leaderChange } from '../rpc/control-locator.ts'
+import { detailsOfView } from './describe-service.ts'
 import { joinAssignments, joinInstances } from './join-pieces.ts'
 import type {
   AgentHost,
@@ -218,6 +220,18 @@ export class RouterAgent implements LeaderLink {
     }
   }
 
+  readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined> {
+    return this.#callIfKnown((client, ...rest) => client.readStatus(cursor, ...rest))
+  }
+
+  explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined> {
+    return this.#callIfKnown((client, ...rest) => client.explainServices({ serviceIds: [...serviceIds] }, ...rest))
+  }
+
+  async describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]> {
+    return (await this.viewServices(serviceId)).services.map(detailsOfView)
+  }
+
   async deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }> {
     // Stopping instances takes their termination grace period: up to 300 s, then SIGKILL.
     const DELETE_TIMEOUT_MS = 330_000
@@ -337,6 +351,16 @@ export class RouterAgent implements LeaderLink {
         if (this.#leaderAddress() === address) await leaderChange(locator, Math.min(leftMs, LEADER_RETRY_MS))
       }
     }
+  }
+
+  /** @returns undefined if the leader's release lacks the call */
+  async #callIfKnown<Answer>(start: StartCall<{ json: string }>): Promise<Answer | undefined> {
+    const response = await this.#call<{ json: string } | undefined>((client, metadata, options, callback) =>
+      start(client, metadata, options, (error, got) =>
+        callback(error?.code === status.UNIMPLEMENTED ? null : error, got),
+      ),
+    )
+    return response && (JSON.parse(response.json) as Answer)
   }
 
   /** Another one leads: this router's stream goes there, also when the old one only hangs. */

@@ -61,6 +61,9 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       void unary(callback, async () => {
         return listServices(current(), call.request)
       }),
+    readStatus: (call, callback) => void unary(callback, async () => ({ json: current().status.read(call.request) })),
+    explainServices: (call, callback) =>
+      void unary(callback, async () => ({ json: JSON.stringify(current().status.explain(call.request.serviceIds)) })),
     deleteService: (
       call: ServerUnaryCall<DeleteServiceRequest, DeleteServiceResponse>,
       callback: sendUnaryData<DeleteServiceResponse>,

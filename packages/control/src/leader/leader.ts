@@ -25,6 +25,7 @@ import { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
 import type { RouterIntroduction } from '../routers/router-registry.ts'
 import type { RouterSession, SessionStream } from '../state/router-session.ts'
+import type { StatusReporter } from '../status/status-reporter.ts'
 import { SchedulerFeed } from './scheduler-feed.ts'
 import { ServiceLifecycle } from './service-lifecycle.ts'
 import { viewOf } from '../services/service-view.ts'
@@ -113,6 +114,7 @@ export class Leader {
       const { failingRevision } = service.loads
       const before = service.loads.of(session.routerId)
       service.traffic.absorb(before, row, nowMs)
+      service.journal.updates += 1
       // Not by the router's clock, which may be set back.
       const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
       if (isUsed) service.noteUse(nowMs)
@@ -132,6 +134,7 @@ export class Leader {
       if (service === undefined) continue
       const version = session.acknowledgedVersion(row.serviceId, streamVersion)
       const inUse = useOf(row)
+      if (inUse.size > 0) service.journal.coldStarts.noteUse(this.#state.clock)
       if (version !== undefined && service.ledger.has(session.routerId)) {
         if (service.ledger.ack(session.routerId, version, inUse)) this.#state.touch(service)
       } else if (inUse.size > 0 || service.ledger.has(session.routerId)) {
@@ -177,6 +180,10 @@ export class Leader {
     const wanted = serviceId === undefined ? this.serviceIds : [serviceId]
     const services = wanted.filter(id => this.#state.services.has(id)).map(id => this.viewService(id))
     return { ...this.viewLeader(), services }
+  }
+
+  get status(): StatusReporter {
+    return this.#lifecycle.status
   }
 
   get serviceIds(): ServiceId[] {

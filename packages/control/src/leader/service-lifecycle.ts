@@ -15,12 +15,14 @@ import { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import type { RouterSession } from '../state/router-session.ts'
+import { StatusReporter } from '../status/status-reporter.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
 
 /** Adds services to the leader's state, keeps their definitions up to date, has them reviewed, and removes them. */
 export class ServiceLifecycle implements ServiceCommands {
   readonly reviewer: ServiceReviewer
+  readonly status: StatusReporter
   readonly #state: LeaderState
   readonly #subscriptions: Subscriptions
   readonly #routers: RouterLifecycle
@@ -40,6 +42,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state = state
     this.#subscriptions = subscriptions
     this.#routers = routers
+    this.status = new StatusReporter(state)
     this.#overrides = new StoreMirror({
       store: state.options.store,
       prefix: STORE_PREFIXES.overrides,
@@ -70,6 +73,7 @@ export class ServiceLifecycle implements ServiceCommands {
   stop(): void {
     this.#overrides.stop()
     this.#versions.stop()
+    this.status.stop()
   }
 
   /** A request waits for this service. Makes sure that the service runs, and subscribes the request's router to it. */
@@ -81,8 +85,11 @@ export class ServiceLifecycle implements ServiceCommands {
     const known = this.#state.services.get(definition.id)
     const service = known ?? this.#adopt(definition, { sourceTokens })
     this.#subscriptions.followIfAttached(service, session)
-    if (known === undefined) this.reviewer.create(service)
-    else if (!service.revokeDeletion()) service.isWantedAgain = true
+    if (known === undefined) {
+      service.journal.begin('A request or a deployment asked for it.', this.#state.clock)
+      service.journal.coldStarts.begin(this.#state.clock.nowMs(), false)
+      this.reviewer.create(service)
+    } else if (!service.revokeDeletion()) service.isWantedAgain = true
     this.#versions.addReference(service, sourceTokens, known === undefined)
     this.#state.touch(service)
   }
@@ -99,8 +106,13 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#subscriptions.followIfAttached(successor, session)
     this.#subscriptions.followIfAttached(predecessor, session)
     const wanted = this.#versions.want(request, successor, predecessor)
-    if (known === undefined) this.reviewer.create(successor, wanted)
-    else if (!successor.revokeDeletion()) successor.isWantedAgain = true
+    if (known === undefined) {
+      successor.journal.begin(
+        `It is to replace version ${predecessor.definition.effective.version}.`,
+        this.#state.clock,
+      )
+      this.reviewer.create(successor, wanted)
+    } else if (!successor.revokeDeletion()) successor.isWantedAgain = true
     this.#versions.addReference(successor, request.sourceTokens, known === undefined)
   }
 
@@ -175,6 +187,7 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   forget(service: ManagedService): void {
+    this.status.retire(service)
     this.#state.services.delete(service.id)
     this.#state.watchers.mark(service.id)
     this.#state.reviews.forget(service)
@@ -200,6 +213,8 @@ export class ServiceLifecycle implements ServiceCommands {
   /** @returns when the next review is due */
   review(service: ManagedService, nowMs: Millis): Millis {
     this.#busy.review(service, nowMs)
-    return Math.min(this.#versions.review(service, nowMs), this.reviewer.review(service, nowMs))
+    const nextMs = Math.min(this.#versions.review(service, nowMs), this.reviewer.review(service, nowMs))
+    this.status.reviewed(service, nowMs)
+    return nextMs
   }
 }

@@ -25,6 +25,7 @@ import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts
 import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import type { Deletion, Removal } from './service-ending.ts'
+import { ServiceJournal } from '../journal/service-journal.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { SummaryThrottle } from './summary-throttle.ts'
 import { TrafficTotals } from './traffic-totals.ts'
@@ -72,6 +73,7 @@ export class ManagedService {
   /** What instances of a bypass service say of themselves. */
   readonly externalMetrics: Map<InstanceId, ExternalMetricsRow> = new Map()
   readonly references: ServiceReferences = new ServiceReferences()
+  readonly journal: ServiceJournal = new ServiceJournal()
   /** Set by the leader: nothing leads to it any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
@@ -257,13 +259,17 @@ export class ManagedService {
     const before = this.#instances
     this.#instances = new Map()
     this.#change()
+    for (const record of records) this.journal.observe(record, before.get(record.instanceId), this.definition)
     for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
   }
 
   /** Takes an instance's latest record. `isFresh`: it started under this leader, and no other leader knows it. */
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh.add(record.instanceId)
-    this.#follow(trackInstance(record, clocks, this.#instances.get(record.instanceId)), clocks)
+    const before = this.#instances.get(record.instanceId)
+    this.journal.observe(record, before, this.definition)
+    this.journal.observeNow(record, before, clocks)
+    this.#follow(trackInstance(record, clocks, before), clocks)
   }
 
   #follow(record: TrackedInstance, clocks: Clocks): void {

@@ -116,7 +116,7 @@ export class Succession {
         ...(this.#kind === 'ready' ? successor.traffic.since(this.#before.figures) : NO_TRAFFIC),
         healthyInstances: successor.healthyCount,
         failedInstances: successor.failedSince(this.#startedAtMs),
-        problem: successor.problem?.message ?? null,
+        problem: successor.problem && successor.startFailure,
         lingering: this.#lingering(settings.judge, nowMs),
       },
       predecessor: { ...this.#baseline, failedInstances: predecessor.failedSince(this.#startedAtMs) },

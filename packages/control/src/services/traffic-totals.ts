@@ -1,5 +1,6 @@
 import type { Millis } from '@waiter/base'
-import { LATENCY_BUCKETS, type TrafficFigures } from '@waiter/services'
+import { estimateMedianMs, LATENCY_BUCKETS, type TrafficFigures } from '@waiter/services'
+import type { RecentTraffic } from '@waiter/services/status'
 import type { ServiceLoadRow } from '../agent/leader-link.ts'
 
 /** Figures of a service are remembered this often, for as long: what "recently" means when versions are compared. */
@@ -10,6 +11,9 @@ const SNAPSHOTS_MAX = 12
 export class TrafficTotals implements TrafficFigures {
   finished = 0
   failed = 0
+  /** Since when most requests have failed, if they do. It moves on with each snapshot after which most succeeded. */
+  failingSinceMs: Millis = 0
+  #isFailing = false
   readonly latencyCounts: number[] = new Array<number>(LATENCY_BUCKETS).fill(0)
   readonly #snapshots: { readonly atMs: Millis; readonly figures: TrafficFigures }[] = []
 
@@ -19,6 +23,9 @@ export class TrafficTotals implements TrafficFigures {
     if (last === undefined || nowMs >= last.atMs + SNAPSHOT_EVERY_MS) {
       // Where nothing has ended since, nothing has changed.
       const figures = last?.figures.finished === this.finished ? last.figures : this.copy()
+      if (last !== undefined && figures !== last.figures)
+        this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
+      if (!this.#isFailing) this.failingSinceMs = nowMs
       this.#snapshots.push({ atMs: nowMs, figures })
       if (this.#snapshots.length > SNAPSHOTS_MAX) this.#snapshots.shift()
     }
@@ -43,6 +50,14 @@ export class TrafficTotals implements TrafficFigures {
       failed: this.failed - earlier.failed,
       latencyCounts: this.latencyCounts.map((count, bucket) => count - (earlier.latencyCounts[bucket] ?? 0)),
     }
+  }
+
+  /** The requests that ended since a moment within the last minute. */
+  summarize(sinceMs: Millis): RecentTraffic {
+    const first = this.#snapshots.find(({ atMs }) => atMs >= sinceMs)?.figures
+    if (first === undefined || first.finished === this.finished) return { requests: 0, errors: 0, medianMs: null }
+    const { finished, failed, latencyCounts } = this.since(first)
+    return { requests: finished, errors: failed, medianMs: estimateMedianMs(latencyCounts) }
   }
 
   /** About the last minute of traffic; everything that is known, if that minute had fewer than `samplesMin` requests. */

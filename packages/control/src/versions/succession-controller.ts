@@ -78,6 +78,7 @@ export class SuccessionController {
   #tookOver(service: ManagedService, succession: Succession): void {
     const { predecessorId, reason } = succession.describe()
     this.#state.log.info({ serviceId: service.id, predecessorId, reason }, 'a new version takes over')
+    service.journal.note('took-over', reason, this.#state.clock)
     this.#state.publish(service)
   }
 
@@ -99,6 +100,7 @@ export class SuccessionController {
     const { predecessorId, request, predecessor } = succession
     const { token, version } = request
     succession.withdraw(reason)
+    service.journal.note('withdrawn', reason, this.#state.clock)
     log.warn({ serviceId: service.id, predecessorId, token, version, code, reason }, 'withdrew a bad version')
     // The predecessor is needed again, even if it was about to be deleted as unused.
     predecessor.revokeDeletion()

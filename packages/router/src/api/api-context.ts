@@ -16,6 +16,7 @@ import type { RouterOptions } from '../router-options.ts'
 import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { SuspensionService } from '../services/suspension-service.ts'
+import type { Overview } from '../status/overview.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { TokenService } from '../tokens/token-service.ts'
 
@@ -37,6 +38,8 @@ export interface ApiParts {
   /** Undefined until the router is connected. */
   readonly leader: () => LeaderLink | undefined
   readonly pipeline: () => Pipeline
+  /** Is loaded at first use. */
+  readonly overview: () => Promise<Overview>
 }
 
 /** What the bridge hands to every handler beside the request. */

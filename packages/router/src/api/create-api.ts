@@ -29,6 +29,7 @@ import { addOpenApiRoutes } from './general/openapi-routes.ts'
 import { addPingRoutes } from './apps/ping.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
 import { addStateRoutes } from './monitoring/state.ts'
+import { addStatusRoutes } from './monitoring/status-routes.ts'
 import { addStaticRoutes } from './general/static.ts'
 import { addTokenListRoutes } from './tokens/token-lists.ts'
 import { addTokenRoutes } from './tokens/tokens.ts'
@@ -134,6 +135,7 @@ function addEndpoints(app: Hono<ApiEnvironment>, parts: ApiParts, watch: Instanc
   addServiceLogRoutes(endpoints, parts)
   addSwitchRoutes(endpoints, parts)
   addStateRoutes(endpoints, parts, { instances: watch, tokens: tokenWatchers })
+  addStatusRoutes(endpoints, parts)
   addPingRoutes(endpoints, parts)
   addAsyncRoutes(endpoints, parts)
   addMetricsRoutes(endpoints, parts)

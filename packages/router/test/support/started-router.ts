@@ -9,11 +9,13 @@ import type {
   RouterAnswers,
   ServiceView,
 } from '@waiter/control'
+import { detailsOfView } from '@waiter/control'
 import { createProxyServer, renderHeader } from '@waiter/proxy'
 import { type Router, type RouterOptions, startRouter } from '@waiter/router'
 import type { LogPiece, LogRange } from '@waiter/schedulers'
 import { createExampleDefinition } from '@waiter/schedulers/contract'
 import { createServicesConfig, createSimpleEntitlements, type ServiceDefinition } from '@waiter/services'
+import type { ServiceDetails } from '@waiter/services/status'
 import { DEFAULT_EJECTION } from '@waiter/slots'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { request, type TestRequest, type TestResponse } from '@waiter/testkit'
@@ -47,6 +49,14 @@ export class FakeLink implements LeaderLink {
       services: this.services.filter(({ definition }) => !serviceId || definition.id === serviceId),
       routers: [{ routerId: ROUTER_ID, httpUrl: 'http://127.0.0.1:9091' }],
     }
+  }
+
+  /** It answers as a leader of release ea603dc does, unless a test replaces these two. */
+  readStatus: LeaderLink['readStatus'] = async () => undefined
+  explainServices: LeaderLink['explainServices'] = async () => undefined
+
+  async describeServices(serviceId?: string): Promise<readonly ServiceDetails[]> {
+    return (await this.viewServices(serviceId)).services.map(detailsOfView)
   }
 
   async deleteService(serviceId: string): Promise<{ readonly isDeleted: boolean }> {

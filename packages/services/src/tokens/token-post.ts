@@ -24,6 +24,8 @@ export interface TokenPostInput extends Preconditions {
   readonly body: JsonObject
   /** Query parameter `update-mode`: absent or `admin`. */
   readonly updateMode?: string | undefined
+  /** Write even without a change, in place of the stored version: retries must not push good versions out of the history. */
+  readonly isRetry?: boolean
   /** The `Host` of the request; decides the token's cluster. */
   readonly host?: string | undefined
   /** The requester's principal. */
@@ -87,12 +89,12 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
       : findNameConflict({ token: input.token, owner }, input.findSameHost(input.token), config)
   if (conflict !== undefined) return err(conflict)
   const cluster = chooseCluster(input)
-  if (!isAdminMode && live !== undefined && live.cluster === cluster && isSame(live, edited)) {
+  if (!isAdminMode && !input.isRetry && live !== undefined && live.cluster === cluster && isSame(live, edited)) {
     return ok(describe('no-op', live, input.token, config))
   }
   const previous =
     system.value.previous ?? (isAdminMode && Object.hasOwn(input.body, 'previous') ? undefined : input.existing)
-  const history = truncateHistory(previous, config.token.historyLengthMax)
+  const history = truncateHistory(input.isRetry ? previous?.previous : previous, config.token.historyLengthMax)
   const record = {
     ...edited,
     cluster,

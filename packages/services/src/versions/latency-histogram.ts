@@ -28,3 +28,13 @@ export function medianBucket(counts: readonly number[]): number | undefined {
     return seen * 2 >= total
   })
 }
+
+/** The median in ms, interpolated within its bucket and rounded to two digits; null without samples. */
+export function estimateMedianMs(counts: readonly number[]): number | null {
+  const bucket = medianBucket(counts)
+  if (bucket === undefined) return null
+  const sum = (some: readonly number[]): number => some.reduce((total, count) => total + count, 0)
+  const share = (sum(counts) / 2 - sum(counts.slice(0, bucket))) / counts[bucket]!
+  const { fromMs, toMs } = bucketBounds(bucket)
+  return Number((Number.isFinite(toMs) ? fromMs + share * (toMs - fromMs) : fromMs).toPrecision(2))
+}

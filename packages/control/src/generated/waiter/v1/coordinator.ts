@@ -483,6 +483,26 @@ export interface ServiceInstances {
   instancesJson: string;
 }
 
+export interface ReadStatusRequest {
+  /** From the previous response. With an epoch that the leader does not have, it begins with all services. */
+  epoch: string;
+  revision: number;
+}
+
+export interface ReadStatusResponse {
+  /** JSON of StatusChanges (packages/services). */
+  json: string;
+}
+
+export interface ExplainServicesRequest {
+  serviceIds: string[];
+}
+
+export interface ExplainServicesResponse {
+  /** JSON array of ServiceDetails (packages/services). Unknown services are left out. */
+  json: string;
+}
+
 function createBaseAttachRequest(): AttachRequest {
   return { message: undefined };
 }
@@ -4357,6 +4377,201 @@ export const ServiceInstances: MessageFns<ServiceInstances> = {
   },
 };
 
+function createBaseReadStatusRequest(): ReadStatusRequest {
+  return { epoch: "", revision: 0 };
+}
+
+export const ReadStatusRequest: MessageFns<ReadStatusRequest> = {
+  encode(message: ReadStatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.epoch !== "") {
+      writer.uint32(10).string(message.epoch);
+    }
+    if (message.revision !== 0) {
+      writer.uint32(16).uint64(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadStatusRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadStatusRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.epoch = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadStatusResponse(): ReadStatusResponse {
+  return { json: "" };
+}
+
+export const ReadStatusResponse: MessageFns<ReadStatusResponse> = {
+  encode(message: ReadStatusResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.json !== "") {
+      writer.uint32(10).string(message.json);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadStatusResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadStatusResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.json = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseExplainServicesRequest(): ExplainServicesRequest {
+  return { serviceIds: [] };
+}
+
+export const ExplainServicesRequest: MessageFns<ExplainServicesRequest> = {
+  encode(message: ExplainServicesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.serviceIds) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExplainServicesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExplainServicesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.serviceIds.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseExplainServicesResponse(): ExplainServicesResponse {
+  return { json: "" };
+}
+
+export const ExplainServicesResponse: MessageFns<ExplainServicesResponse> = {
+  encode(message: ExplainServicesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.json !== "") {
+      writer.uint32(10).string(message.json);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExplainServicesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExplainServicesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.json = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /** The protocol between routers and the leader. Routers report their load, and the leader assigns slots. */
 export type CoordinatorServiceService = typeof CoordinatorServiceService;
 export const CoordinatorServiceService = {
@@ -4468,6 +4683,28 @@ export const CoordinatorServiceService = {
       Buffer.from(WatchInstancesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchInstancesResponse => WatchInstancesResponse.decode(value),
   },
+  /** The statuses of services that changed after a revision, for `/overview`. Release ea603dc lacks this and the next call. */
+  readStatus: {
+    path: "/waiter.v1.CoordinatorService/ReadStatus" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadStatusRequest): Buffer => Buffer.from(ReadStatusRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadStatusRequest => ReadStatusRequest.decode(value),
+    responseSerialize: (value: ReadStatusResponse): Buffer => Buffer.from(ReadStatusResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadStatusResponse => ReadStatusResponse.decode(value),
+  },
+  /** Decisions, events and cold starts of some services, for `/explain`. */
+  explainServices: {
+    path: "/waiter.v1.CoordinatorService/ExplainServices" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ExplainServicesRequest): Buffer =>
+      Buffer.from(ExplainServicesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExplainServicesRequest => ExplainServicesRequest.decode(value),
+    responseSerialize: (value: ExplainServicesResponse): Buffer =>
+      Buffer.from(ExplainServicesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExplainServicesResponse => ExplainServicesResponse.decode(value),
+  },
 } as const;
 
 export interface CoordinatorServiceServer extends UntypedServiceImplementation {
@@ -4491,6 +4728,10 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   reportExternalMetrics: handleUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>;
   /** Healthy instances of all services: everything first, then every service whose healthy instances changed. */
   watchInstances: handleServerStreamingCall<WatchInstancesRequest, WatchInstancesResponse>;
+  /** The statuses of services that changed after a revision, for `/overview`. Release ea603dc lacks this and the next call. */
+  readStatus: handleUnaryCall<ReadStatusRequest, ReadStatusResponse>;
+  /** Decisions, events and cold starts of some services, for `/explain`. */
+  explainServices: handleUnaryCall<ExplainServicesRequest, ExplainServicesResponse>;
 }
 
 export interface CoordinatorServiceClient extends Client {
@@ -4636,6 +4877,38 @@ export interface CoordinatorServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchInstancesResponse>;
+  /** The statuses of services that changed after a revision, for `/overview`. Release ea603dc lacks this and the next call. */
+  readStatus(
+    request: ReadStatusRequest,
+    callback: (error: ServiceError | null, response: ReadStatusResponse) => void,
+  ): ClientUnaryCall;
+  readStatus(
+    request: ReadStatusRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadStatusResponse) => void,
+  ): ClientUnaryCall;
+  readStatus(
+    request: ReadStatusRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadStatusResponse) => void,
+  ): ClientUnaryCall;
+  /** Decisions, events and cold starts of some services, for `/explain`. */
+  explainServices(
+    request: ExplainServicesRequest,
+    callback: (error: ServiceError | null, response: ExplainServicesResponse) => void,
+  ): ClientUnaryCall;
+  explainServices(
+    request: ExplainServicesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ExplainServicesResponse) => void,
+  ): ClientUnaryCall;
+  explainServices(
+    request: ExplainServicesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ExplainServicesResponse) => void,
+  ): ClientUnaryCall;
 }
 
 export const CoordinatorServiceClient = makeGenericClientConstructor(

@@ -1,0 +1,121 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import { explainStart } from '@waiter/scaling'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { RecentTraffic, ServiceDetails, ServiceStatus, StatusState } from '@waiter/services/status'
+import type { ServiceSummary, ServiceView } from './leader-link.ts'
+import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
+
+/** Fewer errors in a minute may be chance. */
+const ERRORS_MIN = 3
+/** From these shares of errors on, a service needs attention, and counts as failing. */
+const ERROR_SHARE_ATTENTION = 0.1
+const ERROR_SHARE_FAILING = 0.5
+const OUTPUT_LINES_MAX = 10
+
+export interface ServiceFacts {
+  readonly definition: ServiceDefinition
+  readonly summary: ServiceSummary
+  readonly wanted: number
+  readonly waiting: number
+  readonly scalingReason: string
+  readonly sinceMs: Millis | null
+  readonly recent: RecentTraffic | null
+  /** Since when most of its requests fail. */
+  readonly errorsSinceMs: Millis | null
+}
+
+export function stateOf(healthy: number, requested: number, hasProblem: boolean): StatusState {
+  if (healthy > 0) return 'running'
+  if (hasProblem) return 'failing'
+  return requested > 0 ? 'starting' : 'idle'
+}
+
+export function describeStatus(facts: ServiceFacts): ServiceStatus {
+  const { definition, summary, recent, waiting } = facts
+  const { healthy, requested, problem } = summary
+  const isErring = healthy > 0 && errorShareOf(recent) >= ERROR_SHARE_FAILING
+  const state = isErring ? 'failing' : stateOf(healthy, requested, problem !== null)
+  const trouble = findTrouble(facts)
+  const usual = state === 'starting' ? summary.startProgress || 'No instance is healthy yet.' : facts.scalingReason
+  return {
+    id: definition.id,
+    version: definition.effective.version,
+    user: definition.effective['run-as-user'],
+    sources: summary.sourceTokens.flat(),
+    state,
+    sinceMs: isErring ? facts.errorsSinceMs : facts.sinceMs,
+    reason: trouble === undefined ? usual : asSentence(trouble),
+    needsAttention: trouble !== undefined,
+    isCrashing: Number(problem?.details['failed-instances']) > 0,
+    healthy,
+    wanted: facts.wanted,
+    running: Math.max(0, summary.outstanding - waiting),
+    waiting,
+    recent,
+    lastRequestMs: summary.lastRequestMs,
+    successions: summary.successions.map(({ version, kind, reason }) => ({ version, kind, reason })),
+  }
+}
+
+function errorShareOf(recent: RecentTraffic | null): number {
+  return recent === null || recent.errors < ERRORS_MIN ? 0 : recent.errors / recent.requests
+}
+
+function findTrouble({ summary: { problem, startTrouble, recentFailure }, recent }: ServiceFacts): string | undefined {
+  if (problem !== null) return String(problem.details.cause ?? problem.message)
+  if (errorShareOf(recent) >= ERROR_SHARE_ATTENTION)
+    return `${recent?.errors} of ${recent?.requests} requests failed in the last minute.`
+  return startTrouble || recentFailure || undefined
+}
+
+/** What the instances tell: which ones run, and how the last one failed. */
+export function describeInstances({
+  definition,
+  summary,
+  instances,
+  scaling,
+}: ServiceView): Pick<ServiceDetails, 'instances' | 'failure'> {
+  const isLeaving = (id: InstanceId): boolean => Object.hasOwn(scaling.removals ?? {}, id)
+  const running = instances.flatMap(({ instanceId, state, host, port, startedAtMs: atMs }) =>
+    state === 'failed' || state === 'killed'
+      ? []
+      : [{ atMs, 'instance-id': instanceId, state: isLeaving(instanceId) ? ('stopping' as const) : state, host, port }],
+  )
+  if (!(summary.problem || summary.startTrouble || summary.recentFailure)) return { instances: running }
+  const [failed] = instances
+    .filter(({ state }) => state === 'failed')
+    .sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
+  const advice =
+    summary.problem?.details.advice ?? (failed?.healthyAtMs === null && explainStart(failed, definition)?.advice)
+  const failure = {
+    advice: advice ? String(advice) : null,
+    output: outputOf(failed),
+    description: definition.effective,
+  }
+  return { instances: running, failure }
+}
+
+function outputOf(record: InstanceRecord | undefined): readonly string[] {
+  const text = (record?.stderrTail || record?.findings?.stdoutTail || '').trimEnd()
+  return text === '' ? [] : text.split(/\r?\n/).slice(-OUTPUT_LINES_MAX)
+}
+
+/** As much as a leader of release ea603dc tells. Waiting requests are those for which there is no slot. */
+export function detailsOfView(view: ServiceView): ServiceDetails {
+  const { definition, summary, instances, scaling } = view
+  const journal = new ServiceJournal()
+  journal.orderCause = 'The leader does not record the cause.'
+  for (const record of instances) journal.observe(record, undefined, definition)
+  const status = describeStatus({
+    definition,
+    summary,
+    wanted: summary.requested,
+    waiting: Math.max(0, summary.outstanding - summary.healthy * definition.effective['concurrency-level']),
+    scalingReason: String(scaling.reason ?? ''),
+    sinceMs: summary.problem === null ? null : journal.firstFailureMs,
+    recent: null,
+    errorsSinceMs: null,
+  })
+  return { status, ...describeInstances(view), events: journal.events(instances), decisions: [], coldStarts: [] }
+}

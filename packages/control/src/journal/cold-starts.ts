@@ -1,0 +1,72 @@
+import { type Clocks, type InstanceId, type Millis, wallTimeOf } from '@waiter/base'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ColdStartPhase, ServiceHistory } from '@waiter/services/status'
+
+/** Beyond this number, the oldest cold start of a service is dropped. */
+export const COLD_STARTS_MAX = 10
+/** Routers confirm within milliseconds. A later confirmation is about another request. */
+const ROUTE_MS_MAX = 2_000
+
+/** Moments by the leader's clock, so that the clocks of other hosts do not matter. */
+interface ColdStart {
+  readonly orderedMs: Millis
+  scheduledMs?: Millis
+  /** When the instance was reported that followed the last failure. */
+  retriedMs?: Millis
+  hasFailed?: boolean
+  healthyMs?: Millis
+  routedMs?: Millis
+  instanceId?: InstanceId
+}
+
+/** Measures how long a service without a healthy instance takes to get one. */
+export class ColdStarts {
+  #open: ColdStart | undefined
+  #done: readonly ColdStart[] = []
+
+  /** Does nothing during a cold start. @param isScheduled an instance runs already */
+  begin(nowMs: Millis, isScheduled: boolean): void {
+    this.#open ??= { orderedMs: nowMs, ...(isScheduled && { scheduledMs: nowMs }) }
+  }
+
+  /** No instance is wanted any more. */
+  cancel(): void {
+    this.#open = undefined
+  }
+
+  /** The instance is new, or its state has changed. */
+  observe({ state, instanceId }: InstanceRecord, clocks: Clocks): void {
+    const open = this.#open
+    if (open === undefined || state === 'killed') return
+    const nowMs = clocks.nowMs()
+    open.scheduledMs ??= nowMs
+    if (state === 'failed') open.hasFailed = true
+    if (state === 'starting' && open.hasFailed) open.retriedMs = nowMs
+    if (state !== 'healthy') return
+    this.#done = [...this.#done, { ...open, healthyMs: nowMs, instanceId }].slice(-COLD_STARTS_MAX)
+    this.#open = undefined
+  }
+
+  /** A router has confirmed that a request runs on an instance. */
+  noteUse(clocks: Clocks): void {
+    const last = this.#done.at(-1)
+    if (last !== undefined) last.routedMs ??= clocks.nowMs()
+  }
+
+  list(clocks: Clocks): ServiceHistory['coldStarts'] {
+    return this.#done.map(
+      ({ orderedMs, scheduledMs, retriedMs, healthyMs = 0, routedMs = Infinity, instanceId = '' }) => {
+        const route = routedMs - healthyMs <= ROUTE_MS_MAX ? routedMs : undefined
+        const ends = { schedule: scheduledMs, retry: retriedMs, start: healthyMs, route }
+        let totalMs = 0
+        const phases = Object.entries(ends).flatMap(([phase, endMs]) => {
+          if (endMs === undefined) return []
+          const ms = Math.round(endMs - orderedMs) - totalMs
+          totalMs += ms
+          return [{ phase: phase as ColdStartPhase, ms }]
+        })
+        return { atMs: wallTimeOf(orderedMs, clocks), 'instance-id': instanceId, 'total-ms': totalMs, phases }
+      },
+    )
+  }
+}

@@ -1,0 +1,157 @@
+import type { Clocks, InstanceId, Millis } from '@waiter/base'
+import { explainStart } from '@waiter/scaling'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { EventKind, ServiceHistory, StatusState } from '@waiter/services/status'
+import { ColdStarts } from './cold-starts.ts'
+
+/** Beyond this number, the oldest event of a service is dropped. */
+export const EVENTS_MAX = 100
+
+interface Entry {
+  readonly atMs: Millis
+  readonly kind: EventKind
+  readonly instanceId: InstanceId | null
+  readonly cause: string
+  /** By how much it changed the number of healthy instances. */
+  readonly gain: number
+}
+
+/** Remembers what happened to one service, and why. Times are by the wall clock, because they are only shown. */
+export class ServiceJournal {
+  readonly coldStarts: ColdStarts = new ColdStarts()
+  /** Grows with each event and each change of state. */
+  revision = 0
+  /** Grows with each report and review, which may change figures and reasons. */
+  updates = 0
+  /** Why instances were ordered last. */
+  orderCause = 'The cause is unknown: the leader has changed since.'
+  /** False if it ran before this leader did. */
+  isComplete = false
+  readonly #entries: Entry[] = []
+  #state: StatusState | undefined
+  #sinceMs: Millis | null = null
+  /** The first failure since an instance last became healthy. */
+  #firstFailureMs: Millis | undefined
+  #lastHealthyMs: Millis = 0
+  #unreplaced = 0
+
+  /** When the present state began. */
+  get sinceMs(): Millis | null {
+    return this.#sinceMs
+  }
+
+  get firstFailureMs(): Millis | null {
+    return this.#firstFailureMs ?? null
+  }
+
+  /** This leader starts the service. */
+  begin(cause: string, clocks: Clocks): void {
+    this.isComplete = true
+    this.orderCause = 'The service needs its first instances.'
+    this.note('service-started', cause, clocks)
+  }
+
+  note(kind: EventKind, cause: string, clocks: Clocks): void {
+    this.#add({ atMs: clocks.wallMs(), kind, instanceId: null, cause, gain: 0 })
+  }
+
+  noteState(state: StatusState, clocks: Clocks): void {
+    this.updates += 1
+    if (state === this.#state) return
+    const isInherited = this.#state === undefined && !this.isComplete
+    const sinceMs = isInherited ? null : clocks.wallMs()
+    this.#sinceMs = state === 'failing' ? (this.#firstFailureMs ?? sinceMs) : sinceMs
+    this.#state = state
+    this.revision += 1
+  }
+
+  /** Takes an instance's latest record. The record of an unknown instance may tell its whole life. */
+  observe(record: InstanceRecord, before: InstanceRecord | undefined, definition: ServiceDefinition): void {
+    const { instanceId, state, startedAtMs, healthyAtMs, endedAtMs } = record
+    if (before === undefined ? this.#isListedAgain(record) : before.endedAtMs !== null) return
+    const add = (atMs: Millis, kind: EventKind, cause: string, gain: number): void =>
+      this.#add({ atMs, kind, instanceId, cause, gain })
+    if (before === undefined) add(startedAtMs, 'instance-started', this.#takeStartCause(), 0)
+    const hasComeUp = healthyAtMs !== null && (before?.healthyAtMs ?? null) === null
+    if (hasComeUp) add(healthyAtMs, 'instance-healthy', 'It passed its first health check.', 1)
+    if (endedAtMs === null) return
+    const gain = hasComeUp || before?.state === 'healthy' ? -1 : 0
+    add(endedAtMs, state === 'failed' ? 'instance-failed' : 'instance-stopped', describeEnd(record, definition), gain)
+  }
+
+  /** Takes a change that has happened just now. Records do not tell when an instance fell ill or recovered. */
+  observeNow(record: InstanceRecord, before: InstanceRecord | undefined, clocks: Clocks): void {
+    const { instanceId, state } = record
+    if (state === before?.state) return
+    this.coldStarts.observe(record, clocks)
+    if (state === 'failed') this.#unreplaced += 1
+    if (state === 'unhealthy' && before?.state === 'healthy')
+      this.#add({
+        atMs: clocks.wallMs(),
+        kind: 'instance-unhealthy',
+        instanceId,
+        cause: 'It fails its health checks.',
+        gain: -1,
+      })
+    if (state === 'healthy' && before?.state === 'unhealthy')
+      this.#add({
+        atMs: clocks.wallMs(),
+        kind: 'instance-healthy',
+        instanceId,
+        cause: 'It passes its health checks again.',
+        gain: 1,
+      })
+  }
+
+  /** @param instances the service's instances now */
+  events(instances: Iterable<InstanceRecord>): ServiceHistory['events'] {
+    const healthy = [...instances].filter(({ state }) => state === 'healthy').length
+    let count = this.#entries.reduce((left, { gain }) => left - gain, healthy)
+    return this.#entries
+      .toSorted((a, b) => a.atMs - b.atMs)
+      .map(({ atMs, kind, instanceId, cause, gain }) => {
+        count += gain
+        return {
+          atMs,
+          kind,
+          'instance-id': instanceId,
+          cause,
+          instances: kind === 'service-stopped' ? 0 : Math.max(0, count),
+        }
+      })
+  }
+
+  /** Schedulers may remember an ended instance for longer than the leader does. */
+  #isListedAgain(record: InstanceRecord): boolean {
+    return record.endedAtMs !== null && this.#entries.some(({ instanceId }) => instanceId === record.instanceId)
+  }
+
+  #takeStartCause(): string {
+    if (this.#unreplaced === 0) return this.orderCause
+    this.#unreplaced -= 1
+    return 'It replaces an instance that failed.'
+  }
+
+  #add(entry: Entry): void {
+    const { kind, atMs } = entry
+    this.revision += 1
+    if (this.#entries.push(entry) > EVENTS_MAX) this.#entries.shift()
+    // A listing brings instances in any order.
+    if (kind === 'instance-failed' && atMs >= this.#lastHealthyMs)
+      this.#firstFailureMs = Math.min(this.#firstFailureMs ?? atMs, atMs)
+    if (kind !== 'instance-healthy') return
+    this.#lastHealthyMs = Math.max(this.#lastHealthyMs, atMs)
+    if (atMs >= (this.#firstFailureMs ?? 0)) this.#firstFailureMs = undefined
+  }
+}
+
+function describeEnd(record: InstanceRecord, definition: ServiceDefinition): string {
+  const isFailedStart = record.state === 'failed' && record.healthyAtMs === null
+  const explained = isFailedStart ? explainStart(record, definition)?.text : undefined
+  return explained ?? asSentence(record.message ?? 'The platform gave no reason')
+}
+
+export function asSentence(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith('.') ? '' : '.')
+}

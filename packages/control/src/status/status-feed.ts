@@ -1,0 +1,124 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
+import type { ManagedService } from '../services/managed-service.ts'
+
+/** One call describes and sends so many services at most, so that the leader's other work does not wait long. */
+const PAGE_ROWS_MAX = 1_000
+/** Services whose figures alone have changed take turns at this rate. It bounds the cost of a busy cluster. */
+export const FIGURE_ROWS_PER_SECOND = 200
+const FIGURE_ROWS_MIN = 20
+/** The pause between two searches for changes grows with their cost: a second for 10,000 services. */
+const PAUSE_MS_PER_SERVICE = 0.1
+/** Figures of the last minute change by time alone, in such steps. */
+const AGING_MS = 5_000
+/** After so many removals a new feed begins, because each one leaves an entry. */
+const REMOVALS_MAX = 10_000
+const MS_PER_SECOND = 1_000
+
+interface Entry {
+  readonly id: ServiceId
+  readonly revision: number
+  /** Undefined: the service was removed. */
+  readonly json: string | undefined
+  /** What the service had when it was described. */
+  readonly events: number | undefined
+  readonly updates: number | undefined
+  readonly sources: unknown
+  readonly agesAtMs: Millis
+}
+
+/** Numbers the changes of services' statuses. A change is rendered once, however many routers read it. */
+export class StatusFeed {
+  readonly #epoch: string
+  readonly #services: ReadonlyMap<ServiceId, ManagedService>
+  readonly #describe: (id: ServiceId) => ServiceStatus | undefined
+  /** In the order of their revisions. */
+  readonly #entries = new Map<ServiceId, Entry>()
+  readonly #due: Set<ServiceId>
+  /** Services with new figures, in the order of their turns. */
+  readonly #queued = new Set<ServiceId>()
+  #revision = 0
+  #removals = 0
+  #searchedAtMs: Millis = Number.NEGATIVE_INFINITY
+
+  constructor(
+    epoch: string,
+    services: ReadonlyMap<ServiceId, ManagedService>,
+    stopped: Iterable<ServiceId>,
+    describe: (id: ServiceId) => ServiceStatus | undefined,
+  ) {
+    this.#epoch = epoch
+    this.#services = services
+    this.#due = new Set([...services.keys(), ...stopped])
+    this.#describe = describe
+  }
+
+  get isWornOut(): boolean {
+    return this.#removals > REMOVALS_MAX
+  }
+
+  /** The service has stopped, or is forgotten. */
+  mark(id: ServiceId): void {
+    this.#due.add(id)
+  }
+
+  /** @returns JSON of `StatusChanges` */
+  read(cursor: StatusCursor, nowMs: Millis): string {
+    if (nowMs >= this.#searchedAtMs + this.#services.size * PAUSE_MS_PER_SERVICE) this.#search(nowMs)
+    for (const id of take(this.#due, PAGE_ROWS_MAX)) this.#update(id, nowMs)
+    let revision = cursor.epoch === this.#epoch ? cursor.revision : 0
+    const changed: string[] = []
+    const removed: ServiceId[] = []
+    for (const entry of this.#entries.values()) {
+      if (revision === this.#revision || changed.length >= PAGE_ROWS_MAX) break
+      if (entry.revision <= revision) continue
+      revision = entry.revision
+      if (entry.json === undefined) removed.push(entry.id)
+      else changed.push(entry.json)
+    }
+    const moreFollows = revision < this.#revision || this.#due.size > 0
+    const rest = JSON.stringify({ epoch: this.#epoch, revision, removed, moreFollows })
+    return `{"changed":[${changed.join(',')}],${rest.slice(1)}`
+  }
+
+  #search(nowMs: Millis): void {
+    for (const { id, journal, references } of this.#services.values()) {
+      const entry = this.#entries.get(id)
+      if (entry?.events !== journal.revision || entry.sources !== references.sourceTokens) this.#due.add(id)
+      else if (entry.updates !== journal.updates || nowMs >= entry.agesAtMs) this.#queued.add(id)
+    }
+    const earned = ((nowMs - this.#searchedAtMs) / MS_PER_SECOND) * FIGURE_ROWS_PER_SECOND
+    for (const id of take(this.#queued, Math.max(FIGURE_ROWS_MIN, earned))) this.#due.add(id)
+    this.#searchedAtMs = nowMs
+  }
+
+  #update(id: ServiceId, nowMs: Millis): void {
+    const status = this.#describe(id)
+    const service = this.#services.get(id)
+    const known = this.#entries.get(id)
+    const json = status && JSON.stringify(status)
+    const isSame = known !== undefined && known.json === json
+    if (!isSame) this.#entries.delete(id)
+    if (status === undefined) this.#removals += 1
+    this.#entries.set(id, {
+      id,
+      revision: isSame ? known.revision : ++this.#revision,
+      json,
+      events: service?.journal.revision,
+      updates: service?.journal.updates,
+      sources: service?.references.sourceTokens,
+      agesAtMs: status?.recent?.requests ? nowMs + AGING_MS : Number.POSITIVE_INFINITY,
+    })
+  }
+}
+
+/** Removes the first ids from the set. */
+function take(ids: Set<ServiceId>, count: number): readonly ServiceId[] {
+  const taken: ServiceId[] = []
+  for (const id of ids) {
+    if (taken.length >= count) break
+    ids.delete(id)
+    taken.push(id)
+  }
+  return taken
+}

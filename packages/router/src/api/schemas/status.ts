@@ -1,0 +1,82 @@
+import { z } from 'zod'
+
+// These schemas only describe answers, so they are built when `/openapi.json` is first read.
+
+const texts = () => z.array(z.string())
+const maybeText = () => z.string().nullable()
+const written = () => ({ etag: z.string(), version: maybeText() })
+const failure = () => ({ advice: maybeText(), output: texts() })
+const occurrences = (shape: z.ZodRawShape) =>
+  z.array(z.strictObject({ time: z.string(), 'service-id': z.string(), version: z.string(), ...shape }))
+
+const deployment = () => ({
+  ...written(),
+  state: z.enum(['idle', 'starting', 'probation', 'serving', 'withdrawn', 'failed', 'blocked']),
+  reason: z.string(),
+  instead: maybeText().meta({ description: 'The version that gets the requests in its place.' }),
+})
+
+const row = () =>
+  z.strictObject({
+    name: z.string(),
+    kind: z.enum(['token', 'service']),
+    url: maybeText(),
+    owner: z.string(),
+    state: z.enum(['idle', 'starting', 'running', 'failing']),
+    since: maybeText(),
+    'needs-attention': z.boolean(),
+    reason: z.string(),
+    'serving-version': maybeText(),
+    'wanted-version': maybeText(),
+    'service-id': maybeText(),
+    instances: z.int(),
+    'wanted-instances': z.int(),
+    'running-requests': z.int(),
+    'waiting-requests': z.int(),
+    requests: z.int().nullable().meta({ description: 'In the last minute, like `errors` and `median-latency-ms`.' }),
+    errors: z.int().nullable(),
+    'median-latency-ms': z.number().nullable(),
+    'last-request': maybeText(),
+  })
+
+export const overviewSchema: z.ZodType = z.lazy(() =>
+  z.strictObject({ services: z.array(row()), total: z.int(), warnings: texts() }),
+)
+
+export const explanationSchema: z.ZodType = z.lazy(() =>
+  z.strictObject({
+    status: row(),
+    deployment: z.strictObject(deployment()).nullable(),
+    ...failure(),
+    instances: occurrences({ 'instance-id': z.string(), state: z.string(), host: z.string(), port: z.int() }),
+    decisions: occurrences({ from: z.int(), to: z.int(), reason: z.string() }),
+    events: occurrences({ kind: z.string(), 'instance-id': maybeText(), cause: z.string(), instances: z.int() }),
+    'cold-starts': occurrences({
+      'instance-id': z.string(),
+      'total-ms': z.int(),
+      phases: z.array(z.strictObject({ phase: z.enum(['schedule', 'retry', 'start', 'route']), ms: z.int() })),
+    }),
+    warnings: texts(),
+  }),
+)
+
+export const historySchema: z.ZodType = z.lazy(() =>
+  z.array(
+    z.strictObject({
+      ...written(),
+      time: maybeText(),
+      user: maybeText(),
+      state: z.enum(['serving', 'current', 'withdrawn', 'superseded']),
+      reason: maybeText(),
+      changes: texts(),
+    }),
+  ),
+)
+
+export const deploymentSchema: z.ZodType = z.lazy(() =>
+  z.strictObject({ ...deployment(), instances: z.int(), ...failure() }),
+)
+export const writtenSchema: z.ZodType = z.lazy(() => z.strictObject(written()))
+export const restartSchema: z.ZodType = z.lazy(() =>
+  z.strictObject({ 'service-ids': texts(), 'instance-ids': texts() }),
+)

@@ -1,0 +1,119 @@
+import type { ServiceId } from '@waiter/base'
+import { isPermitted, roleTowardsToken } from '@waiter/services'
+import type { Explanation, StatusRow } from '@waiter/services/status'
+import { type RowChange, RowTable } from './row-table.ts'
+import { OLD_LEADER, type StatusParts, TokenInspector } from './token-inspector.ts'
+
+/** While there are subscribers, the leader is asked for changes this often. */
+const POLL_MS = 1_000
+/** The rows are dropped when nobody has asked for them for so long. */
+const UNUSED_MS = 60_000
+const NO_LEADER = 'The leader does not answer. States and figures may be out of date.'
+const NO_ROWS: ReadonlyMap<string, StatusRow> = new Map()
+
+/** The state of all tokens and services. All viewers of a router share it, and it does nothing without a viewer. */
+export class Overview {
+  readonly inspector: TokenInspector
+  readonly #parts: StatusParts
+  readonly #listeners = new Set<(change: RowChange) => void>()
+  #table: RowTable | undefined
+  #warning: string | undefined
+  #isInformed = false
+  #refreshing: Promise<void> | undefined
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(parts: StatusParts) {
+    this.#parts = parts
+    this.inspector = new TokenInspector(parts)
+    parts.tokens.onChange(token => this.tokenChanged(token))
+  }
+
+  /** By name, as of the last refresh. A row is replaced only if its content changes. */
+  get rows(): ReadonlyMap<string, StatusRow> {
+    return this.#table?.rows ?? NO_ROWS
+  }
+
+  get warnings(): readonly string[] {
+    return this.#warning === undefined ? [] : [this.#warning]
+  }
+
+  /** A leader has answered. Until then there are no rows, because every token would look idle. */
+  get isInformed(): boolean {
+    return this.#isInformed
+  }
+
+  /** Brings the rows up to date. If the leader does not answer, `warnings` says so. */
+  refresh(): Promise<void> {
+    clearTimeout(this.#timer)
+    this.#refreshing ??= this.#refresh()
+      .catch(error => this.#parts.options.log.error({ err: error }, 'could not update the overview'))
+      .finally(() => {
+        this.#refreshing = undefined
+        this.#arm()
+      })
+    return this.#refreshing
+  }
+
+  /** Keeps the rows up to date, and reports changes of rows or warnings. @returns what ends it */
+  subscribe(listener: (change: RowChange) => void): () => void {
+    if (this.#listeners.add(listener).size === 1) this.#arm()
+    return () => {
+      if (this.#listeners.delete(listener) && this.#listeners.size === 0) this.#arm()
+    }
+  }
+
+  /** Is the requester its owner, its editor or an administrator? */
+  isOwn(requester: string, { name, kind, owner }: StatusRow): boolean {
+    const record = kind === 'token' ? this.#parts.tokens.find(name)?.record : undefined
+    return isPermitted(
+      'change-token',
+      roleTowardsToken(requester, record ?? { owner }, this.#parts.options.entitlements),
+    )
+  }
+
+  explain(name: string, requester: string): Promise<Explanation> {
+    return this.inspector.explain(name, requester)
+  }
+
+  /** The token was written, or one of its versions was withdrawn. */
+  tokenChanged(token: string): void {
+    this.#table?.markToken(token)
+  }
+
+  suspensionChanged(serviceId: ServiceId): void {
+    this.#table?.markService(serviceId)
+  }
+
+  stop(): void {
+    this.#listeners.clear()
+    clearTimeout(this.#timer)
+    this.#table = undefined
+    this.#isInformed = false
+  }
+
+  async #refresh(): Promise<void> {
+    const table = this.#table ?? new RowTable(this.#parts, this.inspector)
+    const before = this.#warning
+    this.#table = table
+    try {
+      const { isOldLeader } = await table.services.update(this.inspector.link)
+      this.#warning = isOldLeader ? OLD_LEADER : undefined
+      this.#isInformed = true
+    } catch (error) {
+      if (before !== NO_LEADER) this.#parts.options.log.warn({ err: error }, 'could not read the status of services')
+      this.#warning = NO_LEADER
+    }
+    const change = this.#isInformed ? await table.compute() : { changed: [], removed: [] }
+    if (change.changed.length + change.removed.length === 0 && this.#warning === before) return
+    for (const listener of [...this.#listeners]) listener(change)
+  }
+
+  #arm(): void {
+    clearTimeout(this.#timer)
+    this.#timer =
+      this.#listeners.size > 0
+        ? setTimeout(() => void this.refresh(), POLL_MS)
+        : setTimeout(() => this.stop(), UNUSED_MS)
+    this.#timer.unref()
+  }
+}

@@ -1,0 +1,29 @@
+import type { Deployment } from './answers.ts'
+import type { TokenStanding } from './token-standing.ts'
+
+/** What became of the token's latest version. */
+export function deploymentOf(standing: TokenStanding): Deployment {
+  const { latest, chosen, obstacle } = standing
+  const [state, reason] = judge(standing)
+  const instead =
+    chosen.serviceId === latest.serviceId || obstacle !== undefined ? null : (chosen.record.version ?? null)
+  return { etag: latest.etag, version: latest.record.version ?? null, state, reason, instead }
+}
+
+function judge({ latest, obstacle, withdrawsBadVersions }: TokenStanding): readonly [Deployment['state'], string] {
+  const { service, succession, withdrawal, etag } = latest
+  if (obstacle !== undefined) return ['blocked', obstacle]
+  if (withdrawal !== undefined) return ['withdrawn', withdrawal]
+  if (service === undefined || service.state === 'idle') return ['idle', 'The next request starts it.']
+  if (!service.sources.some(({ version }) => version === etag))
+    return ['idle', 'No request has come since the token was written.']
+  const isJudged = succession !== undefined && withdrawsBadVersions
+  // Its next start either works or gets it withdrawn.
+  if (service.state === 'failing') return [isJudged && service.isCrashing ? 'starting' : 'failed', service.reason]
+  if (service.state === 'starting') return ['starting', service.reason]
+  if (succession?.kind === 'pending') return ['starting', succession.reason]
+  return [
+    isJudged ? 'probation' : 'serving',
+    service.healthy === 1 ? '1 instance is healthy.' : `${service.healthy} instances are healthy.`,
+  ]
+}

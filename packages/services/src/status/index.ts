@@ -1,0 +1,7 @@
+/** What runs, and why: joins tokens with what the leader says of services. */
+export type * from './answers.ts'
+export { deploymentOf } from './deployment.ts'
+export { compareRows, historyOf, rowOfService, rowOfToken, tokenUrl } from './rows.ts'
+export type * from './service-status.ts'
+export { computeStanding, type TokenStanding } from './token-standing.ts'
+export { editableOf, listVersions, planRollback, resolveVersion, type TokenVersion } from './token-versions.ts'

@@ -1,0 +1,121 @@
+import type { Millis } from '@waiter/base'
+import { localAddress } from '../tokens/host-token.ts'
+import { formatIsoTime } from '../values/iso-time.ts'
+import type { HistoryEntry, StatusRow, StatusState } from './answers.ts'
+import { deploymentOf } from './deployment.ts'
+import type { ServiceStatus } from './service-status.ts'
+import type { TokenStanding, VersionStanding } from './token-standing.ts'
+import { changesOf } from './token-versions.ts'
+
+/** Messages of platforms and of maintenance can be long. */
+export const REASON_CHARS_MAX = 500
+
+export function rowOfService(service: ServiceStatus): StatusRow {
+  return {
+    name: service.id,
+    kind: 'service',
+    owner: service.user,
+    'needs-attention': service.needsAttention,
+    reason: oneLine(service.reason),
+    'wanted-version': service.version,
+    ...figuresOf(service, [service]),
+  }
+}
+
+/** @param variants how many services run with this token for other users, or with other parameters */
+export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
+  const { token, record, versions, latest, chosen, obstacle } = standing
+  const isTroubled = latest.withdrawal !== undefined || [latest, chosen].some(one => one.service?.needsAttention)
+  const others = variants === 0 ? '' : ` Services for other users or parameters: ${variants}.`
+  return {
+    name: token,
+    kind: 'token',
+    owner: record.owner,
+    'needs-attention': obstacle === undefined && isTroubled,
+    reason: oneLine(obstacle ?? reasonOf(standing)) + others,
+    'wanted-version': record.version ?? null,
+    ...figuresOf(chosen.service, [...new Set(versions.flatMap(({ service }) => service ?? []))]),
+    ...(obstacle === undefined ? {} : { 'serving-version': null }),
+  }
+}
+
+function reasonOf(standing: TokenStanding): string {
+  const { latest, chosen, predecessor, percent } = standing
+  const own = chosen.service?.reason ?? 'The next request starts it.'
+  if (chosen.service?.state === 'failing') return own
+  const name = `Version ${latest.record.version}`
+  if (latest.withdrawal !== undefined) return `${name} was withdrawn. ${latest.withdrawal}`
+  if (chosen !== latest) return `${name} does not serve yet. ${deploymentOf(standing).reason}`
+  if (percent === 100 || predecessor === undefined) return own
+  return `${name} gets ${percent} % of the requests, version ${predecessor.record.version} the rest. ${own}`
+}
+
+/** Requests count for all versions, everything else for the one that serves. */
+function figuresOf(serving: ServiceStatus | undefined, all: readonly ServiceStatus[]) {
+  const sum = (pick: (service: ServiceStatus) => number | undefined): number =>
+    all.reduce((total, service) => total + (pick(service) ?? 0), 0)
+  const isMeasured = all.every(({ recent }) => recent !== null)
+  return {
+    state: serving?.state ?? 'idle',
+    since: timeOf(serving?.sinceMs),
+    'serving-version': serving !== undefined && serving.healthy > 0 ? serving.version : null,
+    'service-id': serving === undefined || serving.state === 'idle' ? null : serving.id,
+    instances: serving?.healthy ?? 0,
+    'wanted-instances': serving?.wanted ?? 0,
+    'running-requests': sum(({ running }) => running),
+    'waiting-requests': sum(({ waiting }) => waiting),
+    requests: isMeasured ? sum(({ recent }) => recent?.requests) : null,
+    errors: isMeasured ? sum(({ recent }) => recent?.errors) : null,
+    'median-latency-ms': serving?.recent?.medianMs ?? null,
+    'last-request': timeOf(Math.max(0, ...all.map(({ lastRequestMs }) => lastRequestMs))),
+  }
+}
+
+/** The token's writes with their outcomes, newest first. */
+export function historyOf({
+  versions,
+  latest,
+  chosen,
+  predecessor,
+  percent,
+  obstacle,
+}: TokenStanding): readonly HistoryEntry[] {
+  const stateOf = (version: VersionStanding): HistoryEntry['state'] => {
+    if (version.withdrawal !== undefined) return 'withdrawn'
+    const getsRequests = version === chosen || (version === predecessor && percent < 100)
+    if (getsRequests && version.isHealthy && obstacle === undefined) return 'serving'
+    return version === latest || version === chosen ? 'current' : 'superseded'
+  }
+  return versions.map(version => ({
+    etag: version.etag,
+    version: version.record.version ?? null,
+    time: timeOf(version.record['last-update-time']),
+    user: version.record['last-update-user'] ?? null,
+    state: stateOf(version),
+    reason: version.withdrawal ?? null,
+    changes: changesOf(version.record),
+  }))
+}
+
+const RANKS: Readonly<Record<StatusState, number>> = { failing: 0, starting: 1, running: 2, idle: 3 }
+
+/** Rows that need attention come first. Then the state decides, then the name. */
+export function compareRows(a: StatusRow, b: StatusRow): number {
+  const byName = a.name < b.name ? -1 : Number(a.name > b.name)
+  return Number(b['needs-attention']) - Number(a['needs-attention']) || RANKS[a.state] - RANKS[b.state] || byName
+}
+
+/** Where a client that reaches a router at `routerUrl` finds the token. On other machines, DNS must know the token's name. */
+export function tokenUrl(token: string, routerUrl: string): string {
+  const [, scheme = 'http', port = ''] = /^(https?):\/\/[^/]*?(:\d+)?(?:\/|$)/.exec(routerUrl) ?? []
+  return localAddress(token, routerUrl) ?? `${scheme}://${token}${port}/`
+}
+
+function timeOf(ms: Millis | null | undefined): string | null {
+  return ms ? formatIsoTime(Math.round(ms)) : null
+}
+
+function oneLine(text: string): string {
+  const line = text.replaceAll(/[\r\n]+/g, ' ')
+  return line.length <= REASON_CHARS_MAX ? line : `${line.slice(0, REASON_CHARS_MAX - 1)}…`
+}

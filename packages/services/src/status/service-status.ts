@@ -1,0 +1,79 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { ServiceDescription } from '../description/description.ts'
+import type { SourceToken } from '../tokens/token.ts'
+import type {
+  ExplainedColdStart,
+  ExplainedDecision,
+  ExplainedEvent,
+  ExplainedInstance,
+  Occurrence,
+  StatusState,
+} from './answers.ts'
+
+// What the leader sends to routers, as JSON. Times are by the wall clock.
+
+/** Requests that ended in about the last minute. */
+export interface RecentTraffic {
+  readonly requests: number
+  readonly errors: number
+  readonly medianMs: number | null
+}
+
+/** A service that runs, or has stopped lately. */
+export interface ServiceStatus {
+  readonly id: ServiceId
+  readonly version: string
+  readonly user: string
+  /** The versions of tokens that led to it. */
+  readonly sources: readonly SourceToken[]
+  readonly state: StatusState
+  readonly sinceMs: Millis | null
+  readonly reason: string
+  readonly needsAttention: boolean
+  /** Its instances fail to start. False if the platform does not even try. */
+  readonly isCrashing: boolean
+  readonly healthy: number
+  readonly wanted: number
+  readonly running: number
+  readonly waiting: number
+  readonly recent: RecentTraffic | null
+  /** 0: there was none. */
+  readonly lastRequestMs: Millis
+  /** `version` is the etag of the token that takes over. */
+  readonly successions: readonly {
+    readonly version: string
+    readonly kind: 'pending' | 'ready' | 'withdrawn'
+    readonly reason: string
+  }[]
+}
+
+/** How far a router has read. Revisions of different epochs have nothing in common. */
+export interface StatusCursor {
+  readonly epoch: string
+  readonly revision: number
+}
+
+/** What has changed after a cursor. If the epoch is a new one, it starts from nothing. */
+export interface StatusChanges extends StatusCursor {
+  readonly changed: readonly ServiceStatus[]
+  readonly removed: readonly ServiceId[]
+  readonly moreFollows: boolean
+}
+
+export type Timed<Entry extends Occurrence> = Omit<Entry, keyof Occurrence> & { readonly atMs: Millis }
+
+/** Oldest entries first. */
+export interface ServiceHistory {
+  readonly decisions: readonly Timed<ExplainedDecision>[]
+  readonly events: readonly Timed<ExplainedEvent>[]
+  readonly coldStarts: readonly Timed<ExplainedColdStart>[]
+}
+
+export interface ServiceDetails extends ServiceHistory {
+  readonly status: ServiceStatus
+  readonly instances: readonly Timed<ExplainedInstance>[]
+  /** Its latest failure, while it needs attention. `description` decides who may read `output`. */
+  readonly failure?:
+    | { readonly advice: string | null; readonly output: readonly string[]; readonly description: ServiceDescription }
+    | undefined
+}

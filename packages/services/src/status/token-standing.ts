@@ -1,0 +1,111 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { ServicesConfig } from '../config.ts'
+import type { SuspensionRecord } from '../description/suspension.ts'
+import type { TokenRecord } from '../tokens/token.ts'
+import { computeTokenMetadata } from '../tokens/token-metadata.ts'
+import { chooseVersion } from '../versions/choose-version.ts'
+import type { Withdrawal } from '../versions/withdrawal.ts'
+import type { ServiceStatus } from './service-status.ts'
+import type { TokenVersion } from './token-versions.ts'
+
+const MS_PER_SECOND = 1_000
+
+export interface StandingInput {
+  readonly token: string
+  readonly record: TokenRecord
+  /** Newest first; at least one. */
+  readonly versions: readonly TokenVersion[]
+  readonly services: readonly ServiceStatus[]
+  readonly withdrawals: readonly Withdrawal[]
+  readonly findSuspension: (serviceId: ServiceId) => SuspensionRecord | undefined
+  readonly config: ServicesConfig
+  readonly nowMs: Millis
+}
+
+export interface VersionStanding extends TokenVersion {
+  readonly service: ServiceStatus | undefined
+  readonly isHealthy: boolean
+  readonly succession: ServiceStatus['successions'][number] | undefined
+  /** Why it was withdrawn. */
+  readonly withdrawal: string | undefined
+}
+
+/** A token's versions, joined with what runs. */
+export interface TokenStanding {
+  readonly token: string
+  readonly record: TokenRecord
+  readonly versions: readonly VersionStanding[]
+  readonly latest: VersionStanding
+  /** The version that gets the requests. */
+  readonly chosen: VersionStanding
+  /** The healthy version that the latest one takes over from, or splits traffic with. */
+  readonly predecessor: VersionStanding | undefined
+  /** The share of requests that the latest version is to get. */
+  readonly percent: number
+  readonly withdrawsBadVersions: boolean
+  /** Why no request reaches a service. */
+  readonly obstacle: string | undefined
+  /** When time alone changes the choice. */
+  readonly untilMs: Millis
+}
+
+/** Finds out which version serves, by the rules that routers follow. */
+export function computeStanding(input: StandingInput): TokenStanding {
+  const { token, record, nowMs } = input
+  const metadata = computeTokenMetadata(record, input.config)
+  const percent = record['traffic-split']?.percent ?? 100
+  const fallbackMs = percent < 100 ? Number.POSITIVE_INFINITY : metadata['fallback-period-secs'] * MS_PER_SECOND
+  const fallbackUntilMs = record['last-update-time'] + fallbackMs
+  const versions = joinVersions(input)
+  const latest = versions[0]!
+  // If the latest version is invalid, requests fail. Earlier invalid ones are skipped.
+  const candidates = latest.serviceId === undefined ? [latest] : versions.filter(one => one.serviceId !== undefined)
+  const { index, untilMs } = chooseVersion({
+    versions: candidates.map(({ isHealthy, withdrawal }) => ({ isHealthy, isWithdrawn: withdrawal !== undefined })),
+    fallbackUntilMs,
+    isHeldBack: latest.succession?.kind === 'pending',
+    nowMs,
+  })
+  const chosen = candidates[index]!
+  const isPredecessor = (one: VersionStanding): boolean =>
+    one.isHealthy && one.withdrawal === undefined && one.serviceId !== latest.serviceId
+  return {
+    token,
+    record,
+    versions,
+    latest,
+    chosen,
+    predecessor: nowMs < fallbackUntilMs ? candidates.find(isPredecessor) : undefined,
+    percent,
+    withdrawsBadVersions: metadata['withdraw-bad-versions'],
+    obstacle: findObstacle(input, chosen),
+    untilMs,
+  }
+}
+
+function joinVersions({ versions, services, withdrawals }: StandingInput): readonly VersionStanding[] {
+  const joined: VersionStanding[] = []
+  for (const version of versions) {
+    const { serviceId, etag } = version
+    const service = services.find(({ id }) => id === serviceId)
+    const succession = service?.successions.findLast(one => one.version === etag)
+    const withdrawal =
+      withdrawals.find(one => one.version === etag && one.serviceId === serviceId)?.reason ??
+      // The leader knows it a moment before the store does.
+      (succession?.kind === 'withdrawn' ? succession.reason : undefined) ??
+      // An earlier write of the same service is as bad.
+      joined.findLast(newer => newer.serviceId === serviceId)?.withdrawal
+    joined.push({ ...version, service, isHealthy: (service?.healthy ?? 0) > 0, succession, withdrawal })
+  }
+  return joined
+}
+
+function findObstacle(
+  { record, findSuspension }: StandingInput,
+  { problem, serviceId }: TokenVersion,
+): string | undefined {
+  if (record.maintenance !== undefined) return `It is in maintenance: ${record.maintenance.message}`
+  if (problem !== undefined) return `It cannot run: ${problem}`
+  const suspension = serviceId === undefined ? undefined : findSuspension(serviceId)
+  return suspension?.suspended ? `${suspension['last-updated-by']} has suspended it.` : undefined
+}

@@ -1,0 +1,112 @@
+import { err, ok, type Result, type ServiceId } from '@waiter/base'
+import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
+import { pickParameters } from '../request/discover-service.ts'
+import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
+import type { PreviousToken, TokenError, TokenRecord } from '../tokens/token.ts'
+import { tokenEtag } from '../tokens/token-etag.ts'
+import { tokenError } from '../tokens/token-name.ts'
+import { pickEditable } from '../tokens/token-record.ts'
+import { canonicalJson, type JsonObject } from '../values/json.ts'
+import type { Withdrawal } from '../versions/withdrawal.ts'
+
+/** One write of a token. */
+export interface TokenVersion {
+  readonly record: PreviousToken
+  readonly etag: string
+  /** Absent if it describes no valid service; `problem` then says why. */
+  readonly serviceId?: ServiceId | undefined
+  readonly problem?: string
+}
+
+export type VersionContext = Pick<ResolveInput, 'config' | 'entitlements' | 'requester'> & { readonly token: string }
+
+/** The service that a request gets if it names only this token. */
+export function resolveVersion(
+  record: PreviousToken,
+  { token, ...context }: VersionContext,
+): Result<Descriptor, DescriptorError> {
+  const findToken = (): TokenRecord => record as TokenRecord
+  return resolveDescriptor({
+    ...context,
+    headers: new Map([['token', token]]),
+    host: undefined,
+    findToken,
+    isOneUser: false,
+  })
+}
+
+/** The writes of a token since it was last created, newest first. */
+export function listVersions(latest: TokenRecord, context: VersionContext): readonly TokenVersion[] {
+  return writesOf(latest).map(record => {
+    const resolved = resolveVersion(record, context)
+    const meaning = resolved.ok ? { serviceId: resolved.value.serviceId } : { problem: resolved.error.message }
+    return { record, etag: tokenEtag(record), ...meaning }
+  })
+}
+
+function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
+  if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
+  return [record, ...writesOf(record.previous)]
+}
+
+/** What users may set in a token. */
+export function editableOf(record: PreviousToken): JsonObject {
+  return pickEditable(record as JsonObject)
+}
+
+/** The keys that this write changed. */
+export function changesOf(record: PreviousToken): readonly string[] {
+  const [, previous] = writesOf(record)
+  if (previous === undefined) return []
+  const [before, after] = [editableOf(previous), editableOf(record)]
+  const isChanged = (key: string): boolean => canonicalJson(before[key] ?? null) !== canonicalJson(after[key] ?? null)
+  return Object.keys({ ...before, ...after })
+    .filter(isChanged)
+    .sort()
+}
+
+export interface RollbackInput {
+  readonly token: string
+  readonly latest: TokenRecord
+  readonly withdrawals: readonly Withdrawal[]
+  /** A `version` parameter, or the beginning of an etag. */
+  readonly to: string | undefined
+}
+
+/** A rollback does not change who controls the token, and neither begins nor ends maintenance. */
+const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'])
+
+/** What to write to go back. By default that is the newest write that describes another service and was not withdrawn. */
+export function planRollback({ token, latest, withdrawals, to }: RollbackInput): Result<JsonObject, TokenError> {
+  // The variables of a former owner may be that user's secrets.
+  const earlier = writesOf(latest.previous).filter(({ owner }) => owner === latest.owner)
+  const isWithdrawn = (record: PreviousToken): boolean => withdrawals.some(one => one.version === tokenEtag(record))
+  const target = to === undefined ? findLastGood(latest, earlier, isWithdrawn) : findNamed(earlier, to)
+  if (target === undefined) {
+    const what = to === undefined ? 'to go back to' : JSON.stringify(to)
+    return err(tokenError(409, `${token} has no earlier version ${what}. See: waiter history ${token}`, { token }))
+  }
+  // A split would send a share of the requests to the version that the user wants to leave.
+  const restored = Object.entries(editableOf(target)).filter(([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split')
+  const kept = Object.entries(editableOf(latest)).filter(([key]) => KEPT_KEYS.has(key))
+  return ok(Object.fromEntries([...restored, ...kept]))
+}
+
+function findLastGood(
+  latest: TokenRecord,
+  earlier: readonly PreviousToken[],
+  isWithdrawn: (record: PreviousToken) => boolean,
+): PreviousToken | undefined {
+  const describe = (record: PreviousToken): string => canonicalJson(pickParameters(record))
+  const unwanted = new Set([describe(latest)])
+  for (const record of earlier) {
+    if (isWithdrawn(record)) unwanted.add(describe(record))
+    if (!unwanted.has(describe(record))) return record
+  }
+  return undefined
+}
+
+function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {
+  const hasEtag = (record: PreviousToken): boolean => /^E-./.test(name) && tokenEtag(record).startsWith(name)
+  return earlier.find(({ version }) => version === name) ?? earlier.find(hasEtag)
+}
