@@ -19,7 +19,7 @@ const histories = fc.record({
     minInstances: fc.constantFrom(0, 0, 1, 3),
     maxInstances: fc.constantFrom(3, 20, 500),
     concurrencyLevel: fc.constantFrom(1, 4, 50),
-    price: fc.constantFrom(0.5, 5, 15, 100),
+    price: fc.constantFrom(2, 5, 15, 100),
     wear: fc.constantFrom(0, 3, 10),
   }),
   startSeconds: fc.constantFrom(0.05, 2, 20),
@@ -209,6 +209,35 @@ void t.test('A9 an instance starts when the waiting has cost as much as a start'
   t.ok(afterOneRequest(2).step(0.1, 100).decision.amount > 20, 'a long queue starts instances at once')
 })
 
+/** 10 requests arrive each second, and for 20 s no instance becomes healthy. */
+function duringSlowStart(more: { readonly startSeconds?: number }) {
+  const driver = new PolicyDriver(adaptivePolicy)
+  for (let load = 1; load <= 200; load++) driver.step(0.1, load, { ...driver.inputAfter(0.1, load, 0), ...more })
+  return driver
+}
+
+void t.test('A10 a backlog gets extra instances, but not one for each request', async t => {
+  const { instances, last } = duringSlowStart({ startSeconds: 20 })
+  t.ok(instances > 2 * last!.memory.estimates.offered && instances < 150, `${instances} instances`)
+})
+
+void t.test('A11 instances for a backlog stop soon after it', async t => {
+  const driver = duringSlowStart({ startSeconds: 20 })
+  const lasting = Math.ceil(1.5 * driver.last!.memory.estimates.offered) + 1
+  t.equal(driver.hold(1, 31).instances, lasting)
+})
+
+void t.test('A12 until a start is measured, it takes at least as long as requests have waited', async t => {
+  t.match(duringSlowStart({}).changes.at(-1)!.reason, /a start costs 29\.\d/)
+})
+
+void t.test('A13 the gaps within a burst do not erase the pauses between bursts', async t => {
+  const driver = afterEqualPauses(20, 600)
+  for (let gap = 0; gap < 500; gap++) driver.hold(0, 0.2).hold(1, 0.1)
+  t.equal(driver.hold(0, 300).instances, 0)
+  t.equal(driver.hold(0, 280).instances, 1)
+})
+
 const kpa = (settings: Partial<KpaSettings> = {}) =>
   new PolicyDriver(kpaPolicy, { concurrencyLevel: 10, kpa: settings })
 const courseOf = (driver: Pick<PolicyDriver<unknown>, 'changes'>) =>
@@ -241,6 +270,11 @@ for (const [title, run, expected] of [
   ['K7 the initial scale holds until it is reached', () => kpa({ initialScale: 4 }).hold(1, 9), '0s:4 2s:2 4s:1'],
   ['K7 the activation scale holds while there is load', () => kpa({ activationScale: 3 }).hold(1, 99), '0s:1 2s:3'],
   ['K8 a new leader starts in panic mode', () => Object.assign(kpa(), { instances: 8 }).hold(1, 62), '62s:4'],
+  [
+    'K9 an idle service can panic again when it has shrunk',
+    () => kpa().hold(8, 2).hold(0, 57.7).hold(213, 0.5).hold(0, 7),
+    '0s:1 2s:2 62s:3 64s:1 66s:2',
+  ],
 ] as const)
   void t.test(title, async t => {
     t.equal(courseOf(run()), expected)

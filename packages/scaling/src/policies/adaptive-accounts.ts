@@ -46,6 +46,12 @@ export function settle(accounts: Accounts, load: number, seconds: number, slots:
   return next
 }
 
+/** The instances after the first `lasting` ones keep what they had `before`, but earn no more than a start. */
+export function limitEarnings(accounts: number[], before: Accounts, lasting: number, costs: Costs): void {
+  for (let instance = lasting + 1; instance - 2 < accounts.length; instance++)
+    accounts[instance - 2] = Math.min(accounts[instance - 2]!, Math.max(costs.start, balanceOf(before, instance)))
+}
+
 /** Raises a balance to at least `balance`. */
 export function topUp(accounts: number[], instance: number, balance: number): void {
   while (accounts.length < instance - 1) accounts.push(0)

@@ -5,6 +5,8 @@ import { PAUSE_BINS, type Pauses, recordPause } from './adaptive-pauses.ts'
 export interface Estimates {
   /** A moving average; 0 until a start has been measured. */
   readonly startSeconds: number
+  /** For how long requests have been waiting without a healthy instance. A start takes at least that long. */
+  readonly coldSeconds: number
   /** The time that recent requests have spent on instances, unfinished ones included. */
   readonly busySeconds: number
   readonly answers: number
@@ -27,7 +29,7 @@ const ANSWERS_MAX = 100
 const ARRIVAL_SECONDS = 0.1
 
 export function startSecondsOf(estimates: Estimates): number {
-  return estimates.startSeconds || ASSUMED_START_SECONDS
+  return estimates.startSeconds || Math.max(ASSUMED_START_SECONDS, estimates.coldSeconds)
 }
 
 /** One imagined answer stands in for missing data. Services that start slowly tend to answer slowly. */
@@ -48,6 +50,7 @@ export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: T
   const isUsed = outstanding > 0 || traffic.arrivals > 0
   return {
     startSeconds: averageStart(before.startSeconds, input.startSeconds),
+    coldSeconds: before.healthy === 0 && before.outstanding > 0 && outstanding > 0 ? before.coldSeconds + seconds : 0,
     busySeconds: (before.busySeconds + busySeconds) * kept,
     answers: answers * kept,
     offered: before.offered * Math.exp(-seconds / serviceSeconds) + traffic.arrivals * stillRunning,
@@ -74,6 +77,7 @@ export function restoreEstimates({ restored, snapshot, traffic }: PolicyInput<un
   const [startSeconds = 0, busySeconds = 0, answers = 0, ...pauses] = learned
   return {
     startSeconds,
+    coldSeconds: 0,
     busySeconds,
     answers,
     // Requests that came before the first report count as new.

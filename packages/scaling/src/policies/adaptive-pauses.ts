@@ -3,6 +3,7 @@
  * pause the last instance should run.
  */
 import type { Costs } from './adaptive-accounts.ts'
+import { clamp } from './decision.ts'
 
 /** A histogram of past pauses, in which old ones fade. Empty bins at its end are not stored. */
 export type Pauses = readonly number[]
@@ -12,6 +13,9 @@ export const PAUSE_BINS = 35
 const BIN_STARTS = Array.from({ length: PAUSE_BINS }, (_, bin) => (bin === 0 ? 0 : 2 ** ((bin - 1) / 2)))
 /** The histogram remembers about 32 pauses. */
 const FADING = 31 / 32
+/** Shorter pauses make the others fade less. Otherwise the gaps within one burst would erase the pauses between bursts. */
+const FULL_FADING_SECONDS = 30
+const FADING_SHARE_MIN = 0.01
 /** Two imagined pauses stand in for missing data: one shorter and one longer than this share of a cold start's cost. */
 const PRIOR_SHARE = 1 / 8
 
@@ -25,7 +29,8 @@ export function recordPause(pauses: Pauses, seconds: number): Pauses {
   const own = binOf(seconds)
   const next = pauses.slice()
   while (next.length <= own) next.push(0)
-  for (let bin = 0; bin < next.length; bin++) next[bin]! *= FADING
+  const fading = FADING ** clamp(FADING_SHARE_MIN, 1, seconds / FULL_FADING_SECONDS)
+  for (let bin = 0; bin < next.length; bin++) next[bin]! *= fading
   next[own]! += 1
   return next
 }

@@ -1,5 +1,5 @@
 /**
- * Weighs waiting against running time (rules A1 to A12). The next instance starts when its account has earned the cost of a
+ * Weighs waiting against running time (rules A1 to A13). The next instance starts when its account has earned the cost of a
  * start, and the last one stops when its account is empty. Past pauses decide when a single idle instance runs.
  */
 import type { PolicyInput, PolicyOutcome, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
@@ -11,6 +11,7 @@ import {
   costsOf,
   INSTANCES_MAX,
   incomeOf,
+  limitEarnings,
   settle,
   topUp,
 } from './adaptive-accounts.ts'
@@ -29,6 +30,10 @@ import { trafficOf } from './traffic.ts'
 
 export const DEFAULT_PRICE = 15
 export const DEFAULT_WEAR = 10
+/** Instances beyond this multiple of the offered load only work off a backlog, and will not be needed after it. */
+const LASTING_LOAD_FACTOR = 1.5
+/** The ideal size for a backlog ignores that its instances idle afterwards, so only this share of it is started. */
+const BACKLOG_SHARE = 0.3
 /** While requests wait, the estimate of the service time changes even if nothing else does. */
 const QUEUE_REVIEW_SECONDS = 1
 /** A decision that is this early counts as on time. */
@@ -53,7 +58,12 @@ export const adaptivePolicy: ScalingPolicy<AdaptiveMemory> = {
     const estimates = learn(before.estimates, input, traffic, seconds)
     const costs = costsFor(input.spec, estimates)
     const load = seconds > 0 ? traffic.requestSeconds / seconds : 0
-    const accounts = settle(before.accounts, load, seconds, input.spec.concurrencyLevel, costs)
+    const slots = input.spec.concurrencyLevel
+    const accounts = settle(before.accounts, load, seconds, slots, costs)
+    if (load > before.estimates.healthy * slots) {
+      const offered = Math.max(1, before.estimates.offered, estimates.offered)
+      limitEarnings(accounts, before.accounts, Math.ceil((LASTING_LOAD_FACTOR * offered) / slots) + 1, costs)
+    }
     const isPause = input.snapshot.outstanding === 0 && (before.wanted <= 1 || accounts.length === 0)
     return (isPause ? decidePause : decideLoad)(input, before.wanted, accounts, estimates, costs)
   },
@@ -82,13 +92,14 @@ function decideLoad(
   const { outstanding, healthy } = snapshot
   const slots = spec.concurrencyLevel
   const needed = Math.max(1, Math.ceil(outstanding / slots))
-  const most = computeMost(estimates, slots)
+  const most = computeMost(estimates, slots, costs)
   let wanted = Math.max(1, wantedBefore)
   let worth = balanceOf(accounts, wanted + 1)
   while (wanted < most) {
     const next = balanceOf(accounts, wanted + 1) + costs.price * foreseeWaiting(estimates, wanted * slots)
-    if (next < costs.start - BALANCE_TOLERANCE) break
-    worth = next
+    const pays = next >= costs.start - BALANCE_TOLERANCE
+    if (pays || wanted === wantedBefore) worth = next
+    if (!pays) break
     wanted += 1
     topUp(accounts, wanted, costs.start)
   }
@@ -110,9 +121,18 @@ function decideLoad(
   }
 }
 
-/** A queue counts only as far as it has arrived lately. Otherwise a slow start would order an instance for each request. */
-function computeMost({ outstanding, healthy, offered }: Estimates, slots: number): number {
-  return Math.min(INSTANCES_MAX, Math.ceil(Math.min(outstanding, healthy * slots + Math.max(1, offered)) / slots))
+/**
+ * The most instances that are useful. Without this limit, a slow start would order one for each queued request.
+ *
+ * With `x` spare slots, a backlog of `Q` requests of `W` seconds waits Q²·W / 2x in all. The price of that, plus the cost of
+ * starting the slots, is lowest at x = Q·√(price·W·slots / 2·start).
+ */
+function computeMost(estimates: Estimates, slots: number, costs: Costs): number {
+  const { outstanding, healthy, offered } = estimates
+  const backlog = Math.max(0, outstanding - healthy * slots)
+  const ideal = backlog * Math.sqrt((costs.price * serviceSecondsOf(estimates) * slots) / (2 * costs.start))
+  const useful = Math.max(1, offered) + Math.max(healthy * slots, BACKLOG_SHARE * ideal)
+  return Math.min(INSTANCES_MAX, Math.ceil(Math.min(outstanding, useful) / slots))
 }
 
 /** The seconds that the queued requests will still wait in all after a start time, if they have `capacity` slots. */

@@ -186,7 +186,8 @@ function computeNextSeconds({ window, tick, outstanding }: KpaMemory, settings: 
   const untilEmpty = secondsUntilEmpty(window, settings.windowSecs)
   const lastLoadAt = window.now + untilEmpty - settings.windowSecs
   const hasNewLoad = outstanding > 0 || (untilEmpty > 0 && Math.round(lastLoadAt) > tick.at)
-  if (hasNewLoad || tick.panicPeak > 0 || (tick.delayed.length > 0 && untilEmpty > 0)) return untilTick
+  const mayPanic = tick.panicPeak > 0 || (tick.measured !== undefined && tick.measured.panic > tick.measured.target)
+  if (hasNewLoad || mayPanic || (tick.delayed.length > 0 && untilEmpty > 0)) return untilTick
   if (tick.wanted <= min) return Number.POSITIVE_INFINITY
   return tick.wanted > 1 ? untilTick : Math.max(untilTick, untilEmpty - TICK_SECONDS)
 }
