@@ -238,6 +238,14 @@ void t.test('A13 the gaps within a burst do not erase the pauses between bursts'
   t.equal(driver.hold(0, 280).instances, 1)
 })
 
+void t.test('A14 a load just above the capacity of one instance keeps two', async t => {
+  const driver = afterOneRequest(2).hold(2, 10)
+  for (let second = 0; second < 300; second++) driver.hold(2, 0.02).hold(1, 0.98)
+  t.equal(driver.changes.length, 2)
+  t.match(driver.last!.decision.reason, /the average load of 1\.0\d+ needs 2 instances/)
+  t.equal(driver.hold(1, 60).instances, 1)
+})
+
 const kpa = (settings: Partial<KpaSettings> = {}) =>
   new PolicyDriver(kpaPolicy, { concurrencyLevel: 10, kpa: settings })
 const courseOf = (driver: Pick<PolicyDriver<unknown>, 'changes'>) =>

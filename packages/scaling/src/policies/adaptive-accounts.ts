@@ -29,6 +29,11 @@ export function balanceOf(accounts: Accounts, instance: number): number {
   return instance >= 2 && instance - 2 < accounts.length ? accounts[instance - 2]! : 0
 }
 
+/** Whether one of the first `instances` has a balance. */
+export function hasCredit(accounts: Accounts, instances: number): boolean {
+  return accounts.some((balance, index) => balance > 0 && index + 2 <= instances)
+}
+
 /** What an account gains per second while `load` requests are outstanding. */
 export function incomeOf(instance: number, load: number, slots: number, costs: Costs): number {
   return costs.price * clamp(0, slots, load - (instance - 1) * slots) - 1

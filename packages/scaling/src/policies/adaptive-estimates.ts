@@ -1,6 +1,7 @@
 /** What the adaptive policy learns about a service: its start time, its service time, its load and its pauses. */
 import type { PolicyInput, Traffic } from '../scaling-policy.ts'
 import { PAUSE_BINS, type Pauses, recordPause } from './adaptive-pauses.ts'
+import { loadOf } from './traffic.ts'
 
 export interface Estimates {
   /** A moving average; 0 until a start has been measured. */
@@ -12,6 +13,8 @@ export interface Estimates {
   readonly answers: number
   /** How many requests would be in flight if none had waited. */
   readonly offered: number
+  /** A moving average of the outstanding requests. */
+  readonly meanLoad: number
   /** The age of the current pause. */
   readonly idleSeconds: number
   readonly pauses: Pauses
@@ -23,6 +26,7 @@ export interface Estimates {
 const ASSUMED_START_SECONDS = 2
 const START_SECONDS_MIN = 0.001
 const NEW_START_WEIGHT = 0.2
+const MEAN_LOAD_SECONDS = 10
 /** The service time is the average of about this many answers. */
 const ANSWERS_MAX = 100
 /** An arrival causes a decision within this time, so the arrivals since the last decision are no older. */
@@ -47,6 +51,7 @@ export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: T
   const arrivalAge = Math.min(seconds, ARRIVAL_SECONDS) / serviceSeconds
   const stillRunning = arrivalAge > 0 ? -Math.expm1(-arrivalAge) / arrivalAge : 1
   const idleSeconds = before.outstanding === 0 ? before.idleSeconds + seconds : 0
+  const load = loadOf(traffic, seconds)
   const isUsed = outstanding > 0 || traffic.arrivals > 0
   return {
     startSeconds: averageStart(before.startSeconds, input.startSeconds),
@@ -54,6 +59,7 @@ export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: T
     busySeconds: (before.busySeconds + busySeconds) * kept,
     answers: answers * kept,
     offered: before.offered * Math.exp(-seconds / serviceSeconds) + traffic.arrivals * stillRunning,
+    meanLoad: load + (before.meanLoad - load) * Math.exp(-seconds / MEAN_LOAD_SECONDS),
     idleSeconds: isUsed ? 0 : idleSeconds,
     pauses: isUsed && idleSeconds > 0 ? recordPause(before.pauses, idleSeconds) : before.pauses,
     outstanding,
@@ -82,6 +88,7 @@ export function restoreEstimates({ restored, snapshot, traffic }: PolicyInput<un
     answers,
     // Requests that came before the first report count as new.
     offered: traffic === undefined ? 0 : Math.max(0, snapshot.outstanding - traffic.arrivals),
+    meanLoad: 0,
     idleSeconds: restored !== undefined && isAmount(restored.idleSeconds) ? restored.idleSeconds : 0,
     pauses: pauses.slice(0, PAUSE_BINS),
     outstanding: 0,

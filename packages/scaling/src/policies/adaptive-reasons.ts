@@ -6,6 +6,7 @@ export interface LoadFacts {
   readonly wanted: number
   readonly wantedBefore: number
   readonly outstanding: number
+  readonly meanLoad: number
   readonly healthy: number
   readonly slots: number
   /** What the last started instance saves; if none was started, what one more would save. */
@@ -22,7 +23,8 @@ export function explainLoad(facts: LoadFacts, decision: ScaleDecision): string {
   return conclude(`${load}; ${describeAccounts(facts)}`, facts.wanted, decision)
 }
 
-function describeAccounts({ wanted, wantedBefore, outstanding, slots, worth, startCost, balance }: LoadFacts): string {
+function describeAccounts(facts: LoadFacts): string {
+  const { wanted, wantedBefore, outstanding, meanLoad, slots, worth, startCost, balance } = facts
   const comparison = `waiting worth ${worth.toFixed(1)} instance-seconds, and a start costs ${startCost.toFixed(1)}`
   if (wanted > wantedBefore)
     return wanted === 1 ? 'the first instance starts at once' : `instance ${wanted} saves ${comparison}`
@@ -33,6 +35,7 @@ function describeAccounts({ wanted, wantedBefore, outstanding, slots, worth, sta
       ? `instance ${wanted + 1} would save ${comparison}`
       : `${countOf(wanted, 'instance')} can work off the queue`
   if (outstanding > (wanted - 1) * slots) return `the load needs ${countOf(wanted, 'instance')}`
+  if (balance === 0) return `the average load of ${meanLoad.toFixed(3)} needs ${wanted} instances`
   return `instance ${wanted} is idle and has credit for ${describeSeconds(balance)}`
 }
 

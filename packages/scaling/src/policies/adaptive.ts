@@ -1,5 +1,5 @@
 /**
- * Weighs waiting against running time (rules A1 to A13). The next instance starts when its account has earned the cost of a
+ * Weighs waiting against running time (rules A1 to A14). The next instance starts when its account has earned the cost of a
  * start, and the last one stops when its account is empty. Past pauses decide when a single idle instance runs.
  */
 import type { PolicyInput, PolicyOutcome, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
@@ -9,6 +9,7 @@ import {
   balanceOf,
   type Costs,
   costsOf,
+  hasCredit,
   INSTANCES_MAX,
   incomeOf,
   limitEarnings,
@@ -26,7 +27,7 @@ import {
 import { planWarmPeriod } from './adaptive-pauses.ts'
 import { explainLoad, explainPause } from './adaptive-reasons.ts'
 import { decideWithinBounds } from './decision.ts'
-import { trafficOf } from './traffic.ts'
+import { loadOf, trafficOf } from './traffic.ts'
 
 export const DEFAULT_PRICE = 15
 export const DEFAULT_WEAR = 10
@@ -34,8 +35,10 @@ export const DEFAULT_WEAR = 10
 const LASTING_LOAD_FACTOR = 1.5
 /** The ideal size for a backlog ignores that its instances idle afterwards, so only this share of it is started. */
 const BACKLOG_SHARE = 0.3
-/** While requests wait, the estimate of the service time changes even if nothing else does. */
-const QUEUE_REVIEW_SECONDS = 1
+/** Estimates change with time alone. A decision that depends on them is repeated this often. */
+const REVIEW_SECONDS = 1
+/** An average load that is this close to the capacity fits into it. */
+const LOAD_TOLERANCE = 0.001
 /** A decision that is this early counts as on time. */
 const TIME_TOLERANCE = 1e-6
 
@@ -57,14 +60,14 @@ export const adaptivePolicy: ScalingPolicy<AdaptiveMemory> = {
     const traffic = trafficOf(input, before.estimates.outstanding, seconds)
     const estimates = learn(before.estimates, input, traffic, seconds)
     const costs = costsFor(input.spec, estimates)
-    const load = seconds > 0 ? traffic.requestSeconds / seconds : 0
+    const load = loadOf(traffic, seconds)
     const slots = input.spec.concurrencyLevel
     const accounts = settle(before.accounts, load, seconds, slots, costs)
     if (load > before.estimates.healthy * slots) {
       const offered = Math.max(1, before.estimates.offered, estimates.offered)
       limitEarnings(accounts, before.accounts, Math.ceil((LASTING_LOAD_FACTOR * offered) / slots) + 1, costs)
     }
-    const isPause = input.snapshot.outstanding === 0 && (before.wanted <= 1 || accounts.length === 0)
+    const isPause = input.snapshot.outstanding === 0 && !hasCredit(accounts, before.wanted)
     return (isPause ? decidePause : decideLoad)(input, before.wanted, accounts, estimates, costs)
   },
   learned: (memory: AdaptiveMemory) => saveEstimates(memory.estimates),
@@ -103,17 +106,20 @@ function decideLoad(
     wanted += 1
     topUp(accounts, wanted, costs.start)
   }
-  while (wanted > needed && balanceOf(accounts, wanted) === 0) wanted -= 1
+  // If the needed instances are full and the average load is higher still, a queue would grow without one more.
+  const { meanLoad } = estimates
+  const fewest = outstanding === needed * slots && meanLoad > outstanding + LOAD_TOLERANCE ? needed + 1 : needed
+  while (wanted > fewest && balanceOf(accounts, wanted) === 0) wanted -= 1
 
   const balance = balanceOf(accounts, wanted)
   let nextSeconds = Number.POSITIVE_INFINITY
-  if (wanted > needed || outstanding === 0) nextSeconds = balance
+  if (wanted > needed) nextSeconds = balance || REVIEW_SECONDS
   else if (wanted < needed) {
     const income = incomeOf(wanted + 1, outstanding, slots, costs)
     const missing = costs.start - balanceOf(accounts, wanted + 1)
-    nextSeconds = Math.min(QUEUE_REVIEW_SECONDS, wanted < most && income > 0 ? missing / income : nextSeconds)
+    nextSeconds = Math.min(REVIEW_SECONDS, wanted < most && income > 0 ? missing / income : nextSeconds)
   }
-  const facts = { wanted, wantedBefore, outstanding, healthy, slots, worth, startCost: costs.start, balance }
+  const facts = { wanted, wantedBefore, outstanding, meanLoad, healthy, slots, worth, startCost: costs.start, balance }
   return {
     decision: decideWithinBounds(spec, snapshot, facts, explainLoad),
     memory: { wanted, accounts, estimates },

@@ -6,3 +6,8 @@ export function trafficOf(input: PolicyInput<unknown>, outstandingBefore: number
   const change = input.snapshot.outstanding - outstandingBefore
   return { requestSeconds: outstandingBefore * seconds, arrivals: Math.max(0, change), answers: Math.max(0, -change) }
 }
+
+/** The average number of outstanding requests. */
+export function loadOf(traffic: Traffic, seconds: number): number {
+  return seconds > 0 ? traffic.requestSeconds / seconds : 0
+}
