@@ -1,14 +1,21 @@
 /** The declarations of service parameters as a page. */
 import { PARAMETERS, type ParameterRule } from '@waiter/services'
 import { renderTable } from './markdown-table.ts'
+import { listParameterLimits } from './parameter-limits.ts'
 
 const INTRODUCTION = `# Service parameters
 
 What a description may say, in a token or as \`x-waiter-NAME\` headers of a request. [services.md](services.md) explains how they work
-together, [limits.md](limits.md#values-of-parameters) has the values that each accepts.
+together.
 
 Generated from the code by \`npm run gen:docs\`. The defaults can be changed with \`service-description-defaults\`
 ([configuration.md](configuration.md)).
+`
+
+const VALUES = `## Values of parameters
+
+A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules are fixed, but
+\`service-description-constraints\` can set lower limits.
 `
 
 const OVERRIDES = `An administrator or the service's manager can change these while the service runs, without a new version
@@ -28,6 +35,7 @@ export function renderParameters(): string {
     INTRODUCTION,
     `## Required\n\n${renderRows(working.filter(({ isRequired }) => isRequired))}`,
     `## Optional\n\n${renderRows(working.filter(({ isRequired }) => !isRequired))}`,
+    `${VALUES}\n${renderTable(['parameters', 'rule'], listParameterLimits())}`,
     `## Changes without a new version\n\n${OVERRIDES}\n${named(working.filter(({ isOverridable }) => isOverridable))}`,
     `## Without effect\n\n${NO_EFFECT}\n${named(sorted.filter(({ hasNoEffect }) => hasNoEffect))}`,
   ]

@@ -124,6 +124,7 @@ export { type OverridesInput, type OverridesRecord, validateOverrides } from './
 export {
   type BackendProto,
   findParameter,
+  LOAD_BALANCING,
   type LoadBalancing,
   PARAMETERS,
   type ParameterName,

@@ -1,4 +1,4 @@
-import { createServicesConfig, PARAMETERS, validateDescription } from '@waiter/services'
+import { createServicesConfig, LOAD_BALANCING, PARAMETERS, validateDescription } from '@waiter/services'
 import t from 'tap'
 import { complete } from './fixtures.ts'
 
@@ -38,7 +38,7 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   'liveness-check-port-index': [0],
   'liveness-check-proto': [null, 'http'],
   'liveness-check-url': ['/live'],
-  'load-balancing': ['oldest', 'youngest', 'random', 'least-loaded'],
+  'load-balancing': LOAD_BALANCING,
   'max-instances': [1, 2000],
   'max-queue-length': [1, 1e9],
   mem: [0.5, 131_072],
@@ -162,7 +162,7 @@ const CHOICES: Readonly<Record<string, string>> = {
   'health-check-proto': 'http, https, h2, h2c, or null.',
   'liveness-check-authentication': 'disabled, standard.',
   'liveness-check-proto': 'http, https, h2, h2c, or null.',
-  'load-balancing': 'oldest, youngest, random, least-loaded.',
+  'load-balancing': `${LOAD_BALANCING.join(', ')}.`,
   'routing-mode': 'default, waiter-router, headless, ingress-distributed, ingress-centralized.',
 }
 const PHRASES: Readonly<Record<string, string>> = {

@@ -12,10 +12,10 @@ const problemsOf = (input: Record<string, unknown>, changes = {}): string[] => {
 }
 
 t.test('P2 all problems come at once, one a line', async t => {
-  const lines = problemsOf({ ...complete, cpus: 'many', mem: -1, ports: 99, 'load-balancing': 'best' })
+  const lines = problemsOf({ ...complete, cpus: 'many', mem: -1, ports: 99, 'distribution-scheme': 'best' })
   t.same(lines, [
     'cpus must be a positive number.',
-    'load-balancing must be one of oldest, youngest, random, least-loaded.',
+    'distribution-scheme must be one of balanced, simple.',
     'mem must be a positive number.',
     'ports must be an integer between 1 and 10 (inclusive).',
   ])

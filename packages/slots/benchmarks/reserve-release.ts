@@ -4,7 +4,7 @@
  */
 
 import { createPrng } from '@waiter/base'
-import type { LoadBalancing } from '@waiter/services'
+import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
 import { DEFAULT_EJECTION, QueuedRequest, ReservationMachine, type Slot } from '@waiter/slots'
 
 const OPERATIONS = 2_000_000
@@ -46,7 +46,7 @@ function measure(name: string, run: (operations: number) => void): void {
   console.log(`${name.padEnd(52)} ${ns.toFixed(0).padStart(5)} ns  ${bytes.toFixed(2).padStart(6)} bytes`)
 }
 
-for (const loadBalancing of ['oldest', 'youngest', 'random', 'least-loaded'] as const) {
+for (const loadBalancing of LOAD_BALANCING) {
   for (const [instanceCount, slots, running] of [
     [1, 1, 1],
     [3, 10, 8],

@@ -1,5 +1,5 @@
 import { createPrng, type Prng } from '@waiter/base'
-import type { LoadBalancing } from '@waiter/services'
+import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
 import {
   type Accusation,
   DEFAULT_EJECTION,
@@ -129,7 +129,7 @@ class World {
   }
 }
 
-for (const loadBalancing of ['oldest', 'youngest', 'random', 'least-loaded'] as const) {
+for (const loadBalancing of LOAD_BALANCING) {
   t.test(
     `V1 V2 V3 V4 V5 with ${loadBalancing}, whatever others say, it has the effect of the rules and no other`,
     async t => {

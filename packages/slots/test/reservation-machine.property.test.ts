@@ -1,5 +1,5 @@
 import { createPrng, type Prng } from '@waiter/base'
-import type { LoadBalancing } from '@waiter/services'
+import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
 import {
   type AssignedInstance,
   DEFAULT_EJECTION,
@@ -268,7 +268,7 @@ class World {
   }
 }
 
-for (const loadBalancing of ['oldest', 'youngest', 'random', 'least-loaded'] as const) {
+for (const loadBalancing of LOAD_BALANCING) {
   t.test(`Q6 with ${loadBalancing}, callbacks that call back lose nobody and break no limit`, async t => {
     let answered = 0
     fc.assert(

@@ -1,5 +1,5 @@
 import { AssertionFailed, createPrng } from '@waiter/base'
-import type { LoadBalancing } from '@waiter/services'
+import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
 import {
   type AssignedInstance,
   DEFAULT_EJECTION,
@@ -243,7 +243,7 @@ t.test('B3 random gives every instance its part, and only free ones', async t =>
   t.same(new Set(Array.from({ length: 4 }, () => machine.reserve(0)!.instanceId)).size, 4)
 })
 
-for (const loadBalancing of ['oldest', 'youngest', 'random', 'least-loaded'] as const) {
+for (const loadBalancing of LOAD_BALANCING) {
   t.test(`B5 with ${loadBalancing}, expired instances are the last resort, the youngest first`, async t => {
     const machine = machineOf({ loadBalancing })
     machine.update(instances({ old: 1, fresh: 1, mid: 1 }, ['old', 'mid']), 0)
