@@ -27,7 +27,7 @@ export type BackendProto = 'http' | 'https' | 'h2' | 'h2c'
 /**
  * Ways to choose the instance that gets a request. Each has its picker in `packages/slots/src/balancing/picker.ts`.
  */
-export const LOAD_BALANCING = ['oldest', 'youngest', 'random', 'least-loaded'] as const
+export const LOAD_BALANCING = ['oldest', 'youngest', 'random', 'least-loaded', 'round-robin'] as const
 export type LoadBalancing = (typeof LOAD_BALANCING)[number]
 type CheckAuthentication = 'disabled' | 'standard'
 

@@ -4,6 +4,7 @@ import type { InstanceEntry } from '../reservation/instance-entry.ts'
 import { LeastLoadedPicker } from './least-loaded-picker.ts'
 import { RandomPicker } from './random-picker.ts'
 import { RankPicker } from './rank-picker.ts'
+import { RoundRobinPicker } from './round-robin-picker.ts'
 
 /**
  * Chooses among the instances that have a free slot. The machine tells it which those are; it answers without looking
@@ -28,6 +29,7 @@ const PICKERS: Readonly<Record<LoadBalancing, (prng: Prng) => Picker>> = {
   youngest: () => new RankPicker(),
   random: prng => new RandomPicker(prng),
   'least-loaded': prng => new LeastLoadedPicker(prng),
+  'round-robin': () => new RoundRobinPicker(),
 }
 
 /** The picker for a way of load balancing. */
