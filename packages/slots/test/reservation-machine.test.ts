@@ -227,6 +227,20 @@ t.test('B4 least-loaded counts shares of slots, not requests', async t => {
   t.equal(Array.from({ length: 5 }, () => machine.reserve(0)!.instanceId).join(), 'small,big,big,big,big')
 })
 
+t.test('B10 round-robin takes turns, skips full instances, and goes on after an assignment', async t => {
+  const machine = machineOf({ loadBalancing: 'round-robin' })
+  const serve = (): string => {
+    const slot = machine.reserve(0)!
+    machine.release(slot, 'success', 0)
+    return slot.instanceId
+  }
+  machine.update(instances({ a: 2, b: 1, c: 2 }), 0)
+  t.equal(Array.from({ length: 4 }, serve).join(''), 'abca')
+  machine.update(instances({ a: 2, b: 1, c: 2, d: 1 }), 0)
+  t.equal(machine.reserve(0)?.instanceId, 'b')
+  t.equal(Array.from({ length: 5 }, serve).join(''), 'cdacd')
+})
+
 t.test('B3 random gives every instance its part, and only free ones', async t => {
   const machine = machineOf({ loadBalancing: 'random' })
   machine.update(instances({ a: 1, b: 1, c: 1, d: 1 }), 0)
