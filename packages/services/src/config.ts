@@ -16,6 +16,8 @@ export interface ServicesConfig {
   readonly defaults: DefaultedParameters
   /** Operators have chosen the default of `health-check-url`: the application is expected to have that page. */
   readonly isHealthCheckUrlChosen?: boolean
+  /** The names of the defaults that operators have set. */
+  readonly chosenDefaults?: readonly string[]
   /** Upper limits per parameter: of a number its value, of a string its length in characters. */
   readonly constraints: Readonly<Partial<Record<ParameterName, { readonly max: number }>>>
   /** Named sets of defaults, chosen with the parameter `profile`. May hold token metadata defaults as well. */

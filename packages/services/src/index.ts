@@ -130,6 +130,7 @@ export {
   type ParameterName,
   type ParameterRule,
 } from './description/parameters.ts'
+export { chooseScaling, type ScalingChoice, WAITER_SCALING } from './description/scaling-choice.ts'
 export { compilePattern, type Pattern } from './values/pattern.ts'
 export {
   isPermitted,

@@ -66,6 +66,22 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   secrets: [[{ name: 'a' }], [{ name: 'a', key: 'k', env: 'K' }], [{ name: 'a', key: 'k', path: '/k' }]],
   'service-account': ['reader'],
   tolerations: [[{ key: 'nvidia.com/gpu', operator: 'Exists' }]],
+  'kpa-activation-scale': [1, 2000],
+  'kpa-initial-scale': [1, 2000],
+  'kpa-max-scale-down-rate': [1.1, 1000],
+  'kpa-max-scale-up-rate': [1.1, 1000],
+  'kpa-metric': ['concurrency', 'rps'],
+  'kpa-metric-aggregation-algorithm': ['linear', 'weighted-exponential'],
+  'kpa-panic-threshold-percentage': [110, 1000],
+  'kpa-panic-window-percentage': [1, 100],
+  'kpa-scale-down-delay-secs': [0, 3600],
+  'kpa-scale-to-zero-retention-secs': [0, 3600],
+  'kpa-target': [0.01, 1_000_000],
+  'kpa-target-utilization-percentage': [1, 100],
+  'kpa-window-secs': [6, 3600],
+  price: [1, 10_000],
+  wear: [0, 10_000],
+  'scaling-policy': ['adaptive', 'kpa', 'waiter'],
 }
 
 const invalid: Readonly<Record<string, readonly unknown[]>> = {
@@ -136,6 +152,22 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   secrets: [[{}], [{ name: 'a', key: 'k' }], [{ name: 'a', env: 'K' }], [{ name: 'a', key: 'k', env: 'PORT0' }]],
   'service-account': ['', 'A/b'],
   tolerations: [[{ operator: 'Exists' }], [{ key: '', operator: 'Exists' }]],
+  'kpa-activation-scale': [0, 2001],
+  'kpa-initial-scale': [0, 2001],
+  'kpa-max-scale-down-rate': [1],
+  'kpa-max-scale-up-rate': [1],
+  'kpa-metric': ['cpu'],
+  'kpa-metric-aggregation-algorithm': ['cpu'],
+  'kpa-panic-threshold-percentage': [109, 1001],
+  'kpa-panic-window-percentage': [0, 101],
+  'kpa-scale-down-delay-secs': [-1, 3601],
+  'kpa-scale-to-zero-retention-secs': [-1, 3601],
+  'kpa-target': [0, 1000001],
+  'kpa-target-utilization-percentage': [0, 101],
+  'kpa-window-secs': [5, 3601],
+  price: [0, 10001],
+  wear: [-1, 10001],
+  'scaling-policy': ['cpu'],
 }
 
 const INTERVALS: Readonly<Record<string, readonly [from: number, to: number]>> = {
@@ -154,6 +186,11 @@ const INTERVALS: Readonly<Record<string, readonly [from: number, to: number]>> =
   'min-instances': [1, 2000],
   ports: [1, 10],
   'termination-grace-period-secs': [0, 300],
+  'kpa-activation-scale': [1, 2000],
+  'kpa-initial-scale': [1, 2000],
+  'kpa-scale-down-delay-secs': [0, 3600],
+  'kpa-scale-to-zero-retention-secs': [0, 3600],
+  'kpa-window-secs': [6, 3600],
 }
 const CHOICES: Readonly<Record<string, string>> = {
   'backend-proto': 'http, https, h2, h2c.',
@@ -164,6 +201,9 @@ const CHOICES: Readonly<Record<string, string>> = {
   'liveness-check-proto': 'http, https, h2, h2c, or null.',
   'load-balancing': `${LOAD_BALANCING.join(', ')}.`,
   'routing-mode': 'default, waiter-router, headless, ingress-distributed, ingress-centralized.',
+  'kpa-metric': 'concurrency, rps.',
+  'kpa-metric-aggregation-algorithm': 'linear, weighted-exponential.',
+  'scaling-policy': 'adaptive, kpa, waiter.',
 }
 const PHRASES: Readonly<Record<string, string>> = {
   cpus: 'a positive number.',
@@ -184,6 +224,14 @@ const PHRASES: Readonly<Record<string, string>> = {
   'service-account': 'a name of lower-case letters, digits, dots and dashes.',
   env: 'a map from string to string.',
   metadata: 'a map from string to string.',
+  'kpa-max-scale-down-rate': 'a number greater than 1.',
+  'kpa-max-scale-up-rate': 'a number greater than 1.',
+  'kpa-panic-threshold-percentage': 'a number from 110 to 1000.',
+  'kpa-panic-window-percentage': 'a number from 1 to 100.',
+  'kpa-target': 'a number from 0.01 to 1000000.',
+  'kpa-target-utilization-percentage': 'a number from 1 to 100.',
+  price: 'a number from 1 to 10000.',
+  wear: 'a number from 0 to 10000.',
 }
 const TEXTS = [
   ...['authentication', 'cmd', 'cmd-type', 'image', 'name', 'namespace', 'permitted-user', 'profile', 'run-as-user'],
@@ -265,9 +313,10 @@ t.test('O1 these parameters may be overridden, and no others', async t => {
       ...['authentication', 'concurrency-level', 'distribution-scheme', 'expired-instance-restart-rate'],
       ...['grace-period-secs', 'health-check-interval-secs', 'health-check-max-consecutive-failures'],
       ...['idle-timeout-mins', 'instance-expiry-mins', 'interstitial-secs', 'jitter-threshold'],
+      ...Object.keys(valid).filter(name => name.startsWith('kpa-')),
       ...['liveness-check-interval-secs', 'liveness-check-max-consecutive-failures', 'load-balancing'],
-      ...['max-instances', 'max-queue-length', 'min-instances', 'restart-backoff-factor', 'scale-down-factor'],
-      ...['scale-factor', 'scale-up-factor', 'termination-grace-period-secs'],
+      ...['max-instances', 'max-queue-length', 'min-instances', 'price', 'restart-backoff-factor', 'scale-down-factor'],
+      ...['scale-factor', 'scale-up-factor', 'scaling-policy', 'termination-grace-period-secs', 'wear'],
     ],
   )
 })

@@ -115,6 +115,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     machineHostname: waiterHostnames.includes(machine) ? undefined : machine,
     defaults: { ...base.defaults, ...settings['service-description-defaults'] },
     isHealthCheckUrlChosen: Object.hasOwn(settings['service-description-defaults'], 'health-check-url'),
+    chosenDefaults: Object.keys(settings['service-description-defaults']),
     constraints: settings['service-description-constraints'],
     profiles: settings['profile-config'],
     metricGroupMappings: settings['metric-group-mappings'].map(([pattern, group]) => ({ pattern, group })),

@@ -65,7 +65,7 @@ export function inferMetricGroup(name: string | undefined, config: ServicesConfi
   return OTHER_METRIC_GROUP
 }
 
-function profileParameters(name: string | undefined, config: ServicesConfig): ServiceDescription {
+export function profileParameters(name: string | undefined, config: ServicesConfig): ServiceDescription {
   if (name === undefined || !Object.hasOwn(config.profiles, name)) return {}
   const defaults = config.profiles[name]!.defaults
   const parameters: Record<string, unknown> = {}

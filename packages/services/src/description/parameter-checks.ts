@@ -12,6 +12,7 @@ export const checkOpenFraction: ValueCheck = numberWhere(
   value => value > 0 && value < 1,
   'a number greater than 0 and less than 1',
 )
+export const checkInstanceCount: ValueCheck = integerBetween(1, 2000)
 export const checkPortIndex: ValueCheck = integerBetween(0, 9)
 
 export const checkCommandType: ValueCheck = (value, name) => {

@@ -5,13 +5,16 @@ import {
   integerFrom,
   nameText,
   nonBlankText,
+  numberBetween,
   numberWhere,
   oneOf,
   type ValueCheck,
 } from '../values/value-checks.ts'
+import { KPA_DECLARATIONS, type KpaParameters } from './kpa-parameters.ts'
 import {
   checkCommandType,
   checkHost,
+  checkInstanceCount,
   checkMetricGroup,
   checkName,
   checkOpenFraction,
@@ -29,6 +32,8 @@ export type BackendProto = 'http' | 'https' | 'h2' | 'h2c'
  */
 export const LOAD_BALANCING = ['oldest', 'youngest', 'random', 'least-loaded', 'round-robin'] as const
 export type LoadBalancing = (typeof LOAD_BALANCING)[number]
+const SCALING_POLICIES = ['adaptive', 'kpa', 'waiter'] as const
+export type ScalingPolicyName = (typeof SCALING_POLICIES)[number]
 type CheckAuthentication = 'disabled' | 'standard'
 
 /** Parameters that every service has to give. */
@@ -76,7 +81,7 @@ export interface DefaultedParameters {
 }
 
 /** Parameters that a service may leave out. */
-export interface OptionalParameters extends PodParameters {
+export interface OptionalParameters extends PodParameters, KpaParameters {
   readonly 'cmd-type': string
   readonly 'health-check-host': string
   readonly image: string
@@ -89,8 +94,11 @@ export interface OptionalParameters extends PodParameters {
   readonly 'metric-group': string
   readonly name: string
   readonly namespace: string
+  readonly price: number
   readonly profile: string
+  readonly 'scaling-policy': ScalingPolicyName
   readonly scheduler: string
+  readonly wear: number
 }
 
 /** Every parameter of a service, under its wire name. */
@@ -255,6 +263,7 @@ const DECLARATIONS: Declarations = {
     default: 0.5,
     about: 'The number of instances changes only if the wanted number differs from it by this or more.',
   },
+  ...KPA_DECLARATIONS,
   'liveness-check-authentication': { ...liveness('authentication'), ...TEXT, check: oneOf(['disabled', 'standard']) },
   'liveness-check-interval-secs': { ...liveness('interval-secs'), ...OVERRIDABLE, check: integerBetween(5, 600) },
   'liveness-check-max-consecutive-failures': {
@@ -274,7 +283,7 @@ const DECLARATIONS: Declarations = {
   },
   'max-instances': {
     ...OVERRIDABLE,
-    check: integerBetween(1, 2000),
+    check: checkInstanceCount,
     default: 500,
     about: 'There are never more instances.',
   },
@@ -297,9 +306,10 @@ const DECLARATIONS: Declarations = {
   },
   'min-instances': {
     ...OVERRIDABLE,
-    check: integerBetween(1, 2000),
+    // `validateDescription` checks that the scaling policy allows 0.
+    check: (value, name) => (value === 0 ? undefined : checkInstanceCount(value, name)),
     default: 1,
-    about: 'There are never fewer instances while the service runs.',
+    about: 'There are never fewer instances while the service runs. With `adaptive` and `kpa` the default is 0.',
   },
   name: { ...TEXT, check: checkName, about: 'A name for people. It is part of the service id.' },
   namespace: {
@@ -322,6 +332,11 @@ const DECLARATIONS: Declarations = {
     about: '[Further fields](kubernetes-pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
   },
   ports: { check: integerBetween(1, 10), default: 1, about: 'How many ports an instance gets: `$PORT0`, `$PORT1` …' },
+  price: {
+    ...OVERRIDABLE,
+    check: numberBetween(1, 10_000),
+    about: 'With `adaptive`: how many instance-seconds you pay to save one second of waiting. Default: 15.',
+  },
   profile: { ...TEXT, check: checkName, about: 'A named set of defaults, from `profile-config`.' },
   'restart-backoff-factor': {
     ...OVERRIDABLE,
@@ -358,6 +373,12 @@ const DECLARATIONS: Declarations = {
     default: 0.1,
     about: 'When scaling up, the fraction of the gap to the wanted number that is closed each second.',
   },
+  'scaling-policy': {
+    ...TEXT,
+    ...OVERRIDABLE,
+    check: oneOf(SCALING_POLICIES),
+    about: '`adaptive`, `kpa` or `waiter`. The [default](scale-to-zero.md#the-default-policy) depends on the token.',
+  },
   scheduler: {
     ...TEXT,
     check: checkName,
@@ -383,6 +404,11 @@ const DECLARATIONS: Declarations = {
     about: 'Taints of Kubernetes nodes that the pods tolerate, written as in a pod spec.',
   },
   version: { ...TEXT, check: checkName, about: 'Any text. Another version is another service.' },
+  wear: {
+    ...OVERRIDABLE,
+    check: numberBetween(0, 10_000),
+    about: 'With `adaptive`: what a start costs besides its time, in instance-seconds. Default: 10.',
+  },
 }
 
 const REQUIRED: readonly string[] = [

@@ -4,6 +4,7 @@ import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
 import { type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
+import { checkInstanceCount } from './parameter-checks.ts'
 import { PARAMETERS, type ParameterName, type ParameterRule } from './parameters.ts'
 
 /** One thing that is wrong. `parameter` is undefined when several take part. */
@@ -51,7 +52,7 @@ export function validateDescription(
   const description = valid as ServiceDescription
   const merged = mergeDefaults(description, config)
   if (!missingRequiredAllowed) problems.push(...findMissing(input, merged))
-  problems.push(...findExceeded(merged, config), ...findConflicts(merged, config))
+  problems.push(...findZeroMinimum(merged), ...findExceeded(merged, config), ...findConflicts(merged, config))
   return problems.length === 0 ? ok(description) : err(describeProblems(problems))
 }
 
@@ -95,6 +96,13 @@ function findMissing(input: JsonObject, merged: ServiceDescription): Description
       parameter: rule.name,
       message: `${rule.check(undefined, rule.name)} It is required, but missing.`,
     }))
+}
+
+function findZeroMinimum(merged: ServiceDescription): DescriptionProblem[] {
+  const parameter = 'min-instances'
+  if (merged[parameter] !== 0 || (merged['scaling-policy'] ?? 'waiter') !== 'waiter') return []
+  const hint = `${parameter} may be 0 if you set scaling-policy to adaptive or kpa.`
+  return [{ parameter, message: `${checkInstanceCount(0, parameter)}\n${hint}` }]
 }
 
 function findExceeded(merged: ServiceDescription, config: ServicesConfig): DescriptionProblem[] {

@@ -2,7 +2,7 @@ import { err, ok, type Result } from '@waiter/base'
 import { parseIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { PARAMETERS } from '../description/parameters.ts'
-import type { PreviousToken, TokenError, TokenSystemMetadata } from './token.ts'
+import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenSystemMetadata } from './token.ts'
 import { SYSTEM_METADATA, USER_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 
@@ -23,9 +23,12 @@ export function pickEditable(record: JsonObject): JsonObject {
   return picked
 }
 
-/** Cuts a history so that at most `lengthMax` versions remain. */
+/**
+ * Cuts a history so that at most `lengthMax` versions remain. An empty version replaces dropped versions of release
+ * ea603dc, so that `datesFromFirstRelease` stays true. Unlike a new field, it changes no etag.
+ */
 export function truncateHistory(record: PreviousToken | undefined, lengthMax: number): PreviousToken | undefined {
-  if (record === undefined || lengthMax <= 0) return undefined
+  if (record === undefined || lengthMax <= 0) return datesFromFirstRelease(record) ? {} : undefined
   const { previous, ...version } = record
   const rest = truncateHistory(previous, lengthMax - 1)
   return rest === undefined ? version : { ...version, previous: rest }

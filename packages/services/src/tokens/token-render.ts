@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { JsonObject } from '../values/json.ts'
-import type { PreviousToken, TokenError, TokenRecord } from './token.ts'
+import { type PreviousToken, previousOf, type TokenError, type TokenRecord } from './token.ts'
 import { tokenEtag } from './token-etag.ts'
 import { tokenError } from './token-name.ts'
 import { pickEditable } from './token-record.ts'
@@ -33,7 +33,7 @@ export function renderToken(record: TokenRecord, include: Pick<TokenInclude, 'me
 }
 
 function withMetadata(editable: JsonObject, record: PreviousToken): JsonObject {
-  const { previous } = record
+  const previous = previousOf(record)
   const time = record['last-update-time']
   const rendered: Record<string, unknown> = {
     ...editable,

@@ -68,6 +68,17 @@ export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
   return deleted === undefined
 }
 
+/** Does the token date from release ea603dc, however often it was written since? After a deletion it counts as new. */
+export function datesFromFirstRelease(record: PreviousToken | undefined): boolean {
+  if (record === undefined || record.deleted === true) return false
+  return isOfFirstRelease(record) || datesFromFirstRelease(record.previous)
+}
+
+/** The version before this one. The empty version with which `truncateHistory` may end a history is none. */
+export function previousOf({ previous }: PreviousToken): PreviousToken | undefined {
+  return previous === undefined || Object.keys(previous).length === 0 ? undefined : previous
+}
+
 /** One token that took part in a descriptor, with the version that was read. */
 export interface SourceToken {
   readonly token: string

@@ -62,6 +62,11 @@ export function numberWhere(holds: (value: number) => boolean, phrase: string): 
     typeof value === 'number' && Number.isFinite(value) && holds(value) ? undefined : `${name} must be ${phrase}.`
 }
 
+/** A number from `min` to `max`, both included. */
+export function numberBetween(min: number, max: number): ValueCheck {
+  return numberWhere(value => value >= min && value <= max, `a number from ${min} to ${max}`)
+}
+
 /** true or false. */
 export const booleanValue: ValueCheck = (value, name) =>
   typeof value === 'boolean' ? undefined : `${name} must be true or false.`

@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { Descriptor } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
-import type { PreviousToken, SourceToken, TokenRecord } from '../tokens/token.ts'
+import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 
 /** What a request's tokens meant before their newest change, or before the one before that. */
@@ -51,7 +51,7 @@ type Change = readonly [token: string, record: TokenRecord | PreviousToken, prev
 function findNewestChange(records: ReadonlyMap<string, TokenRecord | PreviousToken>): Change | undefined {
   let newest: Change | undefined
   for (const [token, record] of records) {
-    const { previous } = record
+    const previous = previousOf(record)
     if (previous === undefined) continue
     if (newest === undefined || (record['last-update-time'] ?? 0) > (newest[1]['last-update-time'] ?? 0))
       newest = [token, record, previous]

@@ -2,7 +2,7 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import { pickParameters, RAW_SERVICE_ID_PREFIX } from '../request/discover-service.ts'
 import { canonicalJson } from '../values/json.ts'
-import type { PreviousToken, SourceToken, TokenRecord } from '../tokens/token.ts'
+import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import type { FindWithdrawals, Withdrawal } from './withdrawal.ts'
@@ -89,7 +89,7 @@ type Version = TokenRecord | PreviousToken
 
 function historyOf(latest: TokenRecord): readonly Version[] {
   const history: Version[] = []
-  for (let record: Version | undefined = latest; record !== undefined; record = record.previous) history.push(record)
+  for (let record: Version | undefined = latest; record !== undefined; record = previousOf(record)) history.push(record)
   return history
 }
 

@@ -1,0 +1,79 @@
+import {
+  chooseScaling,
+  computeEffectiveDescription,
+  createServicesConfig,
+  renderToken,
+  type ScalingChoice,
+  type ServiceDescription,
+  type ServicesConfig,
+  type TokenRecord,
+  validateDescription,
+} from '@waiter/services'
+import t from 'tap'
+import { complete, posted, record } from './fixtures.ts'
+
+const fresh = posted({ body: complete }).record
+const old = record(complete)
+
+interface Given {
+  readonly said?: ServiceDescription
+  readonly overrides?: ServiceDescription
+  readonly tokens?: readonly (TokenRecord | undefined)[]
+  readonly cluster?: Partial<ServicesConfig>
+}
+
+function choose({ said, overrides, tokens = [fresh], cluster }: Given): ScalingChoice {
+  const config = createServicesConfig(cluster)
+  const core = { ...complete, ...said }
+  const definition = { id: 's', core, effective: computeEffectiveDescription(core, config, overrides) }
+  return chooseScaling({ definition, overrides, tokens, config })
+}
+
+function rewrite(token: TokenRecord, times: number): TokenRecord {
+  if (times === 0) return token
+  return rewrite(posted({ existing: token, body: { ...complete, version: `next-${times}` } }).record, times - 1)
+}
+
+t.test('M8 which policy scales a service', async t => {
+  const defaults = { ...createServicesConfig().defaults, 'scaling-policy': 'kpa' }
+  const profiles = { web: { defaults: { 'scale-up-factor': 0.5 } } }
+  const rows: [story: string, given: Given, policy: string][] = [
+    ['a new token', {}, 'adaptive'],
+    ['an old token', { tokens: [old] }, 'waiter'],
+    ['both', { tokens: [fresh, old] }, 'waiter'],
+    ['an unknown token', { tokens: [undefined] }, 'waiter'],
+    ['headers alone', { tokens: [] }, 'waiter'],
+    ['a time-out, even the default one', { said: { 'idle-timeout-mins': 30 } }, 'waiter'],
+    ['a factor in an override', { overrides: { 'scale-factor': 2 } }, 'waiter'],
+    ['a factor in a profile', { said: { profile: 'web' }, cluster: { profiles } }, 'waiter'],
+    ['a factor of the cluster', { cluster: { chosenDefaults: ['scale-down-factor'] } }, 'waiter'],
+    ['the policy of the cluster', { tokens: [old], cluster: { defaults } }, 'kpa'],
+    ['its own policy', { said: { 'scaling-policy': 'adaptive' }, tokens: [old], cluster: { defaults } }, 'adaptive'],
+  ]
+  for (const [story, given, policy] of rows) t.equal(choose(given).policy, policy, story)
+})
+
+t.test('M9 writes do not change the policy of a token', async t => {
+  for (const times of [1, 5, 6, 12]) {
+    t.equal(choose({ tokens: [rewrite(old, times)] }).policy, 'waiter', `old, after ${times}`)
+    t.equal(choose({ tokens: [rewrite(fresh, times)] }).policy, 'adaptive', `new, after ${times}`)
+  }
+  const show = (token: TokenRecord): unknown => renderToken(rewrite(token, 12), { metadata: true })
+  t.same(show(old), show({ ...old, deleted: false }), 'the mark is not shown')
+  const deleted = { ...old, deleted: true, previous: old }
+  for (const times of [1, 12])
+    t.equal(choose({ tokens: [rewrite(deleted, times)] }).policy, 'adaptive', 'created again')
+})
+
+t.test('M10 when the last instance may stop', async t => {
+  t.match(choose({}), { scalesToZero: true, keepsOneUntilMs: 0 })
+  const zero = { 'scaling-policy': 'kpa', 'min-instances': 0 } as const
+  t.ok(validateDescription(zero, { config: createServicesConfig(), missingRequiredAllowed: true }).ok)
+  t.ok(choose({ said: zero }).scalesToZero)
+  for (const said of [{ 'min-instances': 1 }, { 'idle-timeout-mins': 0 }, { 'routing-mode': 'headless' }])
+    t.notOk(choose({ said: { ...zero, ...said } }).scalesToZero, JSON.stringify(said))
+  const changed = rewrite(fresh, 1)
+  t.equal(choose({ tokens: [changed] }).keepsOneUntilMs, changed['last-update-time'] + 300_000)
+  const split = { ...changed, 'traffic-split': { percent: 10 } }
+  t.equal(choose({ tokens: [split] }).keepsOneUntilMs, Number.POSITIVE_INFINITY)
+})
