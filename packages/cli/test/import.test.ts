@@ -65,7 +65,7 @@ const GREETER = {
   mem: 256,
   'grace-period-secs': 600,
   'concurrency-level': 20,
-  'idle-timeout-mins': 1,
+  'scaling-policy': 'kpa',
   'socket-timeout-ms': 300_000,
 }
 
@@ -137,19 +137,25 @@ t.test('what Knative says, and what it becomes', async t => {
       'to zero later',
       `containers: [{${SIZE}}]`,
       '{autoscaling.knative.dev/scale-to-zero-pod-retention-period: 10m}',
-      { 'idle-timeout-mins': 11 },
+      { 'kpa-scale-to-zero-retention-secs': 600 },
     ],
     [
       'more room',
       `containerConcurrency: 10, containers: [{${SIZE}}]`,
       '{autoscaling.knative.dev/target-utilization-percentage: "80"}',
-      { 'concurrency-level': 10, 'scale-factor': 1.25 },
+      { 'concurrency-level': 10, 'kpa-target-utilization-percentage': 80 },
     ],
     [
       'a target below the limit',
       `containerConcurrency: 10, containers: [{${SIZE}}]`,
       '{autoscaling.knative.dev/target: "8"}',
-      { 'concurrency-level': 10, 'scale-factor': 1.25 },
+      { 'concurrency-level': 10, 'kpa-target': 8 },
+    ],
+    [
+      'requests per second',
+      `containers: [{${SIZE}}]`,
+      '{autoscaling.knative.dev/metric: rps, autoscaling.knative.dev/target: "150", autoscaling.knative.dev/window: 2m}',
+      { 'concurrency-level': 100, 'kpa-metric': 'rps', 'kpa-target': 150, 'kpa-window-secs': 120 },
     ],
     [
       'time',
@@ -195,7 +201,7 @@ t.test('what has no counterpart is reported', async t => {
     [
       'another metric',
       `containers: [{${SIZE}}]`,
-      '{autoscaling.knative.dev/metric: rps, autoscaling.knative.dev/target: "150"}',
+      '{autoscaling.knative.dev/metric: cpu, autoscaling.knative.dev/target: "150"}',
       /knative.dev\/metric: Waiter scales by requests/,
     ],
     ['no limit', `containers: [{${SIZE}}]`, '{}', /containerConcurrency: 0 is no limit, .* it is 100/],
@@ -227,8 +233,8 @@ t.test('what has no counterpart is reported', async t => {
     [
       'a setting of the autoscaler',
       `containers: [{${SIZE}}]`,
-      '{autoscaling.knative.dev/panic-window-percentage: "10"}',
-      /panic-window-percentage: Waiter has no parameter/,
+      '{autoscaling.knative.dev/target-burst-capacity: "10"}',
+      /target-burst-capacity: Waiter has no parameter/,
     ],
     ['a wrong kind', `containers: {image: a}`, '{}', /containers: it must be a list/],
   ]

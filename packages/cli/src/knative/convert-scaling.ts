@@ -1,43 +1,69 @@
-import type { JsonObject } from '@waiter/services'
+import type { JsonObject, ParameterName } from '@waiter/services'
 import type { Fields } from './fields.ts'
 
 const PREFIX = 'autoscaling.knative.dev/'
 /** What Knative aims at where a service has no limit of its own. */
 const CONCURRENCY_DEFAULT = 100
-const WINDOW_SECS_DEFAULT = 60
-const SCALE_FACTOR_MAX = 2
-const BY_CONCURRENCY = 'Waiter scales by requests at a time'
+const BY_REQUESTS = 'Waiter scales by requests, not by CPU, memory or custom metrics'
+
+/** Annotations that tune Knative's autoscaler. */
+const TUNING: readonly (readonly [
+  annotation: string,
+  kind: 'number' | 'seconds' | 'text',
+  parameter: ParameterName,
+])[] = [
+  ['activation-scale', 'number', 'kpa-activation-scale'],
+  ['initial-scale', 'number', 'kpa-initial-scale'],
+  ['metric', 'text', 'kpa-metric'],
+  ['metric-aggregation-algorithm', 'text', 'kpa-metric-aggregation-algorithm'],
+  ['panic-threshold-percentage', 'number', 'kpa-panic-threshold-percentage'],
+  ['panic-window-percentage', 'number', 'kpa-panic-window-percentage'],
+  ['scale-down-delay', 'seconds', 'kpa-scale-down-delay-secs'],
+  ['scale-to-zero-pod-retention-period', 'seconds', 'kpa-scale-to-zero-retention-secs'],
+  ['target', 'number', 'kpa-target'],
+  ['target-utilization-percentage', 'number', 'kpa-target-utilization-percentage'],
+  ['window', 'seconds', 'kpa-window-secs'],
+]
 
 /** How many requests an instance gets, and how many instances there are. */
 export function convertScaling(annotations: Fields, spec: Fields): JsonObject {
-  const metric = annotations.text(`${PREFIX}metric`) ?? 'concurrency'
-  if (metric !== 'concurrency') annotations.note([`${PREFIX}metric`], BY_CONCURRENCY)
-  if (/^hpa\./.test(annotations.text(`${PREFIX}class`) ?? '')) annotations.note([`${PREFIX}class`], BY_CONCURRENCY)
+  if (/^hpa\./.test(annotations.text(`${PREFIX}class`) ?? '')) annotations.note([`${PREFIX}class`], BY_REQUESTS)
   const min = annotations.number(`${PREFIX}min-scale`) ?? annotations.number(`${PREFIX}minScale`) ?? 0
   const max = annotations.number(`${PREFIX}max-scale`) ?? annotations.number(`${PREFIX}maxScale`) ?? 0
-  const window = annotations.seconds(`${PREFIX}window`) ?? WINDOW_SECS_DEFAULT
-  const retention = annotations.seconds(`${PREFIX}scale-to-zero-pod-retention-period`) ?? 0
-  const target = annotations.number(`${PREFIX}target`)
-  const utilization = annotations.number(`${PREFIX}target-utilization-percentage`)
   annotations.skip(`${PREFIX}minScale`, `${PREFIX}maxScale`)
+  const tuning = readTuning(annotations)
+  const target = tuning.get('kpa-metric') === 'rps' ? undefined : tuning.get('kpa-target')
   return {
-    ...concurrencyOf(spec, { target: metric === 'concurrency' ? target : undefined, utilization }),
-    ...(min > 0 ? { 'min-instances': min } : {}),
+    'concurrency-level': concurrencyOf(spec, Number(target ?? CONCURRENCY_DEFAULT)),
+    ...(min > 0 ? { 'min-instances': min, 'idle-timeout-mins': 0 } : {}),
     ...(max > 0 ? { 'max-instances': max } : {}),
-    'idle-timeout-mins': min > 0 ? 0 : Math.max(1, Math.ceil((window + retention) / 60)),
+    'scaling-policy': 'kpa',
+    ...Object.fromEntries(tuning),
   }
 }
 
-function concurrencyOf(
-  spec: Fields,
-  { target, utilization }: { readonly target: number | undefined; readonly utilization: number | undefined },
-): JsonObject {
+function readTuning(annotations: Fields): ReadonlyMap<ParameterName, string | number> {
+  const tuning = new Map<ParameterName, string | number>()
+  for (const [annotation, kind, parameter] of TUNING) {
+    const value = annotations[kind](PREFIX + annotation)
+    // Every annotation that may be 0 means Waiter's default then.
+    if (value !== undefined && value !== 0) tuning.set(parameter, value)
+  }
+  const metric = tuning.get('kpa-metric') ?? 'concurrency'
+  if (metric !== 'concurrency' && metric !== 'rps') {
+    annotations.note([`${PREFIX}metric`], BY_REQUESTS)
+    tuning.delete('kpa-metric')
+    tuning.delete('kpa-target')
+  }
+  const utilization = Number(tuning.get('kpa-target-utilization-percentage'))
+  if (utilization <= 1) tuning.set('kpa-target-utilization-percentage', Math.round(utilization * 100))
+  return tuning
+}
+
+function concurrencyOf(spec: Fields, target: number): number {
   const limit = spec.number('containerConcurrency') ?? 0
-  const level = limit > 0 ? limit : Math.max(1, Math.round(target ?? CONCURRENCY_DEFAULT))
-  if (limit === 0)
-    spec.note(['containerConcurrency'], `0 is no limit, and Waiter needs one: it is ${level}, what Knative aims at`)
-  // Knative's own 70 % are room for what waits in the pods. With Waiter nothing waits there.
-  const used = utilization === undefined ? 1 : utilization > 1 ? utilization / 100 : utilization
-  const factor = Math.round((100 * Math.max(1, level / (target ?? level))) / used) / 100
-  return { 'concurrency-level': level, ...(factor > 1 ? { 'scale-factor': Math.min(SCALE_FACTOR_MAX, factor) } : {}) }
+  if (limit > 0) return limit
+  const level = Math.max(1, Math.round(target))
+  spec.note(['containerConcurrency'], `0 is no limit, and Waiter needs one: it is ${level}, what Knative aims at`)
+  return level
 }
