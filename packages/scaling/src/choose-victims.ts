@@ -48,6 +48,17 @@ export function chooseVictims(input: ChooseVictimsInput): readonly InstanceId[] 
   return killable.slice(0, Math.max(0, input.count)).map(instance => instance.instanceId)
 }
 
+/**
+ * Chooses busy instances that get no more requests, and stop when theirs have ended (rule V7). Load balancing that spreads
+ * requests may never leave a surplus instance idle.
+ */
+export function chooseSurplus({ instances, count, loadBalancing }: ChooseVictimsInput): readonly InstanceId[] {
+  const running = instances.filter(instance => !instance.isLeaving)
+  if (running.some(instance => instance.health === 'starting')) return []
+  running.sort((a, b) => first(a.isExpired, b.isExpired) || a.inUse - b.inUse || compareVictims(loadBalancing, a, b))
+  return running.slice(0, count).map(instance => instance.instanceId)
+}
+
 function isQuiet(instance: VictimCandidate, input: ChooseVictimsInput): boolean {
   if (instance.inUse === 0) return true
   if (!instance.isExpired || instance.newestRequestStartedAtMs === null) return false

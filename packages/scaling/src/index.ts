@@ -23,7 +23,13 @@ export {
   type ScaleAction,
   type ScaleLimits,
 } from './apply-limits.ts'
-export { type ChooseVictimsInput, chooseVictims, LINGERING_REQUEST_MS, type VictimCandidate } from './choose-victims.ts'
+export {
+  type ChooseVictimsInput,
+  chooseSurplus,
+  chooseVictims,
+  LINGERING_REQUEST_MS,
+  type VictimCandidate,
+} from './choose-victims.ts'
 export { type DecideBusyInput, decideBusy } from './decide-busy.ts'
 export {
   type DecideExpiredInput,
@@ -92,3 +98,4 @@ export {
   type TakeoverDecision,
   type TakeoverInput,
 } from './takeover.ts'
+export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'

@@ -1,0 +1,117 @@
+/** An amount of CPUs and memory. In a limit, `Infinity` means none. */
+export interface Resources {
+  readonly cpus: number
+  readonly memMb: number
+}
+
+/** The most that one user's instances may have, and the user's weight in a full cluster. */
+export interface Quota extends Resources {
+  readonly weight: number
+}
+
+export interface CapacityConfig {
+  readonly capacity: Resources
+  /** By `run-as-user`. `*` applies to each user without an entry. */
+  readonly quotas: ReadonlyMap<string, Quota>
+}
+
+/** What one service asks for. */
+export interface Claim {
+  readonly user: string
+  /** Of one instance. */
+  readonly size: Resources
+  /** Its weight among the services of its user. */
+  readonly priority: number
+  readonly wanted: number
+  readonly held: number
+  /** It has had no request lately. */
+  readonly isIdle: boolean
+}
+
+/** One instance of a claim. Steps with a lower `share` get room first. */
+interface Step {
+  readonly claim: Claim
+  readonly isHeld: boolean
+  share: number
+}
+
+const NO_QUOTA: Quota = { cpus: Number.POSITIVE_INFINITY, memMb: Number.POSITIVE_INFINITY, weight: 1 }
+/** Sums of fractions such as 0.1 CPUs are not exact. */
+const TOLERANCE = 1e-9
+
+export function quotaOf(user: string, { quotas }: CapacityConfig): Quota {
+  return quotas.get(user) ?? quotas.get('*') ?? NO_QUOTA
+}
+
+/** A limit, and how much of it is used. */
+export class Budget {
+  readonly #limit: Resources
+  readonly used: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
+
+  constructor(limit: Resources) {
+    this.#limit = limit
+  }
+
+  add(size: Resources, count: number): void {
+    this.used.cpus += size.cpus * count
+    this.used.memMb += size.memMb * count
+  }
+
+  /** How many more instances fit. It is negative if the limit is exceeded. */
+  roomFor(size: Resources): number {
+    const { cpus, memMb } = this.#limit
+    return Math.floor(Math.min((cpus - this.used.cpus) / size.cpus, (memMb - this.used.memMb) / size.memMb) + TOLERANCE)
+  }
+}
+
+/**
+ * Says how many instances each claim gets (rules C1 to C5). This is weighted dominant resource fairness on two levels:
+ * the next instance goes to the user with the smallest share, and there to the service with the smallest share.
+ */
+export function shareCapacity(claims: readonly Claim[], config: CapacityConfig): ReadonlyMap<Claim, number> {
+  const steps = [...Map.groupBy(claims, claim => claim.user)].flatMap(([user, own]) =>
+    listSteps(own, quotaOf(user, config), config.capacity),
+  )
+  const granted = new Map(claims.map(claim => [claim, 0]))
+  const cluster = new Budget(config.capacity)
+  for (const { claim } of steps.sort(compareSteps)) {
+    if (cluster.roomFor(claim.size) < 1) continue
+    cluster.add(claim.size, 1)
+    granted.set(claim, granted.get(claim)! + 1)
+  }
+  return granted
+}
+
+/** The instances that one user would get in an empty cluster, each with the user's share before it. */
+function listSteps(claims: readonly Claim[], quota: Quota, capacity: Resources): readonly Step[] {
+  const limit = { cpus: Math.min(quota.cpus, capacity.cpus), memMb: Math.min(quota.memMb, capacity.memMb) }
+  const budget = new Budget(limit)
+  const wanted = claims.flatMap(claim =>
+    Array.from(
+      { length: Math.min(claim.wanted, budget.roomFor(claim.size)) },
+      (_, index): Step => ({
+        claim,
+        isHeld: index < claim.held,
+        // First instances come before all others, by priority.
+        share: index === 0 ? -claim.priority : (index * dominantShare(claim.size, limit)) / claim.priority,
+      }),
+    ),
+  )
+  const steps: Step[] = []
+  for (const step of wanted.sort(compareSteps)) {
+    if (budget.roomFor(step.claim.size) < 1) continue
+    step.share = steps.length === 0 ? -quota.weight : dominantShare(budget.used, capacity) / quota.weight
+    budget.add(step.claim.size, 1)
+    steps.push(step)
+  }
+  return steps
+}
+
+function dominantShare(used: Resources, total: Resources): number {
+  return Math.max(used.cpus / total.cpus, used.memMb / total.memMb)
+}
+
+/** In a tie, an instance that runs stays. */
+function compareSteps(a: Step, b: Step): number {
+  return Number(a.claim.isIdle) - Number(b.claim.isIdle) || a.share - b.share || Number(b.isHeld) - Number(a.isHeld)
+}
