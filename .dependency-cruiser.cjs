@@ -5,7 +5,15 @@ const src = names => `^packages/(${names})/src`
 
 /** Folders and files of packages, from the top down. Each imports only what is further down, types included. */
 const FLOORS = {
-  control: ['leader', 'routers|versions|scheduler|status', 'state', 'services', 'agent', 'hosts|peers|journal', 'rpc'],
+  control: [
+    'leader',
+    'routers|versions|scheduler|scaling|status',
+    'state',
+    'services',
+    'agent',
+    'hosts|peers|journal',
+    'rpc',
+  ],
   cluster: ['group|leading|host', 'decide'],
   router: [
     'router',

@@ -104,6 +104,7 @@ t.test('tokens', async t => {
   await check(t, { path: '/token?token=absent', status: 404 })
   await check(t, { path: '/tokens?include=metadata&include=deleted' })
   await check(t, { path: '/tokens/owners' })
+  await check(t, { path: '/token-demand?token=documented' })
   await check(t, { path: '/token-history?token=documented' })
   await check(t, post('/tokens/refresh', { token: 'documented' }))
   await check(t, post('/tokens/reindex', {}))

@@ -75,6 +75,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/tokens': 'parameters=env&parameters=previous',
   '/token': 'token=hers&include=metadata',
   '/logs': 'token=hers',
+  '/token-demand': 'token=hers',
   '/token-history': 'token=hers',
   '/overview': 'owner=*',
   '/explain': 'name=failing',

@@ -8,13 +8,7 @@ import {
   startRpcServer,
   systemClock,
 } from '@waiter/control'
-import {
-  DEFAULT_BROKEN_SERVICE,
-  DEFAULT_SCALE_LIMITS,
-  DEFAULT_TAKEOVER,
-  type ScalingPolicy,
-  waiterPolicy,
-} from '@waiter/scaling'
+import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { MemoryScheduler } from '@waiter/schedulers/memory'
 import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
@@ -48,7 +42,6 @@ const leader = new Leader({
   scheduler,
   store: createMemoryStore(),
   services: createServicesConfig(),
-  policy: waiterPolicy as ScalingPolicy,
   settings: {
     decisionFloorMs: 100,
     decisionIntervalMs: 1_000,

@@ -22,6 +22,9 @@ import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watch
 import { LOG_COPIES_KEPT } from '../../packages/schedulers/src/process/log-files.ts'
 import { VALUE_FILE_BYTES_MAX } from '../../packages/server/src/config/environment.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
+import { DEMAND_LIMITS } from '../../packages/control/src/scaling/demand-recorder.ts'
+import { HISTORIES_MAX } from '../../packages/control/src/scaling/scaling-history.ts'
+import { DECISIONS_MAX } from '../../packages/control/src/services/decision-log.ts'
 import { WORKERS_MAX } from '../../packages/server/src/count-workers.ts'
 import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/launcher/options.ts'
 import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-flags.ts'
@@ -142,6 +145,26 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
         count(defaults['max-instances']),
         'requests wait for a free slot',
         '`max-instances` of the token',
+      ],
+      [
+        'CPUs and memory of all instances',
+        'none',
+        '[fair shares](capacity.md)',
+        '`scaling.capacity`, `scaling.quotas`',
+      ],
+      ['scaling decisions of a service', count(DECISIONS_MAX), 'the oldest is dropped', FIXED],
+      ['services with a stored scaling history', count(HISTORIES_MAX), 'the oldest is dropped', FIXED],
+      [
+        'recorded demand',
+        `${DEMAND_LIMITS.hours} hours of ${count(DEMAND_LIMITS.tokens)} tokens`,
+        'it is not recorded',
+        FIXED,
+      ],
+      [
+        'intervals of recorded demand',
+        `${count(DEMAND_LIMITS.intervalsPerToken)} per token, ${count(DEMAND_LIMITS.intervals)} in all`,
+        'intervals become longer',
+        FIXED,
       ],
       [
         'requests that wait for a service',

@@ -47,6 +47,7 @@ const rows: readonly Row[] = [
   ['/tokens/owners', 'users', { GET: 200 }],
   ['/tokens/refresh', 'users', { POST: 400 }],
   ['/tokens/reindex', 'users', { POST: 200 }],
+  ['/token-demand?token=hello', 'users', { GET: 200 }],
   ['/token-history?token=hello', 'users', { GET: 200 }],
   ['/waiter-auth', 'users', { GET: 200 }],
   ['/waiter-consent', 'users', { POST: 400 }],

@@ -18,7 +18,7 @@ const old = record(complete)
 interface Given {
   readonly said?: ServiceDescription
   readonly overrides?: ServiceDescription
-  readonly tokens?: readonly (TokenRecord | undefined)[]
+  readonly tokens?: readonly TokenRecord[]
   readonly cluster?: Partial<ServicesConfig>
 }
 
@@ -41,7 +41,6 @@ t.test('M8 which policy scales a service', async t => {
     ['a new token', {}, 'adaptive'],
     ['an old token', { tokens: [old] }, 'waiter'],
     ['both', { tokens: [fresh, old] }, 'waiter'],
-    ['an unknown token', { tokens: [undefined] }, 'waiter'],
     ['headers alone', { tokens: [] }, 'waiter'],
     ['a time-out, even the default one', { said: { 'idle-timeout-mins': 30 } }, 'waiter'],
     ['a factor in an override', { overrides: { 'scale-factor': 2 } }, 'waiter'],
@@ -58,6 +57,11 @@ t.test('M9 writes do not change the policy of a token', async t => {
     t.equal(choose({ tokens: [rewrite(old, times)] }).policy, 'waiter', `old, after ${times}`)
     t.equal(choose({ tokens: [rewrite(fresh, times)] }).policy, 'adaptive', `new, after ${times}`)
   }
+  t.equal(
+    choose({ tokens: [posted({ existing: old, body: complete, isRetry: true }).record] }).policy,
+    'waiter',
+    'a retry',
+  )
   const show = (token: TokenRecord): unknown => renderToken(rewrite(token, 12), { metadata: true })
   t.same(show(old), show({ ...old, deleted: false }), 'the mark is not shown')
   const deleted = { ...old, deleted: true, previous: old }

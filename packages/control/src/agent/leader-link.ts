@@ -150,6 +150,19 @@ export interface ServiceLoadRow {
   readonly latencyCounts: readonly number[]
   /** How long the slowest request took that ended well lately. */
   readonly slowestSuccessMs?: number
+  /** The integral of `outstanding` over time since this router started. Absent or 0: the router does not count it. */
+  readonly outstandingMs?: number
+}
+
+/** The requests that a token got. Times are by the wall clock. */
+export interface RecordedDemand {
+  readonly sinceMs: Millis
+  readonly untilMs: Millis
+  readonly intervalMs: number
+  /** How long the latest start of an instance took. */
+  readonly startSeconds: number | null
+  /** Only intervals with arrivals. `busyMs` is the time that instances worked on these arrivals. */
+  readonly intervals: readonly (readonly [startMs: Millis, arrivals: number, busyMs: number])[]
 }
 
 export interface InstanceLoadRow {
@@ -295,6 +308,8 @@ export interface LeaderLink {
   askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers>
   /** `isUsed` false: nothing in it was news of an instance that runs. */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }>
+  /** The requests that a token got in the last `seconds`, as far as the present leader saw them. */
+  readDemand(token: string, seconds: number): Promise<RecordedDemand>
   /** Everything first, then what changes; ends with the connection, or when `signal` aborts. */
   watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange>
   close(): void

@@ -13,6 +13,7 @@ import type {
   DeleteServiceResponse,
   ListLogsResponse,
   ListServicesResponse,
+  ReadDemandResponse,
   ReadLogResponse,
   ReadOutputResponse,
   ReportExternalMetricsResponse,
@@ -36,6 +37,7 @@ import type {
   InstancesChange,
   LeaderLink,
   MergedOutput,
+  RecordedDemand,
   RouterAnswers,
   ServiceUseRow,
   ServiceView,
@@ -287,6 +289,19 @@ export class RouterAgent implements LeaderLink {
       answers: response.answers.map(({ routerId, answerJson }) => ({ routerId, answer: JSON.parse(answerJson) })),
       silentRouterIds: response.silentRouterIds,
     }
+  }
+
+  async readDemand(token: string, seconds: number): Promise<RecordedDemand> {
+    const response = await this.#call<ReadDemandResponse>((client, ...rest) =>
+      client.readDemand({ token, seconds }, ...rest),
+    ).catch(error => {
+      if (!isUnimplemented(error)) throw error
+      throw new WaiterError('The leader runs a release that records no demand. Upgrade it.', {
+        code: 'WTR_PROTOCOL',
+        status: 404,
+      })
+    })
+    return JSON.parse(response.demandJson) as RecordedDemand
   }
 
   async reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }> {

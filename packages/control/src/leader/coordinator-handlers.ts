@@ -95,6 +95,8 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
         const { answers, silentRouterIds } = await current().askRouters(question, timeoutMs)
         return { answers: [...answers], silentRouterIds: [...silentRouterIds] }
       }),
+    readDemand: ({ request: { token, seconds } }, callback) =>
+      void unary(callback, async () => ({ demandJson: JSON.stringify(current().readDemand(token, seconds)) })),
     reportExternalMetrics: (
       call: ServerUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>,
       callback: sendUnaryData<ReportExternalMetricsResponse>,

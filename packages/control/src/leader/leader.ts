@@ -6,6 +6,7 @@ import type {
   ExternalMetricsRow,
   InstanceSignal,
   MergedOutput,
+  RecordedDemand,
   ReferenceRow,
   ServiceLoadRow,
   ServiceUseRow,
@@ -257,6 +258,10 @@ export class Leader {
       isUsed = true
     }
     return isUsed
+  }
+
+  readDemand(token: string, seconds: number): RecordedDemand {
+    return this.#lifecycle.autoscaler.demand.read(token, seconds)
   }
 
   /** Tells which instances are healthy: all at once, then what changes. @returns what ends the watch */

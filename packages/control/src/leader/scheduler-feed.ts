@@ -61,7 +61,7 @@ export class SchedulerFeed {
       service.listInstances(state.instances, clock)
       for (const instance of state.instances) this.#lifecycle.observe(service, instance)
       service.dropObsoleteRemovals()
-      this.#lifecycle.reviewer.begin(service)
+      this.#lifecycle.autoscaler.adopt(service)
       this.#state.touch(service)
     }
     // A service that is being created may not be listed yet.

@@ -1,6 +1,7 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
+  chooseScaling,
   computeEffectiveDescription,
   type OverridesRecord,
   type ServiceDefinition,
@@ -9,6 +10,7 @@ import {
 import type { ExpectedRouters } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
 import type { ReferenceRow, SourceToken, SuccessionRequest } from '../agent/leader-link.ts'
+import { Autoscaler } from '../scaling/autoscaler.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import { ManagedService } from '../services/managed-service.ts'
@@ -22,6 +24,7 @@ import { ServiceVersions } from '../versions/service-versions.ts'
 /** Adds services to the leader's state, keeps their definitions up to date, has them reviewed, and removes them. */
 export class ServiceLifecycle implements ServiceCommands {
   readonly reviewer: ServiceReviewer
+  readonly autoscaler: Autoscaler
   readonly status: StatusReporter
   readonly #state: LeaderState
   readonly #subscriptions: Subscriptions
@@ -51,7 +54,11 @@ export class ServiceLifecycle implements ServiceCommands {
       log: state.log,
     })
     this.#versions = new ServiceVersions(state, this)
-    this.reviewer = new ServiceReviewer(state, this, subscriptions, this.#versions.successions)
+    this.autoscaler = new Autoscaler(state)
+    this.reviewer = new ServiceReviewer(state, this, subscriptions, {
+      successions: this.#versions.successions,
+      autoscaler: this.autoscaler,
+    })
     this.#busy = new BusyInstances(state.scheduler)
   }
 
@@ -63,6 +70,7 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
     const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
+    void this.autoscaler.history.load()
     // A running service may still have overrides that were dropped while there was no leader.
     void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
@@ -85,6 +93,7 @@ export class ServiceLifecycle implements ServiceCommands {
     const known = this.#state.services.get(definition.id)
     const service = known ?? this.#adopt(definition, { sourceTokens })
     this.#subscriptions.followIfAttached(service, session)
+    this.autoscaler.expectRequest(service)
     if (known === undefined) {
       service.journal.begin('A request or a deployment asked for it.', this.#state.clock)
       service.journal.coldStarts.begin(this.#state.clock.nowMs(), false)
@@ -166,9 +175,23 @@ export class ServiceLifecycle implements ServiceCommands {
     const overrides = this.#overrides.find(serviceId)?.overrides
     const { core } = service.definition
     const effective = computeEffectiveDescription(core, this.#state.options.services, overrides)
-    if (!service.redefine(effective, this.#versions.statusPageOf(service))) return
+    const isChanged = service.redefine(effective, this.#versions.statusPageOf(service))
+    this.chooseScaling(service)
+    if (!isChanged) return
     this.#state.publish(service)
     if (service.isCreated) this.update(service)
+    this.#state.touch(service)
+  }
+
+  chooseScaling(service: ManagedService): void {
+    const { definition, scaler } = service
+    const tokens = this.#versions.tokensOf(service)
+    // While its tokens are unknown or deleted, a service keeps the policy that it has.
+    if (!this.#overrides.isSynced || (tokens === undefined && definition.effective['scaling-policy'] === undefined))
+      return
+    const overrides = this.#overrides.find(service.id)?.overrides
+    const config = this.#state.options.services
+    scaler.choose(chooseScaling({ definition, overrides, tokens: tokens ?? [], config }), this.#state.clock.nowMs())
     this.#state.touch(service)
   }
 
@@ -191,6 +214,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state.services.delete(service.id)
     this.#state.watchers.mark(service.id)
     this.#state.reviews.forget(service)
+    this.autoscaler.forget(service)
     this.#busy.forget(service.id)
     for (const routerId of service.subscribers.ids()) this.#state.sessions.get(routerId)?.forget(service.id)
     service.resolveGone()

@@ -1,30 +1,14 @@
 import { WaiterError } from '@waiter/base'
-import {
-  applyLimits,
-  chooseVictims,
-  decideBroken,
-  decideIdle,
-  LINGERING_REQUEST_MS,
-  limitFailingStarts,
-  type ScaleAction,
-  type ScaleSpec,
-  scaleSpecOf,
-} from '@waiter/scaling'
+import { decideBroken, decideIdle } from '@waiter/scaling'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import type { ManagedService } from '../services/managed-service.ts'
-import { victimCandidatesOf } from '../services/victim-candidates.ts'
+import type { Autoscaler } from '../scaling/autoscaler.ts'
+import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
 
 const MS_PER_SECOND = 1_000
-/** A target that moves slower than this, in instances per second, has arrived. Per second: decisions may be 0.1 s apart. */
-const TARGET_STILLNESS_PER_SECOND = 1e-6
-/** One that moves is looked at again when it will have moved about so far (it slows down rather than not), but this often. */
-const TARGET_STEP = 0.05
-const DECISION_MS_MAX = 5_000
-/** After the scheduler failed a call, the service is looked at again after this. */
-const RETRY_MS = 1_000
 /** A service that the scheduler refused is offered again after this. */
 const REFUSED_RETRY_MS = 5_000
 /** An idle service that is collected has nothing in flight; a router that does not acknowledge is waited for this long. */
@@ -43,27 +27,27 @@ export class ServiceReviewer {
   readonly #commands: ServiceCommands
   readonly #subscriptions: Subscriptions
   readonly #successions: SuccessionController
+  readonly #autoscaler: Autoscaler
 
   constructor(
     state: LeaderState,
     commands: ServiceCommands,
     subscriptions: Subscriptions,
-    successions: SuccessionController,
+    { successions, autoscaler }: { readonly successions: SuccessionController; readonly autoscaler: Autoscaler },
   ) {
     this.#state = state
     this.#commands = commands
     this.#subscriptions = subscriptions
     this.#successions = successions
+    this.#autoscaler = autoscaler
   }
 
   /** Starts a service that does not run yet; at least one instance, at once, whatever the smoothing would say. */
   create(service: ManagedService, countMin = 0): void {
     const { clock, scheduler, fence, log } = this.#state
-    const count = Math.max(countMin, service.definition.effective['min-instances'])
-    service.requested = count
-    this.begin(service)
+    const count = this.#autoscaler.decideFirst(service, countMin)
     log.info({ serviceId: service.id, count }, 'starting a service: a request asks for it')
-    this.#act(service, 'start', async () => {
+    changeRequested(this.#state, service, 'start', async () => {
       try {
         await scheduler.create(service.definition, count, fence)
         service.isCreated = true
@@ -93,20 +77,6 @@ export class ServiceReviewer {
     return Number.POSITIVE_INFINITY
   }
 
-  /** From now on time counts for the smoothing. */
-  begin(service: ManagedService): void {
-    const nowMs = this.#state.clock.nowMs()
-    service.memory = service.requested
-    service.lastDecision = {
-      target: service.requested,
-      scaleTo: service.requested,
-      amount: 0,
-      label: 'stable',
-      reason: 'First look at this service.',
-      atMs: nowMs,
-    }
-  }
-
   /** When figures of its load that have just come matter: what they can change is, above all, the next decision. */
   loadReviewAtMs(service: ManagedService, nowMs: number): number {
     const { lastDecision, isCreated, isScaling, deletion, successions } = service
@@ -114,7 +84,7 @@ export class ServiceReviewer {
     // The end of that call is what to wait for.
     if (isScaling) return Number.POSITIVE_INFINITY
     if (lastDecision === undefined || !isCreated) return nowMs
-    return lastDecision.atMs + this.#state.settings.decisionFloorMs
+    return this.#autoscaler.earliestDecisionMs(service, lastDecision, nowMs)
   }
 
   /** @returns when the service wants to be reviewed again if nothing happens */
@@ -130,7 +100,7 @@ export class ServiceReviewer {
     if (service.deletion === undefined) {
       const nextCreateMs = this.#createAgain(service, nowMs)
       const { floor, nextMs: nextSuccessionMs } = this.#successions.review(service, nowMs)
-      const nextDecisionMs = this.#decide(service, expired, nowMs, floor)
+      const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs, floor)
       const nextGarbageMs = this.#considerGarbage(service, nowMs)
       const nextHoldersMs = this.#share(service, expired, nowMs)
       this.#stopReleased(service, nowMs)
@@ -190,102 +160,6 @@ export class ServiceReviewer {
     return service.lenders.dueMs
   }
 
-  /** Lets the policy decide, at most once per floor. @returns when it wants to decide again */
-  #decide(service: ManagedService, expired: ReadonlySet<string>, nowMs: number, floor: number): number {
-    const { settings, policy } = this.#state.options
-    const last = service.lastDecision
-    if (service.isScaling || !service.isCreated || last === undefined) return Number.POSITIVE_INFINITY
-    const notBeforeMs = last.atMs + settings.decisionFloorMs
-    if (nowMs < notBeforeMs) return notBeforeMs
-    const { effective } = service.definition
-    const snapshot = service.snapshot(expired)
-    const { decision, memory } = policy.decide({
-      spec: scaleSpecFor(service, floor, nowMs),
-      snapshot,
-      memory: service.memory,
-      elapsedSeconds: (nowMs - last.atMs) / MS_PER_SECOND,
-    })
-    service.memory = memory
-    service.lastDecision = { ...decision, reason: decision.reason, atMs: nowMs }
-    // Candidates are only computed for a scale-down.
-    const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
-    const action = applyLimits({
-      decision,
-      requested: snapshot.requested,
-      scheduled: snapshot.scheduled,
-      idle: candidates.filter(candidate => candidate.inUse === 0).length,
-      cpus: effective.cpus,
-      memMb: effective.mem,
-      limits: settings.limits,
-    })
-    this.#apply(service, action, expired, nowMs)
-    const movedPerSecond = Math.abs(decision.target - last.target) / ((nowMs - last.atMs) / MS_PER_SECOND)
-    if (decision.amount !== 0) return nowMs + settings.decisionIntervalMs
-    if (movedPerSecond < TARGET_STILLNESS_PER_SECOND) return Number.POSITIVE_INFINITY
-    const stepMs = Math.min(DECISION_MS_MAX, (TARGET_STEP / movedPerSecond) * MS_PER_SECOND)
-    return nowMs + Math.max(settings.decisionIntervalMs, stepMs)
-  }
-
-  #apply(service: ManagedService, action: ScaleAction, expired: ReadonlySet<string>, nowMs: number): void {
-    switch (action.kind) {
-      case 'scale-up':
-        this.#scaleUp(service, action.to, action.reason)
-        return
-      case 'kill':
-        if (nowMs >= this.#state.startedAtMs + this.#state.settings.settleMs)
-          this.#remove(service, action.count, action.reason, expired, nowMs)
-        return
-      case 'lower-request':
-        if (nowMs >= this.#state.startedAtMs + this.#state.settings.settleMs)
-          this.#lowerRequest(service, action.to, action.reason)
-        return
-      case 'none':
-        return
-    }
-  }
-
-  /** Takes instances back that were about to go, then starts new ones. */
-  #scaleUp(service: ManagedService, to: number, reason: string): void {
-    const { scheduler, fence, log } = this.#state
-    const wanted = to + service.pendingRemovals
-    let spared = 0
-    for (const [instanceId, removal] of service.removals) {
-      if (removal.isStopping || removal.isFinal || service.requested - service.pendingRemovals >= to) continue
-      service.endRemoval(instanceId)
-      spared += 1
-    }
-    log.info({ serviceId: service.id, to, spared, reason }, 'scaling up')
-    const target = Math.max(service.requested, wanted - spared)
-    if (target === service.requested) return
-    this.#act(service, 'scale', async () => {
-      await scheduler.scale(service.id, target, fence)
-      service.requested = Math.max(service.requested, target)
-    })
-  }
-
-  /** What is requested and does not run is not needed any more. */
-  #lowerRequest(service: ManagedService, to: number, reason: string): void {
-    const { scheduler, fence, log } = this.#state
-    this.#act(service, 'lower', async () => {
-      const isLowered = await scheduler.lower?.(service.id, to + service.pendingRemovals, fence)
-      if (isLowered) log.info({ serviceId: service.id, to, reason }, 'requesting fewer instances')
-    })
-  }
-
-  /** Chooses who goes and takes them away from the routers; they are stopped once every router has let go. */
-  #remove(service: ManagedService, count: number, reason: string, expired: ReadonlySet<string>, nowMs: number): void {
-    const victims = chooseVictims({
-      instances: victimCandidatesOf(service, expired, nowMs),
-      count,
-      loadBalancing: service.definition.effective['load-balancing'],
-      nowMs,
-      lingeringRequestMs: LINGERING_REQUEST_MS,
-    })
-    if (victims.length === 0) return
-    this.#state.log.info({ serviceId: service.id, victims, reason }, 'scaling down')
-    for (const instanceId of victims) service.beginRemoval(instanceId, { reason, sinceMs: nowMs, isStopping: false })
-  }
-
   #stopReleased(service: ManagedService, nowMs: number): void {
     const { scheduler, fence, settings, log } = this.#state
     const graceMs = Math.max(
@@ -294,7 +168,9 @@ export class ServiceReviewer {
     )
     for (const [instanceId, removal] of service.removals) {
       if (removal.isStopping || isOutOfReach(service.instances.get(instanceId))) continue
-      const overdueAtMs = removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs
+      const overdueAtMs =
+        removal.drainUntilMs ??
+        (removal.isPatient ? Number.POSITIVE_INFINITY : removal.sinceMs + settings.drainTimeoutMs)
       if (nowMs >= overdueAtMs - GOODBYE_MS) this.#sayGoodbye(service, removal)
       const isOverdue = nowMs >= overdueAtMs
       if (!service.ledger.isReleased(instanceId) && !isOverdue) continue
@@ -343,7 +219,7 @@ export class ServiceReviewer {
     const verdicts = [
       decideIdle({
         usage: { outstanding, lastUsedMs: service.lastModifiedMs },
-        idleTimeoutMins: effective['idle-timeout-mins'],
+        idleTimeoutMins: service.scaler.hasPlan ? 0 : effective['idle-timeout-mins'],
         ...(service.staleness === undefined
           ? {}
           : {
@@ -403,19 +279,6 @@ export class ServiceReviewer {
       },
     )
   }
-
-  /** One change of the requested count at a time; the next decision waits for it. */
-  #act(service: ManagedService, what: string, work: () => Promise<void>): void {
-    service.isScaling = true
-    const done = (): void => {
-      service.isScaling = false
-      this.#state.touch(service)
-    }
-    work().then(done, error => {
-      this.#state.log.error({ err: error, serviceId: service.id, what }, 'the scheduler failed a call; trying again')
-      this.#state.clock.schedule(RETRY_MS, done)
-    })
-  }
 }
 
 /** Seconds, for the ledger: other services' begin at other moments, so that not all are looked at in the same one. */
@@ -437,20 +300,4 @@ function nextDrainOf(service: ManagedService, nowMs: number): number {
     )
   }
   return nextMs
-}
-
-/**
- * The current limits for scaling a service. A successor grows to the size that it needs. A predecessor keeps its size
- * for a while, in case the traffic returns. A withdrawn version keeps one instance for debugging.
- */
-function scaleSpecFor(service: ManagedService, floor: number, nowMs: number): ScaleSpec {
-  const isStale = service.staleness !== undefined
-  const described = scaleSpecOf(service.definition.effective, { isStale })
-  if (isStale && service.isWithdrawn) return { ...described, minInstances: 1, maxInstances: 1 }
-  const figures = { healthy: service.healthyCount, outstanding: service.usage().outstanding }
-  const spec = service.hasFailingStarts ? limitFailingStarts(described, figures) : described
-  const held = nowMs < service.hold.untilMs ? service.hold.size : 0
-  // A host that stops waits for all of it: nothing is replaced by and by.
-  const rate = service.isAnyEvacuating ? { expiredInstanceRestartRate: 1 } : {}
-  return { ...spec, ...rate, minInstances: Math.min(spec.maxInstances, Math.max(spec.minInstances, floor, held)) }
 }

@@ -1,11 +1,5 @@
 import type { Clocks, InstanceId, Millis, ServiceId } from '@waiter/base'
-import {
-  type DeploymentErrorConfig,
-  decideExpired,
-  type ScaleDecision,
-  type ScaleSnapshot,
-  statusLabel,
-} from '@waiter/scaling'
+import { type DeploymentErrorConfig, decideExpired, type ScaleSnapshot, statusLabel } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -27,6 +21,8 @@ import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import type { Deletion, Removal } from './service-ending.ts'
 import { ServiceJournal } from '../journal/service-journal.ts'
 import { ServiceLoads } from './service-loads.ts'
+import { ServiceScaler } from './service-scaler.ts'
+import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { SummaryThrottle } from './summary-throttle.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 import { Unanswering } from './unanswering.ts'
@@ -87,9 +83,9 @@ export class ManagedService {
   /** When its successor was looked for last. */
   succeededAtMs: Millis = 0
   #requested = 0
-  /** What the scaling policy keeps between decisions. */
-  memory: unknown
-  lastDecision: (ScaleDecision & { readonly atMs: Millis }) | undefined
+  readonly scaler: ServiceScaler
+  readonly decisions: DecisionLog = new DecisionLog()
+  #shortage: string | null = null
   lastModifiedMs: Millis
   /** When this leader last learned that a request began or ended. 0 if none has. */
   lastUsedMs: Millis = 0
@@ -135,6 +131,7 @@ export class ManagedService {
     this.hash = hashText(definition.id)
     this.ledger = new SlotLedger(expected)
     this.lenders = new LenderLists(this.ledger, this.subscribers)
+    this.scaler = new ServiceScaler(nowMs)
     this.#definition = definition
     this.#isBypass = isBypassService(definition.effective)
     this.lastModifiedMs = nowMs
@@ -178,6 +175,20 @@ export class ManagedService {
     this.#changeFigures()
   }
 
+  get lastDecision(): LoggedDecision | undefined {
+    return this.decisions.last
+  }
+
+  /** Why a full cluster or a quota holds it back. */
+  get shortage(): string | null {
+    return this.#shortage
+  }
+
+  set shortage(shortage: string | null) {
+    if (shortage !== this.#shortage) this.#changeFigures()
+    this.#shortage = shortage
+  }
+
   get refusal(): (ServiceProblem & { readonly sinceMs: Millis }) | null {
     return this.#refusal
   }
@@ -204,6 +215,8 @@ export class ManagedService {
 
   /** Has one instance taken away from the routers, then stopped. */
   beginRemoval(instanceId: InstanceId, removal: Removal): void {
+    // Earlier failures of other instances must not count against a service that scales to zero.
+    if (this.#instances.get(instanceId)?.state === 'healthy') this.#hadHealthyAtMs = removal.sinceMs
     this.#removals.set(instanceId, removal)
     this.#change()
   }
@@ -269,7 +282,9 @@ export class ManagedService {
     const before = this.#instances.get(record.instanceId)
     this.journal.observe(record, before, this.definition)
     this.journal.observeNow(record, before, clocks)
-    this.#follow(trackInstance(record, clocks, before), clocks)
+    const tracked = trackInstance(record, clocks, before)
+    if (before?.healthyAtMs == null) this.scaler.noteStarted(tracked)
+    this.#follow(tracked, clocks)
   }
 
   #follow(record: TrackedInstance, clocks: Clocks): void {
@@ -480,7 +495,7 @@ export class ManagedService {
     return {
       status: statusLabel({
         hasDeploymentError: this.problem !== null,
-        requested: this.requested,
+        requested: this.#shortage === null ? this.requested : Math.max(1, this.requested),
         scheduled: staying.length,
         healthy,
       }),
@@ -489,7 +504,8 @@ export class ManagedService {
       requested: this.requested,
       scalingState: this.lastDecision?.label ?? 'stable',
       problem: this.problem,
-      startTrouble: (staying.length < this.requested ? this.#startTrouble : null) ?? this.#starts.failing,
+      startTrouble:
+        (staying.length < this.requested ? this.#startTrouble : null) ?? this.#starts.failing ?? this.#shortage,
       startProgress: this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,

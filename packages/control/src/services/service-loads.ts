@@ -1,5 +1,6 @@
 import type { Clocks, InstanceId, Millis, RouterId } from '@waiter/base'
 import type { ServiceLoadRow } from '../agent/leader-link.ts'
+import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 
 const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
 
@@ -11,6 +12,7 @@ export class ServiceLoads {
   readonly #rows = new Map<RouterId, Remembered>()
   /** Routers with an instance that failed the last time. */
   readonly #failing = new Set<RouterId>()
+  readonly #meter = new TrafficMeter()
   #failingRevision = 0
   #outstanding = 0
   #waiting = 0
@@ -79,6 +81,9 @@ export class ServiceLoads {
   set(routerId: RouterId, row: ServiceLoadRow, clocks: Clocks): void {
     const nowMs = clocks.nowMs()
     const known = this.#rows.get(routerId)
+    this.#meter.advance(this, nowMs)
+    if (known === undefined) this.#meter.addFirst(row, clocks.wallMs())
+    else this.#meter.add(known, row, nowMs - known.reportedAtMs)
     this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
     this.#waiting += row.waiting - (known?.waiting ?? 0)
     this.#total += row.total - (known?.total ?? 0)
@@ -87,6 +92,11 @@ export class ServiceLoads {
     if (known === undefined) this.#rows.set(routerId, rememberRow(row, nowMs))
     else updateRow(known, row, nowMs)
     this.#noteFailing(routerId, isAnyFailing(row))
+  }
+
+  /** The traffic since the last call. */
+  takeTraffic(nowMs: Millis): MeteredTraffic {
+    return this.#meter.take(this, nowMs)
   }
 
   /** A router has nothing to do with the service any more. Its requests have ended, one way or another. */
@@ -138,11 +148,12 @@ function rememberRow(
   const instances = row.instances.length === 0 ? NO_INSTANCES : row.instances
   const latencyCounts = row.latencyCounts.length === 0 ? NO_COUNTS : row.latencyCounts
   const counts = { serviceId, outstanding, waiting, total, lastRequestMs, instances, finished, failed, latencyCounts }
-  return { ...counts, slowestSuccessMs: row.slowestSuccessMs ?? 0, reportedAtMs }
+  return { ...counts, slowestSuccessMs: row.slowestSuccessMs ?? 0, outstandingMs: row.outstandingMs ?? 0, reportedAtMs }
 }
 
 function updateRow(known: Remembered, row: ServiceLoadRow, reportedAtMs: Millis): void {
   known.outstanding = row.outstanding
+  known.outstandingMs = row.outstandingMs ?? 0
   known.waiting = row.waiting
   known.total = row.total
   known.lastRequestMs = row.lastRequestMs

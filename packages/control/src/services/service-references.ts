@@ -8,12 +8,18 @@ const SOURCES_MAX = 100
 export class ServiceReferences {
   readonly #sourceTokens = new Map<string, readonly SourceToken[]>()
   #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
+  #tokenNames: readonly string[] | undefined
   /** Reached without any token at least once. */
   isOnTheFly = false
 
   get sourceTokens(): readonly (readonly SourceToken[])[] {
     this.#sourceTokensNow ??= [...this.#sourceTokens.values()]
     return this.#sourceTokensNow
+  }
+
+  get tokenNames(): readonly string[] {
+    this.#tokenNames ??= [...new Set(this.sourceTokens.flat().map(({ token }) => token))]
+    return this.#tokenNames
   }
 
   /** @returns true when this way of reaching the service is new */
@@ -30,6 +36,7 @@ export class ServiceReferences {
     if (this.#sourceTokens.size >= SOURCES_MAX) this.#sourceTokens.delete(this.#sourceTokens.keys().next().value ?? '')
     this.#sourceTokens.set(key, tokens)
     this.#sourceTokensNow = undefined
+    this.#tokenNames = undefined
     return true
   }
 

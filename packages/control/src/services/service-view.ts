@@ -25,6 +25,15 @@ export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
     scaling:
       lastDecision === undefined
         ? {}
-        : { ...lastDecision, atMs: wallTimeOf(lastDecision.atMs, clocks), removals: Object.fromEntries(removals) },
+        : {
+            policy: service.scaler.policyName,
+            target: lastDecision.target,
+            scaleTo: lastDecision.to,
+            amount: lastDecision.to - lastDecision.from,
+            label: lastDecision.label,
+            reason: lastDecision.reason,
+            atMs: wallTimeOf(lastDecision.atMs, clocks),
+            removals: Object.fromEntries(removals),
+          },
   }
 }

@@ -1,5 +1,4 @@
 import type { Logger, Term } from '@waiter/base'
-import type { ScalingPolicy } from '@waiter/scaling'
 import type { Scheduler } from '@waiter/schedulers'
 import type { ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -23,7 +22,6 @@ export interface LeaderOptions {
   /** The same for what counts only while this leader leads: what it writes there reaches no later term. Absent: `store`. */
   readonly ownStore?: Pick<KeyValueStore, 'list' | 'compareAndSet'>
   readonly services: ServicesConfig
-  readonly policy: ScalingPolicy
   readonly settings: LeaderSettings
   readonly clock: LeaderClock
   readonly log: Logger

@@ -1,4 +1,4 @@
-import type { BrokenServiceConfig, DeploymentErrorConfig, ScaleLimits } from '@waiter/scaling'
+import type { BrokenServiceConfig, CapacityConfig, DeploymentErrorConfig, ScaleLimits } from '@waiter/scaling'
 
 import type { SuccessionSettings } from '../services/succession.ts'
 
@@ -21,5 +21,7 @@ export interface LeaderSettings {
   readonly deploymentError: DeploymentErrorConfig
   readonly brokenService: BrokenServiceConfig
   readonly limits: ScaleLimits
+  /** Absent: the leader starts whatever policies ask for. */
+  readonly capacity?: CapacityConfig | undefined
   readonly succession: SuccessionSettings
 }

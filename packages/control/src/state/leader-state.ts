@@ -16,6 +16,8 @@ export interface ServiceCommands {
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
   /** Computes the service's definition again, because one of its inputs has changed. */
   redefine(serviceId: ServiceId): void
+  /** Chooses the service's scaling policy again, because one of its tokens has changed. */
+  chooseScaling(service: ManagedService): void
   /** Drops a service that the scheduler no longer has. */
   forget(service: ManagedService): void
 }

@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { RAW_SERVICE_ID_PREFIX, type StatusPage } from '@waiter/services'
+import { RAW_SERVICE_ID_PREFIX, type StatusPage, type TokenRecord } from '@waiter/services'
 import type { SourceToken, SuccessionRequest } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
@@ -33,7 +33,10 @@ export class ServiceVersions {
       services,
       log,
       onChange: token => {
-        for (const service of this.#tracker.tokenChanged(token)) this.#state.touch(service)
+        for (const service of this.#tracker.tokenChanged(token)) {
+          commands.chooseScaling(service)
+          this.#state.touch(service)
+        }
         this.#statusPages.prune(token)
       },
     })
@@ -55,6 +58,13 @@ export class ServiceVersions {
   /** Which answers to a health check count for a service. */
   statusPageOf(service: ManagedService): StatusPage | undefined {
     return this.#statusPages.find(service)
+  }
+
+  /** The live tokens that lead to a service: none if it is used on the fly, undefined if none is known. */
+  tokensOf({ references }: ManagedService): readonly TokenRecord[] | undefined {
+    if (references.isOnTheFly) return []
+    const tokens = references.tokenNames.flatMap(name => this.#knowledge.findLive(name) ?? [])
+    return tokens.length === 0 ? undefined : tokens
   }
 
   /** Takes an instance's news. */

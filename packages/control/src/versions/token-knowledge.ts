@@ -73,6 +73,11 @@ export class TokenKnowledge {
     return !this.#tokens.isSynced || this.#tokens.find(name) !== undefined
   }
 
+  findLive(name: string): TokenRecord | undefined {
+    const record = this.#tokens.find(name)?.()
+    return record?.deleted === true ? undefined : record
+  }
+
   /** Undefined while tokens are not known yet: nothing may be taken for superseded then. */
   staleness(service: ManagedService): Staleness | undefined {
     if (!this.#tokens.isSynced || !this.#withdrawals.isSynced) return undefined

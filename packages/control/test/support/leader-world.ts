@@ -1,6 +1,6 @@
 import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import { Leader, type LeaderSettings } from '@waiter/control'
-import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER, type ScalingPolicy, waiterPolicy } from '@waiter/scaling'
+import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { createExampleDefinition } from '@waiter/schedulers/contract'
 import { createServicesConfig, DEFAULT_JUDGE, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
@@ -42,7 +42,6 @@ export class LeaderWorld {
       scheduler: this.scheduler,
       store: this.store,
       services: createServicesConfig(),
-      policy: waiterPolicy as ScalingPolicy,
       settings: { ...SETTINGS, ...settings },
       clock: this.clock,
       log: this.log,

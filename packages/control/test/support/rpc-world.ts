@@ -17,7 +17,6 @@ import {
   startRpcServer,
   systemClock,
 } from '@waiter/control'
-import { type ScalingPolicy, waiterPolicy } from '@waiter/scaling'
 import type { ServiceDefinition } from '@waiter/services'
 import { createServicesConfig } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
@@ -53,7 +52,6 @@ export async function startLeader(options: {
     scheduler,
     store,
     services: createServicesConfig(),
-    policy: waiterPolicy as ScalingPolicy,
     settings: { ...SETTINGS, settleMs: 0 },
     clock: systemClock,
     log,

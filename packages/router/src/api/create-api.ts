@@ -22,6 +22,7 @@ import { addConsentRoutes } from './users/consent.ts'
 import { Endpoints } from './contract/endpoint.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
 import { addEjectRoutes } from './apps/eject.ts'
+import { addTokenDemandRoute } from './tokens/token-demand.ts'
 import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
 import { addInstanceWatchRoutes } from './apps/instance-watch-routes.ts'
 import { addMetricsRoutes } from './monitoring/metrics.ts'
@@ -139,6 +140,7 @@ function addEndpoints(app: Hono<ApiEnvironment>, parts: ApiParts, watch: Instanc
   addPingRoutes(endpoints, parts)
   addAsyncRoutes(endpoints, parts)
   addMetricsRoutes(endpoints, parts)
+  addTokenDemandRoute(endpoints, parts)
   addExternalMetricsRoutes(endpoints, parts)
   addEjectRoutes(endpoints, parts)
   addDrainRoutes(endpoints, parts)

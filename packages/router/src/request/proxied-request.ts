@@ -98,7 +98,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   start(): void {
     const { runtime, exchange } = this.parts
     const nowMs = this.environment.nowMs()
-    runtime.accept()
+    runtime.accept(nowMs)
     runtime.metrics.onRequest(nowMs)
     exchange.onClientGone = () => this.#onClientGone()
     const { totalTimeoutMs } = this.parts.timeouts
@@ -434,7 +434,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       this.#unfinished = { slot, status, count }
       return
     }
-    this.#count(count)
+    this.#count(count, nowMs)
     this.parts.runtime.release(slot, status, nowMs, this.#latencyMs)
   }
 
@@ -468,9 +468,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     runtime.metrics.onEnd(nowMs - exchange.arrivedAtMs)
   }
 
-  #count(count: CountName): void {
+  #count(count: CountName, nowMs?: number): void {
     this.parts.runtime.counts[count] += 1
-    this.parts.runtime.finish()
+    this.parts.runtime.finish(nowMs)
   }
 }
 

@@ -98,6 +98,9 @@ export class ServiceRuntime implements SharedService {
   readonly #latencyCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
   #finished = 0
   #failed = 0
+  /** The integral of the outstanding requests over time, up to `#countedAtMs`. */
+  #outstandingMs = 0
+  #countedAtMs = 0
   readonly #slowestSuccess: RecentMaximum
   /** When instances were last seen to send or take a part of a long body, on slots of other routers too. */
   readonly #progress = new Map<InstanceId, number>()
@@ -145,9 +148,9 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** A request for this service came in. */
-  accept(): void {
+  accept(nowMs: number = this.#time.nowMs()): void {
     this.counts.total += 1
-    this.counts.outstanding += 1
+    this.#addOutstanding(1, nowMs)
     if (this.counts.total === 1) this.#listener.onQueueChange(this)
     this.retries.deposit()
     this.lastRequestMs = this.#time.epochMs()
@@ -156,9 +159,15 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** That request is over, whatever became of it. */
-  finish(): void {
-    this.counts.outstanding -= 1
+  finish(nowMs: number = this.#time.nowMs()): void {
+    this.#addOutstanding(-1, nowMs)
     this.#listener.onLoadChange(this)
+  }
+
+  #addOutstanding(change: number, nowMs: number): void {
+    this.#outstandingMs += this.counts.outstanding * (nowMs - this.#countedAtMs)
+    this.#countedAtMs = nowMs
+    this.counts.outstanding += change
   }
 
   /** A client polls an asynchronous request, so the service is in use. */
@@ -169,7 +178,7 @@ export class ServiceRuntime implements SharedService {
 
   /** Work that another router looked after goes on under this one. */
   takeOverAsync(): void {
-    this.counts.outstanding += 1
+    this.#addOutstanding(1, this.#time.nowMs())
     this.#listener.onLoadChange(this)
   }
 
@@ -346,6 +355,7 @@ export class ServiceRuntime implements SharedService {
 
   loadRow(): ServiceLoadRow {
     const nowMs = this.#time.nowMs()
+    this.#addOutstanding(0, nowMs)
     const inUse = this.machine.inUseByInstance()
     const suspects = new Set(this.machine.suspectInstances())
     for (const [instanceId, atMs] of this.#progress)
@@ -359,6 +369,7 @@ export class ServiceRuntime implements SharedService {
     return {
       serviceId: this.id,
       outstanding: this.counts.outstanding,
+      outstandingMs: this.#outstandingMs,
       waiting: this.machine.waiting,
       total: this.counts.total,
       lastRequestMs: this.lastRequestMs,

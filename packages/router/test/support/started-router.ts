@@ -99,6 +99,10 @@ export class FakeLink implements LeaderLink {
     return { answers: [{ routerId: ROUTER_ID, answer }], silentRouterIds: this.silentRouterIds }
   }
 
+  async readDemand(): ReturnType<LeaderLink['readDemand']> {
+    return { sinceMs: 0, untilMs: 0, intervalMs: 1_000, startSeconds: null, intervals: [] }
+  }
+
   async reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }> {
     this.externalRows.push(...rows)
     return { isUsed: rows.length > 0 }

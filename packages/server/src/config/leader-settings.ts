@@ -39,11 +39,25 @@ export function toLeaderSettings(settings: Settings, host: HostContext): LeaderS
       minHosts: minHosts ?? settings['deployment-error-config']['min-hosts'],
     },
     brokenService: { ...DEFAULT_BROKEN_SERVICE, ...(minHosts === undefined ? {} : { minHosts }) },
+    capacity: toCapacity(scaling),
     succession: SUCCESSION,
     limits: {
       ...DEFAULT_SCALE_LIMITS,
       quantumCpus: scaling['quanta-constraints'].cpus,
       quantumMemMb: scaling['quanta-constraints'].mem,
     },
+  }
+}
+
+function toCapacity({ capacity, quotas }: Settings['scaling']): LeaderSettings['capacity'] {
+  const users = Object.entries(quotas)
+  if (capacity.cpus === undefined && capacity.mem === undefined && users.length === 0) return undefined
+  const toLimit = ({ cpus = Number.POSITIVE_INFINITY, mem = Number.POSITIVE_INFINITY }: typeof capacity) => ({
+    cpus,
+    memMb: mem,
+  })
+  return {
+    capacity: toLimit(capacity),
+    quotas: new Map(users.map(([user, quota]) => [user, { ...toLimit(quota), weight: quota.weight ?? 1 }])),
   }
 }

@@ -294,6 +294,12 @@ const gossip = section(
   },
 )
 
+const limit = (meaning: string) => z.number().positive().optional().describe(meaning)
+const resources = {
+  cpus: limit('CPUs. Without it there is no limit.'),
+  mem: limit('MiB of memory. Without it there is no limit.'),
+}
+
 const scaling = section('When services are scaled, and by how much.', {
   'decision-floor-ms': positive(100, 'Shortest time between two decisions for the same service.'),
   'autoscaler-interval-ms': positive(1_000, 'How often Waiter reviews a service while its target still changes.'),
@@ -301,6 +307,16 @@ const scaling = section('When services are scaled, and by how much.', {
     cpus: positive(64, 'CPUs.'),
     mem: positive(524_288, 'MiB of memory.'),
   }),
+  capacity: section(
+    'The most that all instances together may have. Beyond it, services get [fair shares](capacity.md).',
+    resources,
+  ),
+  quotas: z
+    .record(z.string(), z.strictObject({ ...resources, weight: limit('The weight in a full cluster. Default: 1.') }))
+    .default({})
+    .describe(
+      'For each `run-as-user`: limits of `cpus` and `mem`, and a `weight` in a full cluster. `*` applies to each user without an entry.',
+    ),
   'router-dead-after-ms': positive(
     10_000,
     'A router that is silent for this long is declared dead. If other routers still reach it by gossip, the leader waits six times as long.',

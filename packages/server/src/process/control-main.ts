@@ -31,7 +31,6 @@ import {
   startRpcServer,
   systemClock,
 } from '@waiter/control'
-import { type ScalingPolicy, waiterPolicy } from '@waiter/scaling'
 import { type HostCapacity, type HostScheduler, readMachineSize, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import type { KeyValueStore } from '@waiter/store'
 import { toContactLimits, toLeaderSettings } from '../config/leader-settings.ts'
@@ -238,7 +237,6 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     store: parts.store,
     ownStore,
     services: toServicesConfig(settings),
-    policy: waiterPolicy as ScalingPolicy,
     settings: toLeaderSettings(settings, message.host),
     clock: systemClock,
     log,

@@ -8,7 +8,7 @@ import {
   type LeaderSettings,
   notLeader,
 } from '@waiter/control'
-import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER, type ScalingPolicy, waiterPolicy } from '@waiter/scaling'
+import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
 import { type KeyValueStore, storeUnavailable } from '@waiter/store'
 import type { SimRaft } from './sim-raft.ts'
@@ -137,7 +137,6 @@ export class SimControl {
       store: this.#storeFor(process, store),
       ownStore: this.#storeFor(process, store, term),
       services: createServicesConfig(),
-      policy: waiterPolicy as ScalingPolicy,
       settings: { ...SETTINGS, ...mutant?.settings },
       clock: mutant?.measuresByWall === true ? { ...process.clock, nowMs: process.clock.wallMs } : process.clock,
       log: this.#world.leaderLog(this),

@@ -31,8 +31,8 @@ export const WAITER_SCALING: ScalingChoice = {
 export interface ScalingChoiceInput {
   readonly definition: ServiceDefinition
   readonly overrides: ServiceOverrides | undefined
-  /** The tokens that lead to the service. Undefined stands for one that is not known. */
-  readonly tokens: readonly (TokenRecord | undefined)[]
+  /** The live tokens that lead to the service. */
+  readonly tokens: readonly TokenRecord[]
   readonly config: ServicesConfig
 }
 
@@ -42,7 +42,7 @@ export function chooseScaling({ definition, overrides, tokens, config }: Scaling
   const profile = profileParameters(core.profile, config)
   const isSet = (name: keyof DefaultedParameters): boolean =>
     (overrides?.[name] ?? core[name] ?? profile[name]) !== undefined || config.chosenDefaults?.includes(name) === true
-  const isNew = tokens.length > 0 && tokens.every(token => token?.deleted === false && !datesFromFirstRelease(token))
+  const isNew = tokens.length > 0 && !tokens.some(datesFromFirstRelease)
   const policy = effective['scaling-policy'] ?? (isNew && !WAITER_SETTINGS.some(isSet) ? 'adaptive' : 'waiter')
   if (policy === 'waiter') return WAITER_SCALING
   const hasMinimum = isSet('min-instances') && effective['min-instances'] > 0
@@ -55,8 +55,8 @@ export function chooseScaling({ definition, overrides, tokens, config }: Scaling
   }
 }
 
-function rolloutEndOf(token: TokenRecord | undefined, config: ServicesConfig): Millis {
-  if (token === undefined || previousOf(token) === undefined) return 0
+function rolloutEndOf(token: TokenRecord, config: ServicesConfig): Millis {
+  if (previousOf(token) === undefined) return 0
   const metadata = computeTokenMetadata(token, config)
   if ((metadata['traffic-split']?.percent ?? 100) < 100) return Number.POSITIVE_INFINITY
   return token['last-update-time'] + metadata['fallback-period-secs'] * 1_000

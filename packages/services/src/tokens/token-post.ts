@@ -94,7 +94,8 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   }
   const previous =
     system.value.previous ?? (isAdminMode && Object.hasOwn(input.body, 'previous') ? undefined : input.existing)
-  const history = truncateHistory(input.isRetry ? previous?.previous : previous, config.token.historyLengthMax)
+  const kept = input.isRetry ? (previous?.previous ?? truncateHistory(previous, 0)) : previous
+  const history = truncateHistory(kept, config.token.historyLengthMax)
   const record = {
     ...edited,
     cluster,

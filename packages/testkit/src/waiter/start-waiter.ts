@@ -22,6 +22,8 @@ export interface StartWaiterOptions {
    * node unless it says another number: what a request meets does not depend on the machine then.
    */
   readonly config?: Readonly<Record<string, unknown>>
+  /** Leaves the scaling policy to Waiter. Otherwise it is `waiter`, so that no idle instance stops during a slow test. */
+  readonly hasDefaultPolicy?: boolean
   /** An existing one, to start again on it; by default a temporary one that goes with the Waiter. */
   readonly dataDirectory?: string
   /** Through `npm start --` instead of `node scripts/start.mjs`. */
@@ -111,7 +113,7 @@ export async function startWaiter(options: StartWaiterOptions = {}): Promise<Sta
   // directory, or at the end of the test.
   const isConfigured = options.config === undefined && existsSync(configFile)
   const ports = isConfigured ? undefined : await claimPorts()
-  if (ports !== undefined) writeFileSync(configFile, JSON.stringify(withDefaults(options.config ?? {}, ports)))
+  if (ports !== undefined) writeFileSync(configFile, JSON.stringify(withDefaults(options, ports)))
   const nodes = options.hasDefaultNodes === true ? [] : ['--nodes', '1']
   const where = ['--port', '0', '--data-dir', dataDirectory, '--config', configFile]
   const args = ['--json', ...nodes, ...where, ...(options.args ?? [])]
@@ -342,11 +344,18 @@ function killInstances(dataDirectory: string): void {
   }
 }
 
-function withDefaults(config: Readonly<Record<string, unknown>>, ports: ClaimedPorts): Record<string, unknown> {
+function withDefaults(
+  { config = {}, hasDefaultPolicy }: StartWaiterOptions,
+  ports: ClaimedPorts,
+): Record<string, unknown> {
   const scheduler = (config['scheduler-config'] ?? {}) as { readonly process?: Readonly<Record<string, unknown>> }
   return {
     workers: 1,
     ...config,
+    'service-description-defaults': {
+      ...(hasDefaultPolicy ? {} : { 'scaling-policy': 'waiter' }),
+      ...(config['service-description-defaults'] as object | undefined),
+    },
     'scheduler-config': { ...scheduler, process: { 'port-range': [ports.first, ports.last], ...scheduler.process } },
   }
 }

@@ -147,6 +147,8 @@ export interface ServiceLoad {
   latencyCounts: number[];
   /** The duration of the slowest successful request of the last one to two hours, in milliseconds. */
   slowestSuccessMs: number;
+  /** The integral of `outstanding` over time since this router started, in milliseconds. 0 from routers of release 0.1.0. */
+  outstandingMs: number;
 }
 
 export interface InstanceLoad {
@@ -443,6 +445,17 @@ export interface AskRoutersResponse {
 export interface AnswerOfRouter {
   routerId: string;
   answerJson: string;
+}
+
+export interface ReadDemandRequest {
+  token: string;
+  /** How far to look back. */
+  seconds: number;
+}
+
+export interface ReadDemandResponse {
+  /** JSON of RecordedDemand (packages/control). */
+  demandJson: string;
 }
 
 export interface ReportExternalMetricsRequest {
@@ -1448,6 +1461,7 @@ function createBaseServiceLoad(): ServiceLoad {
     failed: 0,
     latencyCounts: [],
     slowestSuccessMs: 0,
+    outstandingMs: 0,
   };
 }
 
@@ -1486,6 +1500,9 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
     }
     if (message.slowestSuccessMs !== 0) {
       writer.uint32(104).uint64(message.slowestSuccessMs);
+    }
+    if (message.outstandingMs !== 0) {
+      writer.uint32(113).double(message.outstandingMs);
     }
     return writer;
   },
@@ -1591,6 +1608,14 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
             }
 
             message.slowestSuccessMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 113) {
+              break;
+            }
+
+            message.outstandingMs = reader.double();
             continue;
           }
         }
@@ -4013,6 +4038,109 @@ export const AnswerOfRouter: MessageFns<AnswerOfRouter> = {
   },
 };
 
+function createBaseReadDemandRequest(): ReadDemandRequest {
+  return { token: "", seconds: 0 };
+}
+
+export const ReadDemandRequest: MessageFns<ReadDemandRequest> = {
+  encode(message: ReadDemandRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token !== "") {
+      writer.uint32(10).string(message.token);
+    }
+    if (message.seconds !== 0) {
+      writer.uint32(16).uint32(message.seconds);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadDemandRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadDemandRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.seconds = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadDemandResponse(): ReadDemandResponse {
+  return { demandJson: "" };
+}
+
+export const ReadDemandResponse: MessageFns<ReadDemandResponse> = {
+  encode(message: ReadDemandResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.demandJson !== "") {
+      writer.uint32(10).string(message.demandJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadDemandResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadDemandResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.demandJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseReportExternalMetricsRequest(): ReportExternalMetricsRequest {
   return { instances: [] };
 }
@@ -4659,6 +4787,16 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: AskRoutersResponse): Buffer => Buffer.from(AskRoutersResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AskRoutersResponse => AskRoutersResponse.decode(value),
   },
+  /** The recent demand for a token, for the simulator. */
+  readDemand: {
+    path: "/waiter.v1.CoordinatorService/ReadDemand" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadDemandRequest): Buffer => Buffer.from(ReadDemandRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadDemandRequest => ReadDemandRequest.decode(value),
+    responseSerialize: (value: ReadDemandResponse): Buffer => Buffer.from(ReadDemandResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadDemandResponse => ReadDemandResponse.decode(value),
+  },
   /** Load that instances of bypass services report themselves. */
   reportExternalMetrics: {
     path: "/waiter.v1.CoordinatorService/ReportExternalMetrics" as const,
@@ -4724,6 +4862,8 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   signalInstance: handleUnaryCall<SignalInstanceRequest, SignalInstanceResponse>;
   /** Puts a question to every attached router and gathers the answers. */
   askRouters: handleUnaryCall<AskRoutersRequest, AskRoutersResponse>;
+  /** The recent demand for a token, for the simulator. */
+  readDemand: handleUnaryCall<ReadDemandRequest, ReadDemandResponse>;
   /** Load that instances of bypass services report themselves. */
   reportExternalMetrics: handleUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>;
   /** Healthy instances of all services: everything first, then every service whose healthy instances changed. */
@@ -4850,6 +4990,22 @@ export interface CoordinatorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AskRoutersResponse) => void,
+  ): ClientUnaryCall;
+  /** The recent demand for a token, for the simulator. */
+  readDemand(
+    request: ReadDemandRequest,
+    callback: (error: ServiceError | null, response: ReadDemandResponse) => void,
+  ): ClientUnaryCall;
+  readDemand(
+    request: ReadDemandRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadDemandResponse) => void,
+  ): ClientUnaryCall;
+  readDemand(
+    request: ReadDemandRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadDemandResponse) => void,
   ): ClientUnaryCall;
   /** Load that instances of bypass services report themselves. */
   reportExternalMetrics(

@@ -1,0 +1,132 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import type { ScaleDecision, Traffic } from '@waiter/scaling'
+import { isBypassService } from '@waiter/services'
+import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { DemandRecorder } from './demand-recorder.ts'
+import { FairShares } from './fair-shares.ts'
+import { carryOut } from './scale-actions.ts'
+import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
+import { ScalingHistory } from './scaling-history.ts'
+
+/** An announced request, such as that of a browser on the interstitial page, may come this long after the start. */
+const EXPECT_REQUEST_MS = 30_000
+
+/** Gives each service's policy its inputs, limits the answer to the service's fair share, and has it carried out. */
+export class Autoscaler {
+  readonly demand: DemandRecorder
+  readonly history: ScalingHistory
+  readonly #state: LeaderState
+  readonly #shares: FairShares | undefined
+
+  constructor(state: LeaderState) {
+    const { capacity } = state.settings
+    this.#state = state
+    this.demand = new DemandRecorder(state.clock)
+    this.history = new ScalingHistory(state)
+    this.#shares = capacity && new FairShares(state, capacity)
+  }
+
+  /** Sets and returns the number of instances with which a service is created. */
+  decideFirst(service: ManagedService, countMin: number): number {
+    const wanted = Math.max(1, countMin, service.definition.effective['min-instances'])
+    const why = countMin > 0 ? 'This version is to take over from another one' : NO_INSTANCE
+    const decision = this.#withinShare(service, decisionOf(0, wanted, `${why}: start ${wanted}.`), false)
+    service.requested = decision.scaleTo
+    this.#begin(service, decision)
+    return decision.scaleTo
+  }
+
+  /** The scheduler has listed the service. */
+  adopt(service: ManagedService): void {
+    this.#shares?.grant(service, service.requested)
+    this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
+  }
+
+  /** A router needs an instance. Its load report may come later, or never. */
+  expectRequest({ scaler, definition }: ManagedService): void {
+    const startMs = definition.effective['grace-period-secs'] * 1_000
+    scaler.expectsRequestUntilMs = this.#state.clock.nowMs() + startMs + EXPECT_REQUEST_MS
+  }
+
+  forget(service: ManagedService): void {
+    this.#shares?.forget(service)
+  }
+
+  /** Decisions keep a distance, except that a cold start never waits. */
+  earliestDecisionMs(service: ManagedService, last: LoggedDecision, nowMs: Millis): Millis {
+    const isColdStart = last.to === 0 && service.shortage === null && isAskedFor(service, nowMs)
+    return isColdStart ? nowMs : last.atMs + this.#state.settings.decisionFloorMs
+  }
+
+  /**
+   * @param floor the instances that the service needs in order to take over from another version
+   * @returns when the next decision is due
+   */
+  decide(service: ManagedService, expired: ReadonlySet<InstanceId>, nowMs: Millis, floor: number): Millis {
+    const { scaler, lastDecision: last } = service
+    if (service.isScaling || !service.isCreated || last === undefined) return Number.POSITIVE_INFINITY
+    const notBeforeMs = this.earliestDecisionMs(service, last, nowMs)
+    if (nowMs < notBeforeMs) return notBeforeMs
+    const { settings, clock } = this.#state
+    if (scaler.policyName !== 'waiter') this.#prepareMemory(service, floor, nowMs)
+    scaler.isTakingOver = floor > 0
+    const traffic = this.#measure(service, nowMs)
+    const snapshot = service.snapshot(expired)
+    // Before the bounds themselves, so that no change falls between the two.
+    const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
+    const wish = scaler.decide(scaleSpecFor(service, floor, clock), snapshot, traffic, nowMs)
+    const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
+    const decision = this.#withinShare(service, isColdStart ? COLD_START : wish, expired.size > 0)
+    service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
+    if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired })
+    const retryMs = nowMs + settings.decisionIntervalMs
+    if (scaler.policyName === 'waiter')
+      return decision.amount === 0 ? Math.max(retryMs, scaler.nextDecisionMs) : retryMs
+    const nextMs = Math.min(
+      scaler.nextDecisionMs,
+      boundsChangeMs,
+      decision.amount === 0 ? Number.POSITIVE_INFINITY : retryMs,
+    )
+    return Math.max(nowMs + settings.decisionFloorMs, nextMs)
+  }
+
+  #begin({ scaler, decisions }: ManagedService, decision: ScaleDecision): void {
+    const nowMs = this.#state.clock.nowMs()
+    if (scaler.policyName === 'waiter') scaler.restart(undefined, nowMs)
+    decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
+  }
+
+  #prepareMemory(service: ManagedService, floor: number, nowMs: Millis): void {
+    const { scaler } = service
+    if (scaler.isBlank) scaler.restart(this.history.find(service), nowMs)
+    // The policy has seen no load yet. It would stop the instances just when the traffic moves to them.
+    else if (scaler.isTakingOver && floor === 0)
+      scaler.restart({ learned: scaler.learned() ?? [], idleSeconds: 0 }, nowMs)
+  }
+
+  #measure(service: ManagedService, nowMs: Millis): Traffic | undefined {
+    const { loads, scaler, definition } = service
+    const traffic = loads.takeTraffic(nowMs)
+    if (loads.outstanding > 0 || traffic.answers > 0) {
+      scaler.expectsRequestUntilMs = 0
+      this.demand.record(service, traffic, nowMs)
+      if (scaler.policyName === 'adaptive') this.history.noteChange(service, nowMs)
+    }
+    // Routers do not see the requests of a bypass service.
+    return isBypassService(definition.effective) ? undefined : traffic
+  }
+
+  #withinShare(service: ManagedService, wish: ScaleDecision, isReplacing: boolean): ScaleDecision {
+    const granted = this.#shares?.grant(service, wish.scaleTo, isReplacing) ?? wish.scaleTo
+    return service.shortage === null ? wish : decisionOf(wish.scaleTo - wish.amount, granted, service.shortage)
+  }
+}
+
+const NO_INSTANCE = 'A request has arrived, and no instance runs'
+const COLD_START = decisionOf(0, 1, `${NO_INSTANCE}: start 1.`)
+
+function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {
+  return loads.outstanding > 0 || nowMs < scaler.expectsRequestUntilMs
+}

@@ -1,0 +1,141 @@
+import { Budget, type CapacityConfig, type Claim, quotaOf, shareCapacity } from '@waiter/scaling'
+import type { ManagedService } from '../services/managed-service.ts'
+import { isEnded } from '../services/tracked-instance.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** During a shortage, shares are computed this often. With many services the pause grows, to limit the CPU time. */
+const REBALANCE_MS = 250
+const REBALANCE_MS_PER_SERVICE = 0.2
+/** A service without a request for this long gives way to all others. */
+const IDLE_AFTER_MS = 10_000
+
+type Account = { -readonly [Key in keyof Claim]: Claim[Key] } & {
+  readonly quota: UserBudget
+  /** The most instances that it may have; `Infinity` if the last computation gave it all that it wanted. */
+  share: number
+}
+
+interface UserBudget {
+  readonly budget: Budget
+  services: number
+}
+
+/**
+ * Keeps services within the cluster's capacity and their users' quotas. Free room is granted at once. Only when a service
+ * finds none are fair shares computed, and services above theirs must shrink.
+ */
+export class FairShares {
+  readonly #state: LeaderState
+  readonly #config: CapacityConfig
+  readonly #cluster: Budget
+  readonly #users = new Map<string, UserBudget>()
+  readonly #accounts = new Map<ManagedService, Account>()
+  #isRebalanceDue = false
+
+  constructor(state: LeaderState, config: CapacityConfig) {
+    this.#state = state
+    this.#config = config
+    this.#cluster = new Budget(config.capacity)
+  }
+
+  /**
+   * Reserves room, and sets `service.shortage`.
+   *
+   * @param isReplacing an expired instance needs a replacement; one may start beyond the share, or none ever could
+   * @returns how many of the wanted instances the service may have now
+   */
+  grant(service: ManagedService, wanted: number, isReplacing = false): number {
+    const account = this.#accounts.get(service) ?? this.#open(service)
+    const { size, quota, share } = account
+    account.wanted = wanted
+    this.#hold(account, Math.max(service.requested, countRunning(service)))
+    const inCluster = this.#cluster.roomFor(size)
+    const inQuota = quota.budget.roomFor(size)
+    const room = Math.min(inCluster, inQuota)
+    const isSurge =
+      isReplacing && share > 0 && service.healthyCount <= share && service.requested - service.pendingRemovals >= share
+    const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, service.requested + Math.max(0, room)))
+    this.#hold(account, Math.max(account.held, granted))
+    if (granted < wanted || room < 0) this.#rebalanceLater()
+    this.#report(service, granted < wanted ? describeShortage(account, granted, inQuota <= inCluster) : null)
+    return granted
+  }
+
+  forget(service: ManagedService): void {
+    const account = this.#accounts.get(service)
+    if (account === undefined) return
+    this.#hold(account, 0)
+    this.#accounts.delete(service)
+    account.quota.services -= 1
+    if (account.quota.services === 0) this.#users.delete(account.user)
+  }
+
+  #open(service: ManagedService): Account {
+    const { cpus, mem, 'run-as-user': user } = service.definition.effective
+    const quota = this.#users.get(user) ?? { budget: new Budget(quotaOf(user, this.#config)), services: 0 }
+    quota.services += 1
+    this.#users.set(user, quota)
+    const size = { cpus, memMb: mem }
+    const account = {
+      user,
+      size,
+      quota,
+      priority: 1,
+      wanted: 0,
+      held: 0,
+      isIdle: false,
+      share: Number.POSITIVE_INFINITY,
+    }
+    this.#accounts.set(service, account)
+    return account
+  }
+
+  #hold(account: Account, count: number): void {
+    this.#cluster.add(account.size, count - account.held)
+    account.quota.budget.add(account.size, count - account.held)
+    account.held = count
+  }
+
+  #report(service: ManagedService, shortage: string | null): void {
+    if (shortage === service.shortage) return
+    if (service.shortage === null)
+      this.#state.log.warn({ serviceId: service.id, reason: shortage }, 'a service gets fewer instances than it needs')
+    service.shortage = shortage
+    this.#state.touch(service)
+  }
+
+  #rebalanceLater(): void {
+    if (this.#isRebalanceDue) return
+    this.#isRebalanceDue = true
+    this.#state.later(REBALANCE_MS + REBALANCE_MS_PER_SERVICE * this.#accounts.size, () => this.#rebalance())
+  }
+
+  #rebalance(): void {
+    this.#isRebalanceDue = false
+    const idleBeforeMs = this.#state.clock.nowMs() - IDLE_AFTER_MS
+    for (const [service, account] of this.#accounts) {
+      account.isIdle =
+        service.usage().outstanding === 0 && service.lastModifiedMs < idleBeforeMs && !service.scaler.isTakingOver
+      if (service.deletion !== undefined) account.wanted = 0
+    }
+    const shares = shareCapacity([...this.#accounts.values()], this.#config)
+    for (const [service, account] of this.#accounts) {
+      const share = shares.get(account) ?? 0
+      account.share = share < account.wanted ? share : Number.POSITIVE_INFINITY
+      if (share !== service.requested - service.pendingRemovals) this.#state.touch(service)
+      if (service.shortage !== null) this.#rebalanceLater()
+    }
+  }
+}
+
+/** An instance takes room until it has ended. */
+function countRunning({ instances }: ManagedService): number {
+  let count = 0
+  for (const record of instances.values()) if (!isEnded(record) && record.hostContact !== 'given-up') count += 1
+  return count
+}
+
+function describeShortage({ user, wanted }: Account, granted: number, isQuota: boolean): string {
+  const cause = isQuota ? `The quota of ${user} is used up (scaling.quotas)` : 'The cluster is full (scaling.capacity)'
+  return `${cause}: the service gets ${granted} of ${wanted} instances.`
+}

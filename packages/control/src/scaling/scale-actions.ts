@@ -1,0 +1,109 @@
+import type { InstanceId } from '@waiter/base'
+import {
+  applyLimits,
+  chooseSurplus,
+  chooseVictims,
+  LINGERING_REQUEST_MS,
+  type ScaleDecision,
+  type ScaleSnapshot,
+  type VictimCandidate,
+} from '@waiter/scaling'
+import type { ManagedService } from '../services/managed-service.ts'
+import { victimCandidatesOf } from '../services/victim-candidates.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** After the scheduler failed a call, the service is looked at again after this. */
+export const RETRY_MS = 1_000
+
+/** Takes the step towards a decision that is allowed now. */
+export function carryOut(
+  state: LeaderState,
+  service: ManagedService,
+  decision: ScaleDecision,
+  { snapshot, expired }: { readonly snapshot: ScaleSnapshot; readonly expired: ReadonlySet<InstanceId> },
+): void {
+  const { settings, clock, startedAtMs } = state
+  const nowMs = clock.nowMs()
+  if (decision.amount < 0 && nowMs < startedAtMs + settings.settleMs) return
+  const { effective } = service.definition
+  const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
+  const action = applyLimits({
+    decision,
+    requested: snapshot.requested,
+    scheduled: snapshot.scheduled,
+    idle: candidates.filter(candidate => candidate.inUse === 0).length,
+    cpus: effective.cpus,
+    memMb: effective.mem,
+    limits: settings.limits,
+  })
+  if (action.kind === 'scale-up') scaleUp(state, service, action.to, action.reason)
+  else if (action.kind === 'lower-request') lowerRequest(state, service, action.to, action.reason)
+  else if (action.kind === 'kill') remove(state, service, candidates, action)
+}
+
+/** Takes instances back that were about to go, then starts new ones. */
+function scaleUp(state: LeaderState, service: ManagedService, to: number, reason: string): void {
+  const { scheduler, fence, log } = state
+  const wanted = to + service.pendingRemovals
+  let spared = 0
+  for (const [instanceId, removal] of service.removals) {
+    if (removal.isStopping || removal.isFinal || service.requested - service.pendingRemovals >= to) continue
+    service.endRemoval(instanceId)
+    spared += 1
+  }
+  log.info({ serviceId: service.id, to, spared, reason }, 'scaling up')
+  const target = Math.max(service.requested, wanted - spared)
+  if (target === service.requested) return
+  changeRequested(state, service, 'scale', async () => {
+    await scheduler.scale(service.id, target, fence)
+    service.requested = Math.max(service.requested, target)
+  })
+}
+
+/** What is requested and does not run is not needed any more. */
+function lowerRequest(state: LeaderState, service: ManagedService, to: number, reason: string): void {
+  const { scheduler, fence, log } = state
+  changeRequested(state, service, 'lower', async () => {
+    const isLowered = await scheduler.lower?.(service.id, to + service.pendingRemovals, fence)
+    if (isLowered) log.info({ serviceId: service.id, to, reason }, 'requesting fewer instances')
+  })
+}
+
+/** Takes instances away from the routers. They are stopped once every router has released them. */
+function remove(
+  { clock, log, settings }: LeaderState,
+  service: ManagedService,
+  instances: readonly VictimCandidate[],
+  { count, reason }: { readonly count: number; readonly reason: string },
+): void {
+  const nowMs = clock.nowMs()
+  const loadBalancing = service.definition.effective['load-balancing']
+  const input = { instances, count, loadBalancing, nowMs, lingeringRequestMs: LINGERING_REQUEST_MS }
+  const idle = chooseVictims(input)
+  const isPreempted = service.shortage !== null
+  const drains = idle.length === 0 && (isPreempted || service.scaler.policyName !== 'waiter')
+  const victims = drains ? chooseSurplus(input) : idle
+  if (victims.length === 0) return
+  log.info({ serviceId: service.id, victims, reason }, 'scaling down')
+  // If capacity is limited, others may need the room, so the drain time-out applies.
+  const patience = drains && settings.capacity === undefined ? { isPatient: true } : {}
+  for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, ...patience })
+}
+
+/** One change of the requested count at a time; the next decision waits for it. */
+export function changeRequested(
+  state: LeaderState,
+  service: ManagedService,
+  what: string,
+  work: () => Promise<void>,
+): void {
+  service.isScaling = true
+  const done = (): void => {
+    service.isScaling = false
+    state.touch(service)
+  }
+  work().then(done, error => {
+    state.log.error({ err: error, serviceId: service.id, what }, 'the scheduler failed a call; trying again')
+    state.clock.schedule(RETRY_MS, done)
+  })
+}

@@ -1,0 +1,38 @@
+import type { Clocks, Millis } from '@waiter/base'
+import { limitFailingStarts, type ScaleSpec, scaleSpecOf } from '@waiter/scaling'
+import type { ManagedService } from '../services/managed-service.ts'
+
+/**
+ * The current limits for scaling a service. A successor grows to the size that it needs (`floor`). A predecessor keeps its
+ * size for a while, in case the traffic returns. A withdrawn version keeps one instance for debugging.
+ */
+export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clocks): ScaleSpec {
+  const isStale = service.staleness !== undefined
+  const described = scaleSpecOf(service.definition.effective, { isStale })
+  if (isStale && service.isWithdrawn) return { ...described, minInstances: 1, maxInstances: 1 }
+  const figures = { healthy: service.healthyCount, outstanding: service.usage().outstanding }
+  const spec = service.hasFailingStarts ? limitFailingStarts(described, figures) : described
+  const least = mayBeZero(service, clocks) ? 0 : Math.max(1, spec.minInstances)
+  const held = clocks.nowMs() < service.hold.untilMs ? service.hold.size : 0
+  // A draining host waits for all replacements, so they start at once.
+  const rate = service.isAnyEvacuating ? { expiredInstanceRestartRate: 1 } : {}
+  return { ...spec, ...rate, minInstances: Math.min(spec.maxInstances, Math.max(least, floor, held)) }
+}
+
+/** When time alone changes these limits. */
+export function nextBoundsChangeMs({ scaler, hold }: ManagedService, nowMs: Millis, wallMs: Millis): Millis {
+  const ahead = (atMs: Millis): Millis => (atMs > nowMs ? atMs : Number.POSITIVE_INFINITY)
+  const rolloutEndMs = nowMs + scaler.choice.keepsOneUntilMs - wallMs
+  return Math.min(ahead(hold.untilMs), ahead(scaler.expectsRequestUntilMs), ahead(rolloutEndMs))
+}
+
+function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
+  const { scaler } = service
+  if (scaler.isChosen && !scaler.choice.scalesToZero) return false
+  if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
+  // The reasons below keep an instance, but start none.
+  if (service.requested <= service.pendingRemovals) return true
+  // A start goes on if its client gives up. Otherwise a slow or failing service would never become healthy.
+  if (!scaler.isChosen || service.healthyCount === 0) return false
+  return service.staleness === undefined && clocks.wallMs() >= scaler.choice.keepsOneUntilMs
+}

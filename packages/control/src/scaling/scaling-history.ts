@@ -1,0 +1,119 @@
+import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
+import type { KeyValueStore } from '@waiter/store'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { Restored } from '../services/service-scaler.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** Service id → `HistoryRecord`. Leaders of release 0.1.0 ignore these keys. */
+const PREFIX = 'scaling-history/'
+export const HISTORIES_MAX = 10_000
+/** A history changes slowly, so a new leader can do without its last minute. */
+const SAVE_AFTER_MS = 60_000
+/** Each write goes through Raft, and writes of tokens must not wait behind many. */
+const WRITE_PAUSE_MS = 50
+const RETRY_MS = 5_000
+
+interface HistoryRecord {
+  readonly learned: readonly number[]
+  /** By the wall clock. */
+  readonly 'used-at': Millis
+}
+
+/** Keeps what policies have learned in the store, for the next leader and for services that come back. */
+export class ScalingHistory {
+  readonly #state: LeaderState
+  readonly #store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
+  /** In the order of their writes. */
+  readonly #stored = new Map<ServiceId, { readonly value: string; readonly version: number }>()
+  /** When each is due, the earliest first. */
+  readonly #unsaved = new Map<ManagedService, Millis>()
+  /** Nothing is written before the store has been read, or during another write. */
+  #isBusy = true
+
+  constructor(state: LeaderState) {
+    this.#state = state
+    this.#store = state.options.ownStore ?? state.options.store
+  }
+
+  /** Reads all histories. Scaling does not wait for this. */
+  async load(): Promise<void> {
+    const { services, clock, log } = this.#state
+    try {
+      const entries = await Array.fromAsync(this.#store.list(PREFIX))
+      for (const entry of entries.sort((a, b) => a.version - b.version))
+        this.#stored.set(entry.key.slice(PREFIX.length), entry)
+    } catch (error) {
+      log.warn({ err: error }, 'could not read the scaling history; trying again')
+      this.#state.later(RETRY_MS, () => void this.load())
+      return
+    }
+    for (const service of services.values()) {
+      if (!this.#stored.has(service.id) || service.scaler.learned() === undefined) continue
+      service.scaler.restart(this.find(service), clock.nowMs())
+      this.#state.touch(service)
+    }
+    this.#saveNext()
+  }
+
+  find(service: ManagedService): Restored {
+    const record = parseRecord(this.#stored.get(service.id)?.value)
+    if (record === undefined) return undefined
+    // A running instance may have served requests since the last write.
+    const idleMs = service.healthyCount > 0 ? 0 : this.#state.clock.wallMs() - record['used-at']
+    return { learned: record.learned, idleSeconds: Math.max(0, idleMs) / 1_000 }
+  }
+
+  /** The service had traffic, so its policy has learned something. */
+  noteChange(service: ManagedService, nowMs: Millis): void {
+    if (this.#unsaved.has(service) || this.#unsaved.size >= HISTORIES_MAX) return
+    this.#unsaved.set(service, nowMs + SAVE_AFTER_MS)
+    if (!this.#isBusy) this.#saveNext()
+  }
+
+  #saveNext(): void {
+    const [next] = this.#unsaved
+    this.#isBusy = next !== undefined
+    if (next === undefined) return
+    const [service, dueMs] = next
+    const { clock, log } = this.#state
+    this.#state.later(Math.max(WRITE_PAUSE_MS, dueMs - clock.nowMs()), () => {
+      this.#unsaved.delete(service)
+      this.#save(service).then(
+        () => this.#saveNext(),
+        error => {
+          log.warn({ err: error, serviceId: service.id }, 'could not save the scaling history')
+          this.#state.later(RETRY_MS, () => this.#saveNext())
+        },
+      )
+    })
+  }
+
+  async #save({ id, scaler, lastModifiedMs }: ManagedService): Promise<void> {
+    const learned = scaler.learned()?.map(value => Number(value.toPrecision(4)))
+    if (learned === undefined) return
+    const [oldest] = this.#stored.keys()
+    if (oldest !== undefined && this.#stored.size >= HISTORIES_MAX && !this.#stored.has(id))
+      await this.#write(oldest, undefined)
+    const record: HistoryRecord = { learned, 'used-at': wallTimeOf(lastModifiedMs, this.#state.clock) }
+    await this.#write(id, JSON.stringify(record))
+  }
+
+  /** A conflict loses this write. The next one knows the right version. */
+  async #write(id: ServiceId, value: string | undefined): Promise<void> {
+    const outcome = await this.#store.compareAndSet(PREFIX + id, this.#stored.get(id)?.version ?? 0, value)
+    const entry = outcome.kind === 'written' ? { value, version: outcome.version } : outcome.current
+    this.#stored.delete(id)
+    if (entry?.value !== undefined) this.#stored.set(id, { value: entry.value, version: entry.version })
+  }
+}
+
+/** A damaged record counts as none. The policy checks the numbers. */
+function parseRecord(text: string | undefined): HistoryRecord | undefined {
+  if (text === undefined) return undefined
+  try {
+    const record = JSON.parse(text) as HistoryRecord
+    return Array.isArray(record.learned) ? record : undefined
+  } catch {
+    return undefined
+  }
+}

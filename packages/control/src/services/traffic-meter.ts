@@ -1,0 +1,66 @@
+import type { Millis } from '@waiter/base'
+import type { Traffic } from '@waiter/scaling'
+import type { ServiceLoadRow } from '../agent/leader-link.ts'
+
+/** A report normally arrives within this time. Only that much of an overestimate is deducted from later traffic. */
+const REPORT_DELAY_MS = 100
+/** A router's first report counts its latest request if that is no older than this. */
+const RECENT_MS = 1_000
+
+export interface MeteredTraffic extends Traffic {
+  /** The part of `requestSeconds` that requests spent on instances. */
+  readonly busySeconds: number
+}
+
+/** Sums over all routers. */
+interface Load {
+  readonly outstanding: number
+  readonly waiting: number
+}
+
+/**
+ * Turns the routers' running totals into the traffic between two decisions. Between reports it assumes that the load is
+ * constant, and the next report corrects that. So a lost report loses nothing.
+ */
+export class TrafficMeter {
+  #atMs: Millis = 0
+  #outstandingMs = 0
+  #waitingMs = 0
+  #arrivals = 0
+  #outstandingBefore = 0
+
+  /** Counts the time up to now. Call it before the load changes. */
+  advance({ outstanding, waiting }: Load, nowMs: Millis): void {
+    this.#outstandingMs += outstanding * (nowMs - this.#atMs)
+    this.#waitingMs += waiting * (nowMs - this.#atMs)
+    this.#atMs = nowMs
+  }
+
+  /** The totals of a first report are only a baseline, because they may include days under other leaders. */
+  addFirst(row: ServiceLoadRow, wallMs: Millis): void {
+    this.#arrivals += Math.max(row.outstanding, Math.abs(wallMs - row.lastRequestMs) < RECENT_MS ? 1 : 0)
+  }
+
+  add(before: ServiceLoadRow, row: ServiceLoadRow, elapsedMs: number): void {
+    // The totals start again if the router has forgotten the service in between.
+    this.#arrivals += row.total < before.total ? row.total : row.total - before.total
+    const countedMs = (row.outstandingMs ?? 0) - (before.outstandingMs ?? 0)
+    if (countedMs > 0) this.#outstandingMs += countedMs - before.outstanding * elapsedMs
+  }
+
+  /** The traffic since the last call. */
+  take(load: Load, nowMs: Millis): MeteredTraffic {
+    this.advance(load, nowMs)
+    const traffic = {
+      requestSeconds: Math.max(0, this.#outstandingMs) / 1_000,
+      busySeconds: Math.max(0, this.#outstandingMs - this.#waitingMs) / 1_000,
+      arrivals: this.#arrivals,
+      answers: Math.max(0, this.#outstandingBefore + this.#arrivals - load.outstanding),
+    }
+    this.#outstandingMs = Math.max(Math.min(0, this.#outstandingMs), -REPORT_DELAY_MS * this.#outstandingBefore)
+    this.#waitingMs = 0
+    this.#arrivals = 0
+    this.#outstandingBefore = load.outstanding
+    return traffic
+  }
+}

@@ -1,0 +1,212 @@
+import type { LeaderSettings } from '@waiter/control'
+import { LOAD_BALANCING, type ServiceDefinition, type TokenRecord, tokenEtag } from '@waiter/services'
+import t, { type Test } from 'tap'
+import { LeaderWorld, service } from './support/leader-world.ts'
+import { type ModelRouter, TOKEN_RECORD } from './support/model-router.ts'
+
+const MINUTE = 60_000
+const NEW_TOKEN: TokenRecord = { ...TOKEN_RECORD, deleted: false }
+const app = service('app')
+
+/** One router, whose requests come through the token `app`. */
+class World extends LeaderWorld {
+  front!: ModelRouter
+
+  count({ id }: ServiceDefinition = app): number {
+    return this.scheduler.running(id).length
+  }
+
+  async send(count: number, definition = app): Promise<void> {
+    for (let sent = 0; sent < count; sent++) this.front.request(definition)
+    await this.quiesce()
+  }
+
+  /** Ends one request on each instance. */
+  async answer({ id }: ServiceDefinition = app): Promise<void> {
+    for (const { instanceId } of this.scheduler.running(id)) this.front.finish(id, instanceId)
+    await this.quiesce()
+  }
+
+  async serve(definition = app): Promise<void> {
+    await this.send(1, definition)
+    await this.pass(200)
+    await this.answer(definition)
+  }
+
+  async changeLeader(): Promise<void> {
+    await this.stop()
+    await this.start()
+    this.front.attachTo(this.leader)
+    await this.quiesce()
+  }
+}
+
+async function begin(t: Test, settings: Partial<LeaderSettings> = {}, token = NEW_TOKEN): Promise<World> {
+  const w = new World()
+  const record = { ...token, 'last-update-time': w.clock.wallMs() }
+  await w.store.compareAndSet('tokens/app', 0, JSON.stringify(record))
+  await w.start(settings)
+  t.teardown(() => w.stop())
+  w.front = w.router('r')
+  w.front.sourceTokens = [{ token: 'app', version: tokenEtag(record) }]
+  await w.pass(5_000, 5_000)
+  return w
+}
+
+t.test('a new token scales to zero, stays there under a new leader, and starts again without delay', async t => {
+  const w = await begin(t)
+  await w.serve()
+  await w.pass(MINUTE)
+  t.match(w.view(app.id), { scaling: { policy: 'adaptive' }, summary: { status: 'Inactive' } })
+  await w.changeLeader()
+  await w.pass(MINUTE)
+  t.equal(w.scheduler.count('scale'), 0)
+  await w.send(1)
+  t.equal(w.front.waiting, 0, 'no time has passed')
+  await w.answer()
+  await w.pass(31 * MINUTE)
+  t.equal(w.view(app.id), undefined, 'the idle time-out deletes it')
+})
+
+t.test('an old token keeps its instance', async t => {
+  const w = await begin(t, {}, TOKEN_RECORD)
+  await w.serve()
+  await w.pass(29 * MINUTE)
+  t.match(w.view(app.id), { scaling: { policy: 'waiter' }, summary: { healthy: 1 } })
+})
+
+t.test('the parameters of a policy reach it', async t => {
+  const w = await begin(t)
+  const services = [
+    app,
+    service('minimum', { 'min-instances': 2 }),
+    service('wear', { wear: 1_000 }),
+    service('kpa', { 'scaling-policy': 'kpa' }),
+    service('window', { 'scaling-policy': 'kpa', 'kpa-window-secs': 600 }),
+  ]
+  for (const one of services) await w.serve(one)
+  await w.pass(3 * MINUTE)
+  t.same(
+    services.map(one => w.count(one)),
+    [0, 2, 1, 0, 1],
+  )
+})
+
+t.test('a new version keeps an instance while requests could fall back to the old one', async t => {
+  const w = await begin(t, {}, { ...NEW_TOKEN, previous: NEW_TOKEN })
+  await w.serve()
+  await w.pass(4 * MINUTE)
+  t.equal(w.count(), 1)
+  await w.pass(2 * MINUTE)
+  t.equal(w.count(), 0)
+})
+
+t.test('an announced request starts an instance, and a slow start is not given up', async t => {
+  const w = await begin(t)
+  await w.serve()
+  await w.pass(MINUTE)
+  w.scheduler.isHealthyAtOnce = false
+  w.leader.need(app, w.front.sourceTokens)
+  await w.pass(3 * MINUTE)
+  const [starting] = w.scheduler.running(app.id)
+  t.match(starting, { state: 'starting' })
+  w.scheduler.setState(starting!.instanceId, 'healthy')
+  await w.serve()
+  t.equal(w.leader.readDemand('app', 60).startSeconds, 180)
+})
+
+t.test('the next leader knows the pauses, and starts an instance before an hourly request', async t => {
+  const w = await begin(t)
+  const hourly = service('hourly', { price: 1_000 })
+  w.scheduler.isHealthyAtOnce = false
+  const warmUp = (): void => {
+    for (const { instanceId, state } of w.scheduler.running(hourly.id))
+      if (state === 'starting') w.scheduler.setState(instanceId, 'healthy')
+  }
+  // Each start takes two seconds.
+  w.scheduler.machine.subscribe(event => {
+    if (event.kind === 'instance' && event.instance.state === 'starting') w.clock.schedule(2_000, warmUp)
+  })
+  for (let hour = 0; hour < 12; hour++) {
+    await w.pass(60 * MINUTE, 5 * MINUTE)
+    await w.send(1, hourly)
+    await w.pass(3_000, 1_000)
+    await w.answer(hourly)
+  }
+  await w.pass(35 * MINUTE)
+  await w.changeLeader()
+  await w.pass(MINUTE)
+  t.equal(w.count(hourly), 0)
+  await w.pass(24 * MINUTE)
+  t.equal(w.count(hourly), 1)
+})
+
+for (const balancing of LOAD_BALANCING)
+  t.test(`V7 with ${balancing}, busy surplus instances are drained, and no request is cut`, async t => {
+    const w = await begin(t, { drainTimeoutMs: 1_000 })
+    const spread = service('spread', { 'concurrency-level': 4, 'load-balancing': balancing })
+    await w.send(12, spread)
+    await w.pass(10_000, 1_000)
+    for (let round = 0; round < 3; round++) await w.answer(spread)
+    await w.pass(MINUTE, 5_000)
+    t.same([w.count(spread), w.front.services.get(spread.id)?.leases.size], [3, 1])
+    await w.answer(spread)
+    t.equal(w.count(spread), 1)
+  })
+
+const cpus = (count: number) => ({ cpus: count, memMb: Number.POSITIVE_INFINITY, weight: 1 })
+
+for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
+  t.test(`with ${policy}, a flood gives room to another service, and gets it back`, async t => {
+    const w = await begin(t, { capacity: { capacity: cpus(4), quotas: new Map() } })
+    const flood = service('flood', { cpus: 1, 'scaling-policy': policy })
+    const other = service('other', { cpus: 1, 'scaling-policy': policy })
+    await w.send(100, flood)
+    await w.pass(10_000)
+    t.equal(w.count(flood), 4)
+    t.match(w.front.startTroubles.get(flood.id), /^The cluster is full .* gets 4 of \d+ instances/)
+    await w.send(1, other)
+    await w.pass(1_000)
+    t.same([w.count(flood), w.count(other)], [4, 0], 'running requests finish first')
+    await w.answer(flood)
+    await w.pass(500)
+    t.same([w.count(flood), w.count(other)], [3, 1])
+    await w.answer(other)
+    await w.pass(15_000)
+    t.same([w.count(flood), w.count(other)], [4, 0])
+  })
+
+t.test('a quota limits one user, and expired instances are still replaced', async t => {
+  const w = await begin(t, { capacity: { capacity: cpus(100), quotas: new Map([['bob', cpus(2)]]) } })
+  const bobs = service('bobs', { cpus: 1, 'run-as-user': 'bob' })
+  await w.send(20, bobs)
+  await w.send(5)
+  await w.pass(20_000)
+  t.same([w.count(bobs), w.count()], [2, 5])
+  t.match(w.view(bobs.id)?.scaling.reason, /^The quota of bob is used up/)
+  const { instanceId } = w.scheduler.running(bobs.id)[0]!
+  w.leader.signal({ serviceId: bobs.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+  await w.pass(3_000)
+  await w.answer(bobs)
+  await w.pass(3_000)
+  t.same(
+    w.scheduler.running(bobs.id).map(one => one.instanceId === instanceId),
+    [false, false],
+  )
+})
+
+t.test('recorded demand outlives its service for a day', async t => {
+  const w = await begin(t)
+  await w.serve()
+  await w.pass(2_000)
+  const sentMs = w.clock.wallMs()
+  await w.send(1)
+  await w.pass(5_000)
+  await w.answer()
+  await w.pass(60 * MINUTE)
+  const { intervals } = w.leader.readDemand('app', 86_400)
+  t.same(intervals.slice(1), [[sentMs - (sentMs % 1_000), 1, 5_000]])
+  t.same(w.leader.readDemand('app', 60).intervals, [])
+  await w.pass(24 * 60 * MINUTE)
+  t.same(w.leader.readDemand('app', 1e9).intervals, [])
+})

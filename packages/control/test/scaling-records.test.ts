@@ -1,0 +1,59 @@
+import t from 'tap'
+import { DemandSeries } from '../src/scaling/demand-series.ts'
+import { DecisionLog, decisionOf, LoggedDecision } from '../src/services/decision-log.ts'
+import { ServiceLoads } from '../src/services/service-loads.ts'
+
+type Report = readonly [atMs: number, outstanding: number, total: number, outstandingMs: number]
+
+/** The traffic of the first five seconds. */
+function meter(reports: readonly Report[]): unknown {
+  const loads = new ServiceLoads()
+  const rest = {
+    serviceId: 's',
+    waiting: 0,
+    lastRequestMs: 0,
+    instances: [],
+    finished: 0,
+    failed: 0,
+    latencyCounts: [],
+  }
+  for (const [atMs, outstanding, total, outstandingMs] of reports)
+    loads.set('r', { ...rest, outstanding, total, outstandingMs }, { nowMs: () => atMs, wallMs: () => 1e12 })
+  return loads.takeTraffic(5_000)
+}
+
+t.test('running totals become traffic', async t => {
+  const reports: Report[] = [
+    [0, 1, 900, 70_000],
+    [1_000, 3, 902, 71_000],
+    [3_000, 1, 902, 77_000],
+  ]
+  const expected = { requestSeconds: 9, busySeconds: 9, arrivals: 3, answers: 2 }
+  t.same(meter(reports), expected, 'what came before the first report does not count')
+  t.same(meter(reports.toSpliced(1, 1)), expected, 'a lost report loses nothing')
+  t.same(meter(reports.map(([atMs, outstanding, total]) => [atMs, outstanding, total, 0])), expected, 'an old router')
+  t.match(meter([...reports, [4_000, 1, 1, 5]]), { requestSeconds: 9, arrivals: 4 }, 'totals that start again')
+})
+
+t.test('the last hundred changes are kept, each once', async t => {
+  const log = new DecisionLog()
+  for (let to = 1; to <= 150; to++)
+    for (const from of [to - 1, to - 1, to]) log.add(new LoggedDecision(decisionOf(from, to, `to ${to}`), 'kpa', to))
+  t.same(
+    log.list().map(({ reason }) => reason),
+    Array.from({ length: 100 }, (_, at) => `to ${51 + at}`),
+  )
+  t.match(log.last, { from: 150, to: 150 })
+})
+
+t.test('a full series of demand becomes coarser and keeps its sums', async t => {
+  const series = new DemandSeries()
+  const traffic = { arrivals: 2, answers: 2, requestSeconds: 1, busySeconds: 1 }
+  for (let second = 0; second < 12; second++) series.add(traffic, { outstanding: 0, waiting: 0 }, second * 1_000)
+  series.trim(4_000, 3)
+  t.equal(series.intervalMs, 4_000)
+  t.same(series.read(0), [
+    [4_000, 8, 4_000],
+    [8_000, 8, 4_000],
+  ])
+})
