@@ -1,5 +1,5 @@
 /**
- * `npm run bench:leader [-- --json] [--services 10000] [--routers 100] [--active 500] [--churn 0.1] [--seconds 20] [--settle 30]`:
+ * `npm run bench:leader [-- --json] [--policy adaptive] [--services 10000] [--routers 100] [--active 500] [--churn 0.1] [--seconds 20] [--settle 30]`:
  * one leader in a process of its own, with many services, and many routers that report every 250 ms over real gRPC streams.
  * Method: README.md. The last line of `--json` is the result.
  */
@@ -13,6 +13,7 @@ import { createPrng } from '@waiter/base'
 import { createNodeAuth } from '@waiter/control'
 import { createExampleDefinition } from '../../packages/schedulers/src/example-definition.ts'
 import { controlEngineFlags } from '../../packages/server/src/process/control-engine-flags.ts'
+import { policyOf } from '../load/policy-option.ts'
 import type { LeaderFigures } from './leader-process.ts'
 import { SimulatedRouter } from './simulated-router.ts'
 
@@ -29,6 +30,7 @@ const SEED = 1
 const { values } = parseArgs({
   options: {
     json: { type: 'boolean' },
+    policy: { type: 'string', default: 'adaptive' },
     services: { type: 'string', default: '10000' },
     routers: { type: 'string', default: '100' },
     active: { type: 'string', default: '500' },
@@ -50,6 +52,7 @@ const routerCount = count('routers', 500)
 const active = Math.min(services, count('active', 100_000))
 const seconds = count('seconds', 600)
 const settleSeconds = count('settle', 600)
+const policy = policyOf(values.policy)
 const churn = Number(values.churn)
 const say = (line: string): void => console.error(line)
 
@@ -68,6 +71,7 @@ const definitions = Array.from({ length: services }, (_, index) =>
   createExampleDefinition(`service-${String(index).padStart(5, '0')}`, `exec serve ${index}`, {
     'idle-timeout-mins': 300,
     'scale-up-factor': 0.9,
+    'scaling-policy': policy,
   }),
 )
 let pushes = createHistogram()
@@ -162,6 +166,7 @@ for (const stop of timers) stop()
 
 const elapsedMs = after.atMs - before.atMs
 const result = {
+  policy,
   services,
   routers: routerCount,
   active,

@@ -1,11 +1,12 @@
 /**
- * `npm run bench:step [-- --json] [--steps 40] [--clients 50] [--nodes 3]`: how soon the leader answers a burst. A service
+ * `npm run bench:step [-- --json] [--policy adaptive] [--steps 40] [--clients 50] [--nodes 3]`: how soon the leader answers a burst. A service
  * with one client gets fifty at once; measured is the time from the first of them to the first command to the scheduler.
  * Method: README.md. The last line of `--json` is the result.
  */
 import { parseArgs } from 'node:util'
 import { startWaiter } from '../../packages/testkit/src/index.ts'
 import { percentileOf } from '../load/percentile.ts'
+import { policyOf } from '../load/policy-option.ts'
 import { runStep } from './step.ts'
 
 const COMMAND_MS_MAX = 250
@@ -15,6 +16,7 @@ const CLIENTS_MAX = 200
 const { values } = parseArgs({
   options: {
     json: { type: 'boolean' },
+    policy: { type: 'string', default: 'adaptive' },
     steps: { type: 'string', default: '40' },
     clients: { type: 'string', default: '50' },
     nodes: { type: 'string', default: '3' },
@@ -23,7 +25,9 @@ const { values } = parseArgs({
 const steps = Math.min(STEPS_MAX, Number(values.steps))
 const clients = Math.min(CLIENTS_MAX, Number(values.clients))
 
-const waiter = await startWaiter({ args: ['--nodes', values.nodes] })
+const policy = policyOf(values.policy)
+const config = { 'service-description-defaults': { 'scaling-policy': policy } }
+const waiter = await startWaiter({ args: ['--nodes', values.nodes], config })
 try {
   const commandMs: number[] = []
   const slotMs: number[] = []
@@ -34,6 +38,7 @@ try {
     slotMs.push(step.secondInstanceMs)
   }
   const result = {
+    policy,
     nodes: Number(values.nodes),
     steps,
     clients,
