@@ -82,6 +82,7 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   price: [1, 10_000],
   wear: [0, 10_000],
   'scaling-policy': ['adaptive', 'kpa', 'waiter'],
+  'scaling-priority': [1, 100],
 }
 
 const invalid: Readonly<Record<string, readonly unknown[]>> = {
@@ -168,6 +169,7 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   price: [0, 10001],
   wear: [-1, 10001],
   'scaling-policy': ['cpu'],
+  'scaling-priority': [0, 1.5, 101],
 }
 
 const INTERVALS: Readonly<Record<string, readonly [from: number, to: number]>> = {
@@ -191,6 +193,7 @@ const INTERVALS: Readonly<Record<string, readonly [from: number, to: number]>> =
   'kpa-scale-down-delay-secs': [0, 3600],
   'kpa-scale-to-zero-retention-secs': [0, 3600],
   'kpa-window-secs': [6, 3600],
+  'scaling-priority': [1, 100],
 }
 const CHOICES: Readonly<Record<string, string>> = {
   'backend-proto': 'http, https, h2, h2c.',
@@ -316,7 +319,8 @@ t.test('O1 these parameters may be overridden, and no others', async t => {
       ...Object.keys(valid).filter(name => name.startsWith('kpa-')),
       ...['liveness-check-interval-secs', 'liveness-check-max-consecutive-failures', 'load-balancing'],
       ...['max-instances', 'max-queue-length', 'min-instances', 'price', 'restart-backoff-factor', 'scale-down-factor'],
-      ...['scale-factor', 'scale-up-factor', 'scaling-policy', 'termination-grace-period-secs', 'wear'],
+      ...['scale-factor', 'scale-up-factor', 'scaling-policy', 'scaling-priority'],
+      ...['termination-grace-period-secs', 'wear'],
     ],
   )
 })

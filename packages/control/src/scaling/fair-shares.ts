@@ -114,6 +114,7 @@ export class FairShares {
     this.#isRebalanceDue = false
     const idleBeforeMs = this.#state.clock.nowMs() - IDLE_AFTER_MS
     for (const [service, account] of this.#accounts) {
+      account.priority = service.definition.effective['scaling-priority'] ?? 1
       account.isIdle =
         service.usage().outstanding === 0 && service.lastModifiedMs < idleBeforeMs && !service.scaler.isTakingOver
       if (service.deletion !== undefined) account.wanted = 0

@@ -97,6 +97,7 @@ export interface OptionalParameters extends PodParameters, KpaParameters {
   readonly price: number
   readonly profile: string
   readonly 'scaling-policy': ScalingPolicyName
+  readonly 'scaling-priority': number
   readonly scheduler: string
   readonly wear: number
 }
@@ -378,6 +379,11 @@ const DECLARATIONS: Declarations = {
     ...OVERRIDABLE,
     check: oneOf(SCALING_POLICIES),
     about: '`adaptive`, `kpa` or `waiter`. The [default](scale-to-zero.md#the-default-policy) depends on the token.',
+  },
+  'scaling-priority': {
+    ...OVERRIDABLE,
+    check: integerBetween(1, 100),
+    about: 'Its weight among the services of its user in a [full cluster](capacity.md). Default: 1.',
   },
   scheduler: {
     ...TEXT,
