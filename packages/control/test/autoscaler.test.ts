@@ -68,6 +68,20 @@ t.test('a new token scales to zero, stays there under a new leader, and starts a
   t.equal(w.view(app.id), undefined, 'the idle time-out deletes it')
 })
 
+t.test('a new leader without history starts no idle service', async t => {
+  const w = await begin(t)
+  const kpa = service('kpa', { 'scaling-policy': 'kpa' })
+  await w.serve(kpa)
+  await w.pass(2 * MINUTE)
+  await w.serve()
+  await w.pass(30_000)
+  await w.changeLeader()
+  await w.pass(5_000)
+  t.same([w.count(), w.count(kpa)], [0, 0])
+  for (const one of [app, kpa]) await w.send(1, one)
+  t.equal(w.front.waiting, 0)
+})
+
 t.test('an old token keeps its instance', async t => {
   const w = await begin(t, {}, TOKEN_RECORD)
   await w.serve()
@@ -175,6 +189,20 @@ for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
     await w.pass(15_000)
     t.same([w.count(flood), w.count(other)], [4, 0])
   })
+
+t.test('priorities divide the share of a user', async t => {
+  const w = await begin(t, { capacity: { capacity: cpus(8), quotas: new Map() } })
+  const services = [service('low', { cpus: 1 }), service('high', { cpus: 1, 'scaling-priority': 3 })]
+  for (const one of services) await w.send(100, one)
+  for (let second = 0; second < 8; second++) {
+    await w.pass(1_000)
+    for (const one of services) await w.answer(one)
+  }
+  t.same(
+    services.map(one => w.count(one)),
+    [2, 6],
+  )
+})
 
 t.test('a quota limits one user, and expired instances are still replaced', async t => {
   const w = await begin(t, { capacity: { capacity: cpus(100), quotas: new Map([['bob', cpus(2)]]) } })

@@ -70,7 +70,6 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
     const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
-    void this.autoscaler.history.load()
     // A running service may still have overrides that were dropped while there was no leader.
     void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
@@ -191,8 +190,9 @@ export class ServiceLifecycle implements ServiceCommands {
       return
     const overrides = this.#overrides.find(service.id)?.overrides
     const config = this.#state.options.services
+    const before = scaler.choice
     scaler.choose(chooseScaling({ definition, overrides, tokens: tokens ?? [], config }), this.#state.clock.nowMs())
-    this.#state.touch(service)
+    if (scaler.choice !== before || service.requested === 0) this.#state.touch(service)
   }
 
   /** Routers that are missing may use it from before. */

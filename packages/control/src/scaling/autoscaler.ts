@@ -16,7 +16,7 @@ const EXPECT_REQUEST_MS = 30_000
 /** Gives each service's policy its inputs, limits the answer to the service's fair share, and has it carried out. */
 export class Autoscaler {
   readonly demand: DemandRecorder
-  readonly history: ScalingHistory
+  readonly #history: ScalingHistory
   readonly #state: LeaderState
   readonly #shares: FairShares | undefined
 
@@ -24,7 +24,7 @@ export class Autoscaler {
     const { capacity } = state.settings
     this.#state = state
     this.demand = new DemandRecorder(state.clock)
-    this.history = new ScalingHistory(state)
+    this.#history = new ScalingHistory(state)
     this.#shares = capacity && new FairShares(state, capacity)
   }
 
@@ -76,7 +76,11 @@ export class Autoscaler {
     const snapshot = service.snapshot(expired)
     // Before the bounds themselves, so that no change falls between the two.
     const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
-    const wish = scaler.decide(scaleSpecFor(service, floor, clock), snapshot, traffic, nowMs)
+    const spec = scaleSpecFor(service, floor, clock)
+    // After a change of leader, a policy without history would take a service at zero for a new one, and start it.
+    if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.shortage === null)
+      return Number.POSITIVE_INFINITY
+    const wish = scaler.decide(spec, snapshot, traffic, nowMs)
     const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
     const decision = this.#withinShare(service, isColdStart ? COLD_START : wish, expired.size > 0)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
@@ -100,7 +104,7 @@ export class Autoscaler {
 
   #prepareMemory(service: ManagedService, floor: number, nowMs: Millis): void {
     const { scaler } = service
-    if (scaler.isBlank) scaler.restart(this.history.find(service), nowMs)
+    if (scaler.isBlank) scaler.restart(this.#history.find(service), nowMs)
     // The policy has seen no load yet. It would stop the instances just when the traffic moves to them.
     else if (scaler.isTakingOver && floor === 0)
       scaler.restart({ learned: scaler.learned() ?? [], idleSeconds: 0 }, nowMs)
@@ -112,7 +116,7 @@ export class Autoscaler {
     if (loads.outstanding > 0 || traffic.answers > 0) {
       scaler.expectsRequestUntilMs = 0
       this.demand.record(service, traffic, nowMs)
-      if (scaler.policyName === 'adaptive') this.history.noteChange(service, nowMs)
+      if (scaler.policyName === 'adaptive') this.#history.noteChange(service, nowMs)
     }
     // Routers do not see the requests of a bypass service.
     return isBypassService(definition.effective) ? undefined : traffic

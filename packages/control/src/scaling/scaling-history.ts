@@ -29,14 +29,15 @@ export class ScalingHistory {
   readonly #unsaved = new Map<ManagedService, Millis>()
   /** Nothing is written before the store has been read, or during another write. */
   #isBusy = true
+  #loading: Promise<void> | undefined
 
   constructor(state: LeaderState) {
     this.#state = state
     this.#store = state.options.ownStore ?? state.options.store
   }
 
-  /** Reads all histories. Scaling does not wait for this. */
-  async load(): Promise<void> {
+  /** Reads all histories when the first is needed. Scaling does not wait for this. */
+  async #load(): Promise<void> {
     const { services, clock, log } = this.#state
     try {
       const entries = await Array.fromAsync(this.#store.list(PREFIX))
@@ -44,11 +45,11 @@ export class ScalingHistory {
         this.#stored.set(entry.key.slice(PREFIX.length), entry)
     } catch (error) {
       log.warn({ err: error }, 'could not read the scaling history; trying again')
-      this.#state.later(RETRY_MS, () => void this.load())
+      this.#state.later(RETRY_MS, () => void this.#load())
       return
     }
     for (const service of services.values()) {
-      if (!this.#stored.has(service.id) || service.scaler.learned() === undefined) continue
+      if (!this.#stored.has(service.id) || service.scaler.policyName !== 'adaptive') continue
       service.scaler.restart(this.find(service), clock.nowMs())
       this.#state.touch(service)
     }
@@ -56,6 +57,8 @@ export class ScalingHistory {
   }
 
   find(service: ManagedService): Restored {
+    if (service.scaler.policyName !== 'adaptive') return undefined
+    this.#loading ??= this.#load()
     const record = parseRecord(this.#stored.get(service.id)?.value)
     if (record === undefined) return undefined
     // A running instance may have served requests since the last write.
