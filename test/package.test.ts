@@ -31,6 +31,7 @@ writeJson(join(home, 'hello.json'), {
   cpus: 0.1,
   mem: 128,
   version: '1',
+  'min-instances': 1,
   cmd: 'echo hello starts; echo hello > index.html; exec python3 -m http.server --bind 127.0.0.1 $PORT',
 })
 const searchPath = (process.env.PATH ?? '')

@@ -45,7 +45,11 @@ interface Pair {
 
 /** A service with one slot: the router that has it lends it to the other one. */
 async function expectBorrowing(t: Test, { lender, borrower }: Pair, token: string, leads: string): Promise<void> {
-  await postToken(lender, token, helloService(token, { 'concurrency-level': 1, 'max-instances': 1 }))
+  await postToken(
+    lender,
+    token,
+    helloService(token, { 'concurrency-level': 1, 'min-instances': 1, 'max-instances': 1 }),
+  )
   const countLent = async (): Promise<number> => (await lender.api('/state/work-stealing')).state.totals.lent
   const before = await countLent()
   t.equal(await statusOf(lender, token), 200)

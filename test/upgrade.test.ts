@@ -24,7 +24,12 @@ t.test(`a data directory of ${RELEASED}`, async t => {
   const data = unpackData()
   t.teardown(() => data.remove())
   const { dataDirectory, answers, snapshot } = data
-  const waiter = await startWaiter({ dataDirectory, args: ['--nodes', '3'], config: RECORDED_CONFIG })
+  const waiter = await startWaiter({
+    dataDirectory,
+    args: ['--nodes', '3'],
+    config: RECORDED_CONFIG,
+    hasDefaultPolicy: true,
+  })
   t.teardown(() => waiter.stop())
   await expectAnswers(t, waiter, answers)
 

@@ -55,7 +55,7 @@ t.test('the site is public, and the API is private', { timeout }, async t => {
   const page = readFileSync('docs/one-server.md', 'utf8')
   const token = /```yaml\n(token:.*?)```/s.exec(page)?.[1] ?? ''
   cpSync('test/support/holding-backend.ts', '/run/site.mts')
-  const cmd = 'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmax-instances: 1'
+  const cmd = 'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmin-instances: 1\nmax-instances: 1'
   writeFileSync('/run/site.yaml', token.replace(/^cmd: .*/m, cmd))
   await shell(`${ADMIN} apply -f /run/site.yaml`)
   t.match(await visit({ port: 443, tls: true }), { status: 200, text: /^waiter \d+$/ })
