@@ -3,8 +3,10 @@ import { SETTINGS_SHAPE, type SettingShape } from '@waiter/server'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
+import { TIMEOUT_S_MAX } from '../../packages/cli/src/add-command.ts'
 import { TOKENS_MAX } from '../../packages/cli/src/commands/apply.ts'
 import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
+import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
@@ -235,6 +237,8 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
       ['instances in one report to `/metrics/external`', count(ROWS_MAX), '400', FIXED],
       ['snapshot to restore', bytes(SNAPSHOT_BYTES_MAX), '413', FIXED],
       ['tokens in one `waiter apply`', count(TOKENS_MAX), 'nothing is changed', FIXED],
+      ['`--timeout` of the `waiter` command', duration(TIMEOUT_S_MAX * 1000), 'this value is used', FIXED],
+      ['wait of `waiter` for an answer from a pipe', duration(PIPED_ANSWER_MS), 'exit code 1', FIXED],
       ['file that the `waiter` command reads', bytes(FILE_BYTES_MAX), 'nothing is changed', FIXED],
     ],
   },

@@ -30,3 +30,14 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
     throw new InvalidArgumentError(`It takes a whole number from ${min} to ${max}.`)
   }
 }
+
+/** Three weeks. Node's timers overflow a few days later. */
+export const TIMEOUT_S_MAX = 1_814_400
+
+/** A time-out: any whole number of seconds from `min`. */
+export function seconds(min = 1): (text: string) => number {
+  return text => {
+    if (/^\d+$/.test(text) && Number(text) >= min) return Math.min(Number(text), TIMEOUT_S_MAX)
+    throw new InvalidArgumentError(`It takes a whole number of seconds, at least ${min}.`)
+  }
+}

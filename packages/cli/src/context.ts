@@ -1,12 +1,15 @@
-import { chooseClusters, clusterAt } from './config/choose-clusters.ts'
+import { chooseClusters, clusterAt, clusterNamed } from './config/choose-clusters.ts'
 import type { CliConfig, Cluster } from './config/cluster.ts'
 import { loadConfig } from './config/load-config.ts'
+import { findNetrcLogin } from './config/netrc.ts'
 import { cliError } from './errors.ts'
+import { chooseProxy } from './http/choose-proxy.ts'
 import { createClient } from './http/client.ts'
 import { labelOf } from './http/problems.ts'
 import { WaiterApi } from './http/waiter-api.ts'
 import type { Io } from './io.ts'
 import { type Format, renderData } from './output/format.ts'
+import { isOn } from './yes-or-no.ts'
 
 /** Flags that every command knows, before or after its name. */
 export interface GlobalOptions {
@@ -14,6 +17,7 @@ export interface GlobalOptions {
   readonly url?: string
   readonly config?: string
   readonly verbose?: boolean
+  readonly original?: boolean
 }
 
 /** Flags of commands that can print for programs. */
@@ -29,17 +33,27 @@ export interface CommandContext {
   /** One for each cluster that the command is about; at least one. */
   readonly apis: readonly WaiterApi[]
   readonly connect: (cluster: Cluster) => WaiterApi
+  /** Where the original's command and our first release disagree, behave as the original. */
+  readonly isOriginal: boolean
 }
 
 /** Reads the configuration and prepares the clusters; asks nobody yet. */
 export async function createContext(io: Io, options: GlobalOptions): Promise<CommandContext> {
   const config = await loadConfig(options.config, io)
   const trace = options.verbose === true ? (line: string) => io.err(`waiter: ${line}`) : () => undefined
-  const connect = (cluster: Cluster): WaiterApi => new WaiterApi(createClient({ cluster, http: config.http, trace }))
+  const connect = (configured: Cluster): WaiterApi => {
+    const credentials = configured.credentials ?? findNetrcLogin(io, configured.url)
+    const cluster = { ...configured, credentials, proxy: chooseProxy(configured.url, io.environment) }
+    return new WaiterApi(createClient({ cluster, http: config.http, trace }))
+  }
   const { WAITER_URL: url = '' } = io.environment
   const isNamed = options.url !== undefined || options.cluster !== undefined || url === ''
   const clusters = isNamed ? chooseClusters(config, options) : [clusterAt(config, url, 'WAITER_URL')]
-  return { io, config, apis: clusters.map(connect), connect }
+  return { io, config, apis: clusters.map(connect), connect, isOriginal: wantsOriginal(io, options) }
+}
+
+export function wantsOriginal({ environment }: Io, { original }: GlobalOptions): boolean {
+  return original === true || isOn(environment['WAITER_ORIGINAL'])
 }
 
 /** The same for clusters that a command names itself, by URL or as the configuration calls them; without any, all. */
@@ -54,7 +68,7 @@ export function restrictTo(context: CommandContext, names: readonly string[]): C
 
 /** A cluster's credentials go to its URL only. */
 function findCluster(config: CliConfig, name: string): Cluster {
-  const known = config.clusters.find(cluster => cluster.name.toLowerCase() === name.toLowerCase())
+  const known = clusterNamed(config, name)
   if (known !== undefined) return known
   const [cluster] = chooseClusters(config, { url: name })
   const { url } = cluster as Cluster
@@ -98,8 +112,12 @@ export async function askAll<T>(
 }
 
 /** The one cluster of those that have something; undefined when none has it. */
-export function onlyOne<T>(found: readonly ClusterAnswer<T>[], what: string): ClusterAnswer<T> | undefined {
+export function onlyOne<T extends { readonly api: WaiterApi }>(
+  found: readonly T[],
+  what: string,
+  hint = '',
+): T | undefined {
   if (found.length <= 1) return found[0]
   const names = found.map(({ api }) => labelOf(api.cluster)).join(', ')
-  throw cliError('notDone', `${what} exists in ${names}; say which with --cluster NAME`)
+  throw cliError('notDone', `${what} exists in ${names}; say which with --cluster NAME${hint}`)
 }

@@ -25,3 +25,7 @@ export function cliError(kind: keyof typeof ERRORS, message: string, cause?: unk
 export function exitCodeOf(error: unknown): number {
   return error instanceof WaiterError && error.code === ERRORS.usage ? EXIT.usage : EXIT.failed
 }
+
+export function isNotFound(error: unknown): error is WaiterError {
+  return error instanceof WaiterError && error.code === ERRORS.notFound
+}

@@ -1,7 +1,5 @@
 import type { Command } from 'commander'
-import { type AddCommand, wholeNumber } from './add-command.ts'
-
-const TIMEOUT_S_MAX = 3_600
+import { type AddCommand, seconds } from './add-command.ts'
 
 /** `waiter ssh`. */
 export function addInstanceCommands(add: AddCommand): void {
@@ -16,9 +14,13 @@ export function addInstanceCommands(add: AddCommand): void {
     ),
   )
     .option('-q, --quick', 'accepted for compatibility; it never asks')
+    .option('-c, --container-name <name>', 'accepted for compatibility; it has no effect')
+    .option('-a, --active', 'include running instances', true)
     .option('--no-active', 'ignore running instances')
-    .option('--failed', 'include failed instances', false)
-    .option('--killed', 'include stopped instances', false)
+    .option('-f, --failed', 'include failed instances', false)
+    .option('--no-failed', 'ignore failed instances')
+    .option('-k, --killed', 'include stopped instances', false)
+    .option('--no-killed', 'ignore stopped instances')
     .passThroughOptions()
 }
 
@@ -39,10 +41,13 @@ export function addInstanceSignals(add: AddCommand, parent: Command): void {
         parent,
       ),
     )
-    if (kind === 'kill')
-      command
-        .option('-f, --force', 'stop it at once, even if requests run there')
-        .option('--timeout <seconds>', 'how long to wait for running requests', wholeNumber(0, TIMEOUT_S_MAX))
+      .option('--ask', 'if there are several instances, read the choice from standard input even without a terminal')
+      .option(
+        '--timeout <seconds>',
+        `how long to wait for ${kind === 'kill' ? 'running requests' : 'Waiter'}`,
+        seconds(0),
+      )
+    if (kind === 'kill') command.option('-f, --force', 'stop it at once, even if requests run there')
   }
 }
 

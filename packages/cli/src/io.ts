@@ -1,7 +1,10 @@
 import { createInterface } from 'node:readline'
+import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
 import { cliError } from './errors.ts'
 import { printable } from './output/printable.ts'
+import { createAnswerReader } from './prompt.ts'
+import { isOn } from './yes-or-no.ts'
 
 /** What a command may use of the world around it. */
 export interface Io {
@@ -17,6 +20,10 @@ export interface Io {
   readStdin(bytesMax: number): Promise<Uint8Array>
   /** Lines of standard input as they come. */
   stdinLines(): AsyncIterable<string>
+  /** Asks on stderr, and reads a line of standard input. Undefined: there is no answer. */
+  ask(question: string): Promise<string | undefined>
+  /** A person can see questions and answer them. */
+  readonly isInteractive: boolean
   /** How wide the terminal is that stdout is; undefined when it is none. */
   readonly columns: number | undefined
   readonly environment: Readonly<Record<string, string | undefined>>
@@ -31,14 +38,22 @@ export type Style = 'bold' | 'green' | 'red' | 'yellow' | 'dim'
 export function createProcessIo(homeDirectory: string): Io {
   // `waiter logs x | head`: the reader has seen enough.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
+  const validateStream = !isOn(process.env['WAITER_FORCE_CLI_TTY'])
+  let readAnswer: (() => Promise<string | undefined>) | undefined
   return {
     out: text => void process.stdout.write(`${text}\n`),
     outBytes: bytes => new Promise(resolve => process.stdout.write(bytes, () => resolve())),
     err: text => void process.stderr.write(`${printable(text)}\n`),
     // Honours NO_COLOR, FORCE_COLOR and whether stdout is a terminal.
-    style: (how, text) => styleText(how, text, { stream: process.stdout }),
+    style: (how, text) => styleText(how, text, { stream: process.stdout, validateStream }),
     readStdin,
     stdinLines: () => createInterface({ input: process.stdin }),
+    ask: question => {
+      process.stderr.write(`${printable(question)}${isatty(0) ? ' ' : '\n'}`)
+      readAnswer ??= createAnswerReader(process.stdin)
+      return readAnswer()
+    },
+    isInteractive: isatty(0) && isatty(2),
     columns: process.stdout.isTTY ? process.stdout.columns : undefined,
     environment: process.env,
     workingDirectory: process.cwd(),

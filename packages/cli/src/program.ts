@@ -1,10 +1,12 @@
 import { Command, CommanderError, Option } from 'commander'
-import { type AddCommand, collect, wholeNumber, withFormats } from './add-command.ts'
+import { type AddCommand, collect, seconds, wholeNumber, withFormats } from './add-command.ts'
 import type { OwnLogsOptions } from './commands/own-logs.ts'
-import { createContext, type GlobalOptions } from './context.ts'
-import { EXIT } from './errors.ts'
+import { completeArguments } from './complete-arguments.ts'
+import { createContext, type GlobalOptions, wantsOriginal } from './context.ts'
+import { EXIT, isNotFound } from './errors.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
+import { printable } from './output/printable.ts'
 import { addServerCommands } from './server-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
 import { addMaintenance, addTokenCommands } from './token-commands.ts'
@@ -13,9 +15,12 @@ import { VERSION } from './version.ts'
 const TIMEOUT_S = 300
 const KILL_S = 30
 const LEAVE_S = 60
-const TIMEOUT_S_MAX = 3_600
 const LINES = 200
 const LINES_MAX = 1_000_000
+const ORIGINAL_FLAG = [
+  '--original',
+  'behave as the command of the original Waiter (or set WAITER_ORIGINAL=true)',
+] as const
 const GLOBALS_HEADING = 'Options of every command:'
 
 /**
@@ -30,8 +35,10 @@ export async function runProgram(args: readonly string[], io: Io): Promise<numbe
   const program = createProgram(io, code => {
     exitCode = code
   })
+  const isOriginal = wantsOriginal(io, { original: args.includes('--original') })
+  program.version(isOriginal ? `waiter version ${VERSION}` : VERSION, '--version', 'print the version')
   try {
-    await program.parseAsync([...args], { from: 'user' })
+    await program.parseAsync(completeArguments(program, args), { from: 'user' })
     return exitCode
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage
@@ -42,7 +49,6 @@ export async function runProgram(args: readonly string[], io: Io): Promise<numbe
 function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   const program = new Command('waiter')
     .description('Runs HTTP services when, and only when, there is traffic.')
-    .version(VERSION, '--version', 'print the version')
     .helpOption('-h, --help', 'print help')
     .helpCommand('help [command]', 'print help of a command')
     .enablePositionalOptions()
@@ -57,18 +63,20 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
     .addOption(new Option('-u, --url <url>', 'the URL of a Waiter (default: $WAITER_URL, else http://127.0.0.1:9091)'))
     .addOption(new Option('-C, --config <file>', 'configuration (default: ./.waiter.json, else ~/.waiter.json)'))
     .addOption(new Option('-v, --verbose', 'print each request'))
+    .option(...ORIGINAL_FLAG)
   const add: AddCommand = (usage, description, run, parent = program) => {
     const command = parent.command(usage).description(description)
     command.action(async (...given: unknown[]) => {
       const options: GlobalOptions = command.optsWithGlobals()
       // Behind the command it counts more than before it.
       const context = await createContext(io, { ...options, ...command.opts<GlobalOptions>() })
-      finish(await run(context, ...(given.slice(0, -1) as never[])))
+      finish(await run(context, ...(given.slice(0, -1) as never[])).catch(error => reportNotFound(io, command, error)))
     })
     return command
   }
   addApply(add)
   addImport(add)
+  addCompare(add)
   addReading(add)
   addDelete(add)
   addKill(add)
@@ -89,12 +97,23 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   return program
 }
 
+/** "Nothing there" is an ordinary answer. It goes to stdout, unless that is reserved for JSON, YAML or a log. */
+function reportNotFound(io: Io, command: Command, error: unknown): number {
+  if (!isNotFound(error)) throw error
+  const { json, yaml } = command.opts()
+  const line = `No matching data found: ${error.message}`
+  if (json || yaml || command.name() === 'logs') io.err(`waiter: ${line}`)
+  else io.out(printable(line))
+  return EXIT.failed
+}
+
 function addGlobals(command: Command): void {
   for (const [flags, description] of [
     ['--cluster <name>', 'a cluster of the configuration'],
     ['--url <url>', 'the URL of a Waiter'],
     ['--config <file>', 'configuration'],
     ['--verbose', 'print each request'],
+    ORIGINAL_FLAG,
   ] as const)
     command.addOption(new Option(flags, description).helpGroup(GLOBALS_HEADING))
 }
@@ -121,7 +140,7 @@ function addCluster(program: Command, add: AddCommand): void {
     cluster,
   )
     .option('-f, --force', 'also if it is unreachable, because its host never comes back')
-    .option('-t, --timeout <seconds>', 'how long to wait until it is gone', wholeNumber(1, TIMEOUT_S_MAX), LEAVE_S)
+    .option('-t, --timeout <seconds>', 'how long to wait until it is gone', seconds(), LEAVE_S)
   addDraining(cluster, add)
   add(
     'snapshot <file>',
@@ -243,13 +262,26 @@ function addImport(add: AddCommand): void {
     .option('--run-as-user <user>', 'user that the services run as (default: the user who asks)')
 }
 
+function addCompare(add: AddCommand): void {
+  withFormats(
+    add(
+      'compare <old> <new>',
+      'list tokens that would behave differently on a new server',
+      async (context, from, to, options) => {
+        const { compare } = await import('./commands/compare.ts')
+        return await compare(context, [from, to], options)
+      },
+    ).option('-u, --user <name>', 'only tokens of this user'),
+  )
+}
+
 function addReading(add: AddCommand): void {
   withFormats(
     add('tokens', 'list tokens', async (context, options) => {
       const { listTokens } = await import('./commands/tokens.ts')
       return await listTokens(context, options)
     })
-      .addOption(new Option('--user <name>', 'tokens of this user (default: yours)').conflicts('all'))
+      .addOption(new Option('-u, --user <name>', 'tokens of this user (default: yours)').conflicts('all'))
       .option('--all', 'tokens of all users'),
   )
   withFormats(
@@ -265,7 +297,10 @@ function addDelete(add: AddCommand): void {
     add('delete <token>', 'delete a token that no service uses', async (context, token, options) => {
       const { deleteToken } = await import('./commands/delete.ts')
       return await deleteToken(context, token, options)
-    }).option('-f, --force', 'also if services use it'),
+    })
+      .option('--in-use', 'also if services use it')
+      .option('--all-clusters', 'in every cluster that has it')
+      .option('-f, --force', 'the same as --in-use; with --original, the same as --all-clusters'),
   )
 }
 
@@ -275,16 +310,14 @@ function addKill(add: AddCommand): void {
       const { kill } = await import('./commands/kill.ts')
       return await kill(context, name, options)
     })
-      .option('-f, --force', 'also if the token has several services')
+      .option('-f, --force', 'do not ask if the token has several services')
+      .option('--all-clusters', 'in every cluster where it runs')
       .option('-s, --service-id', 'the name is the id of a service')
-      .option('-t, --timeout <seconds>', 'how long to wait for the routers', wholeNumber(1, TIMEOUT_S_MAX), KILL_S)
+      .option('-t, --timeout <seconds>', 'how long to wait for the routers', seconds(), KILL_S)
       .option('--ping', 'start the service again afterwards')
-      .option(
-        '--ping-timeout <seconds>',
-        'how long to wait until it runs again',
-        wholeNumber(1, TIMEOUT_S_MAX),
-        TIMEOUT_S,
-      )
+      .option('--no-ping', 'do not start it again (the default)')
+      .option('--ping-timeout <seconds>', 'how long to wait until it runs again', seconds(), TIMEOUT_S)
+      .option('--ping-wait', 'wait until it runs again', true)
       .option('--no-ping-wait', 'do not wait until it runs again'),
   )
 }
@@ -295,9 +328,10 @@ function addPing(add: AddCommand): void {
       const { ping } = await import('./commands/ping.ts')
       return await ping(context, name, options)
     })
-      .option('-t, --timeout <seconds>', 'how long to wait', wholeNumber(1, TIMEOUT_S_MAX), TIMEOUT_S)
+      .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
       .option('-s, --service-id', 'the name is the id of a service')
-      .option('-n, --no-wait', 'do not wait until it runs'),
+      .option('-n, --no-wait', 'do not wait until it runs')
+      .option('--all-clusters', 'also in clusters that only have a copy of the token'),
   )
 }
 

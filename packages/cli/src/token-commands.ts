@@ -1,9 +1,8 @@
 import { type Command, Option } from 'commander'
-import { type AddCommand, wholeNumber } from './add-command.ts'
+import { type AddCommand, seconds, wholeNumber } from './add-command.ts'
 
 const TIMEOUT_S = 300
 const KILL_S = 10
-const TIMEOUT_S_MAX = 3_600
 /** Parameters that have flags of their own; all others are flags by their name. */
 const SHORT_PARAMETERS: readonly (readonly [flags: string, meaning: string])[] = [
   ['-n, --name <name>', 'name of the service'],
@@ -32,11 +31,11 @@ export function addTokenCommands(add: AddCommand): void {
       .option('--input <file>', 'parameters from JSON or YAML')
       .option('--context <file>', 'values for $name in the file; also --context.NAME VALUE')
       .option('--override', 'flags win over the file')
-      .option('--no-override', 'the file wins over flags')
+      .option('--no-override', 'the file wins over flags; with --original, a conflict is an error')
       .option('--output <file>', 'write the token to a file instead of sending it; - prints it')
       // Neither: both at once is an error.
       .setOptionValue('override', undefined)
-    if (process.env['WAITER_ADMIN'] !== undefined) command.option('-a, --admin', 'as an administrator')
+    command.option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
   }
   const init = add(
     'init [token] [parameters...]',
@@ -87,16 +86,20 @@ const stopMaintenance: Parameters<AddCommand>[2] = async (context, token, option
 function addStop(command: Command): void {
   command
     .option('--force-kill', 'stop all its services (the default)')
-    .option('--ask-kill', 'stop the service, unless the token has several')
+    .option('--ask-kill', 'ask for each service if the token has several')
+    .option('--all-clusters', 'in every cluster')
     .option('--no-kill', 'let its services run')
-    .option('-t, --timeout <seconds>', 'how long to wait for the routers', wholeNumber(1, TIMEOUT_S_MAX), KILL_S)
+    .option('-t, --timeout <seconds>', 'how long to wait for the routers', seconds(), KILL_S)
 }
 
 function addStart(command: Command): void {
   command
+    .option('--all-clusters', 'in every cluster')
+    .option('--ping', 'start its service', true)
     .option('--no-ping', 'do not start its service')
-    .option('-t, --timeout <seconds>', 'how long to wait for the service', wholeNumber(1, TIMEOUT_S_MAX), TIMEOUT_S)
+    .option('-t, --timeout <seconds>', 'how long to wait for the service', seconds(), TIMEOUT_S)
     .option('-n, --no-wait', 'do not wait until it runs')
+    .option('--check', 'fail if it is not in maintenance (the default without --original)')
     .option('--no-check', 'also if it is not in maintenance')
 }
 
@@ -110,8 +113,8 @@ function addReady(add: AddCommand): void {
       return await ready(context, token, options)
     },
   )
-    .option('--ping-timeout <seconds>', 'how long to wait for an answer', wholeNumber(1, TIMEOUT_S_MAX), TIMEOUT_S)
-    .option('--connect-timeout <seconds>', 'how long to wait for TLS', wholeNumber(1, TIMEOUT_S_MAX), TIMEOUT_S)
+    .option('--ping-timeout <seconds>', 'how long to wait for an answer', seconds(), TIMEOUT_S)
+    .option('--connect-timeout <seconds>', 'how long to wait for TLS', seconds(), TIMEOUT_S)
     .option('--image <image>', 'expected image')
     .option('--version <version>', 'expected version')
     .option('--no-ssl', 'do not check TLS')
@@ -124,7 +127,7 @@ function addReady(add: AddCommand): void {
       return await ensureSsl(context, token, options)
     },
   )
-    .option('-t, --timeout <seconds>', 'how long to wait', wholeNumber(1, TIMEOUT_S_MAX), KILL_S)
+    .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
     .addOption(port)
 }
 

@@ -18,7 +18,7 @@ function createPlace(name: string, files: Record<string, unknown> = {}) {
     writeFileSync(join(scratch, name, path), text, { mode: 0o600 })
   }
   const errors: string[] = []
-  return { workingDirectory, homeDirectory, err: (text: string) => void errors.push(text), errors }
+  return { workingDirectory, homeDirectory, environment: {}, err: (text: string) => void errors.push(text), errors }
 }
 
 t.test('without a configuration: the Waiter of this machine', async t => {
@@ -92,9 +92,9 @@ t.test('files of editors that begin with a byte-order mark, and all mistakes at 
   t.match((await loadConfig(undefined, createPlace('marked', { 'here/.waiter.json': marked }))).clusters, [
     { name: 'a' },
   ])
-  const wrong = { htpp: {}, clusters: [{ name: 'a', url: 7 }] }
+  const wrong = { http: 1, clusters: [{ name: 'a', url: 7 }] }
   await t.rejects(loadConfig(undefined, createPlace('wrong', { 'here/.waiter.json': wrong })), {
-    message: /clusters\.0\.url: .*\n.*"htpp"/,
+    message: /http: .*\n.*clusters\.0\.url: /,
   })
 })
 
@@ -104,8 +104,6 @@ t.test('mistakes are named, passwords are not', async t => {
     ['no JSON', '{\n"http": {"auth": {"pass": "s3cret}}\n', /\.waiter\.json(:\d)?: not valid JSON/],
     ['a comma too much', '{\n"http": {},\n}\n', /\.waiter\.json:3: not valid JSON/],
     ['more than JSON', `{'http': {}}`, /not valid JSON/],
-    ['an unknown key', { htpp: {} }, /Unrecognized key: "htpp"/],
-    ['one further inside', { clusters: [{ name: 'a', url: 'b', ulr: 's3cret' }] }, /clusters\.0: .*"ulr"/],
     ['a wrong type', { http: { auth: auth(['s3cret']) } }, /http\.auth\.basic\.pass: .*string/],
     ['another kind of proof', { http: { auth: { type: 'ntlm', s3cret: 1 } } }, /http\.auth\.type/],
     ['a colon in a user', { http: { auth: { type: 'basic', basic: { user: 's3cret:', pass: '' } } } }, /colon/],
@@ -121,8 +119,6 @@ t.test('mistakes are named, passwords are not', async t => {
       },
       /two clusters are named a/,
     ],
-    ['none', { clusters: [] }, /You must specify at least one cluster/],
-    ['none that is on', { clusters: [{ name: 'a', url: 'b', disabled: true }] }, /at least one cluster/],
   ]
   for (const [story, content, pattern] of rows) {
     const place = createPlace(story.replaceAll(' ', '-'), { 'here/.waiter.json': content })

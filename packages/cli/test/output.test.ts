@@ -164,7 +164,7 @@ t.test('ages, counts, data', async t => {
   t.equal(countOf(1, 'service'), '1 service')
   t.equal(countOf(0, 'service'), '0 services')
   t.equal(await renderData({ a: [1] }, 'json'), '{\n  "a": [\n    1\n  ]\n}')
-  t.equal(await renderData({ a: ['1', 'no'] }, 'yaml'), 'a:\n  - "1"\n  - no')
+  t.equal(await renderData({ a: ['1', 'no'] }, 'yaml'), 'a:\n  - "1"\n  - "no"')
 })
 
 t.test('text that cannot steer a terminal', async t => {

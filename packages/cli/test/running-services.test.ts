@@ -80,7 +80,7 @@ function endOf(child: ChildProcess): Promise<{ code: number | null; stderr: stri
 t.test('ping takes an application without a status page for what Waiter takes it for', async t => {
   const cmd = `exec node -e "require('http').createServer((q, s) => s.writeHead(404).end()).listen(process.env.PORT)"`
   await run(['apply', 'pageless', '-f', '-'], { stdin: JSON.stringify({ cmd, cpus: 0.1, mem: 128, version: '1' }) })
-  t.match(await run(['ping', 'pageless']), { code: 0, stdout: /Ping successful\.\n.*currently Running/ })
+  t.match(await run(['ping', 'pageless']), { code: 0, stdout: /Ping successful\.\n.*\n.*currently Running/ })
   await run(['delete', 'pageless', '--force'])
 })
 
@@ -109,8 +109,8 @@ t.test('a service that cannot start: ping says why', async t => {
       /Ping failed: the answer was 503\.\n.*Invalid startup command\nThe command exited with code 3\. .*\n {2}no such flag\n/,
   })
   t.match(await run(['logs', 'broken', '--file', 'stderr']), { code: 0, stdout: 'no such flag\n', stderr: /has ended/ })
-  t.match(await run(['ping', 'nothing']), { code: 1, stderr: /neither a token nor a service "nothing"/ })
-  t.match(await run(['ping', 'nothing', '-s']), { code: 1, stderr: /no service "nothing"/ })
+  t.match(await run(['ping', 'nothing']), { code: 1, stdout: /neither a token nor a service "nothing"/ })
+  t.match(await run(['ping', 'nothing', '-s']), { code: 1, stdout: /no service "nothing"/ })
   await run(['delete', 'broken', '--force'])
 })
 
@@ -169,7 +169,7 @@ t.test('waiter up starts it, Ctrl-C stops it, whatever Node the machine has', as
     url: ready.routers[0],
     ...(own === undefined ? {} : { node: own }),
   })
-  t.match(tokens, { code: 1, stderr: /there are no tokens/ })
+  t.match(tokens, { code: 1, stdout: /there are no tokens/ })
   process.kill(-(child.pid as number), 'SIGINT')
   t.equal((await ended).code, 0)
   await eventually(() => !existsSync(`/proc/${ready.pid}`) || undefined, 'the launcher to be gone')

@@ -50,9 +50,9 @@ t.test('typing errors are told', async t => {
     stdout: /^Successfully created nope in \S+\nIt answers at http:\/\/nope\.localhost:\d+\/\n$/,
     stderr: 'waiter: there was no token nope, so update has created it. Was another one meant? waiter delete nope\n',
   })
-  t.match(await run(['update', 'nope', '--cpu', '2', '--xyz', '3']), {
+  t.match(await run(['update', 'nope', '--cpuz', '2', '--xyz', '3']), {
     code: 1,
-    stderr: /Unsupported key\(s\) in token: \["cpu", "xyz"\]\ncpu: did you mean cpus\?\n$/,
+    stderr: /Unsupported key\(s\) in token: \["cpuz", "xyz"\]\ncpuz: did you mean cpus\?\n$/,
   })
   t.match(await run(['create', 'x', '--cpus', '1']), {
     code: 2,
@@ -166,7 +166,10 @@ t.test('down for maintenance, and up again', async t => {
   t.match(await run(['maintenance', 'check', 'shop']), { code: 1, stdout: /shop is not in maintenance mode/ })
   t.match(await run(['maintenance', 'stop', 'shop']), { code: 1, stderr: /is not in maintenance mode/ })
   const down = await run(['maintenance', 'start', 'shop', 'back at noon'])
-  t.match(down, { code: 0, stdout: /^Maintenance mode activated for shop.*\nSuccessfully killed waiter-service-shop/ })
+  t.match(down, {
+    code: 0,
+    stdout: /^Maintenance mode activated for shop.*\n.*\nSuccessfully killed waiter-service-shop/,
+  })
   t.match(await run(['maintenance', 'check', 'shop']), { code: 0, stdout: /shop is in maintenance mode/ })
   const answer = await waiter.request({ headers: { host: 'shop' } })
   t.match([answer.status, answer.text], [503, /back at noon/])
@@ -174,10 +177,10 @@ t.test('down for maintenance, and up again', async t => {
   t.equal((await waiter.request({ headers: { host: 'shop' } })).status, 200)
   t.match(await run(['stop', 'shop', 'again', '--no-kill']), {
     code: 0,
-    stdout: /^Maintenance mode activated for \S+ in \S+\n$/,
+    stdout: /^Maintenance mode activated for \S+ in \S+\nSuccessfully updated shop\.\n$/,
   })
   t.match(await run(['maintenance', 'stop', 'shop', '--no-ping']), { code: 0, stdout: /^Maintenance mode deactivated/ })
-  t.match(await run(['stop', 'nowhere', 'x']), { code: 1, stderr: /no token "nowhere"/ })
+  t.match(await run(['stop', 'nowhere', 'x']), { code: 1, stdout: /no token "nowhere"/ })
 
   const killed = await run(['kill', 'shop', '--ping'])
   t.match(killed, { code: 0, stdout: /Successfully killed (.*\n)*Ping successful(.*\n)*.*currently Running/ })
@@ -185,7 +188,7 @@ t.test('down for maintenance, and up again', async t => {
 
 t.test('one instance: replaced, stopped, visited', async t => {
   const id = async (): Promise<string> => {
-    const { stderr } = await run(['logs', 'shop', '-n', '0'])
+    const { stderr } = await run(['logs', 'shop', '-n', '0', '--file', 'stdout'])
     return /instance (\S+)/.exec(stderr)?.[1] ?? ''
   }
   const instanceId = await id()
@@ -221,8 +224,8 @@ t.test('one instance: replaced, stopped, visited', async t => {
     code: 0,
     stdout: new RegExp(`sent to ${current}`),
   })
-  t.match(await run(['instance', 'kill', '-i', `${current}x`]), { code: 1, stderr: /no instance/ })
-  t.match(await run(['instance', 'kill', 'nothing']), { code: 1, stderr: /neither a token nor a service/ })
+  t.match(await run(['instance', 'kill', '-i', `${current}x`]), { code: 1, stdout: /no instance/ })
+  t.match(await run(['instance', 'kill', 'nothing']), { code: 1, stdout: /neither a token nor a service/ })
   await run(['delete', 'shop', '--force'])
 })
 

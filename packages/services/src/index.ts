@@ -225,7 +225,8 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
-export { hideEnv, type TokenViewer } from './access/visible-env.ts'
+export { validateTokenBody } from './tokens/validate-token-body.ts'
+export { HIDDEN, hideEnv, type TokenViewer } from './access/visible-env.ts'
 export {
   isCacheableSelection,
   isDescriptionHeader,

@@ -1,7 +1,8 @@
-import type { CommandContext } from '../context.ts'
+import { type CommandContext, onlyOne } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
-import { chooseService, findDestination } from './find.ts'
+import { renderTable } from '../output/table.ts'
+import { choosePrimary, chooseService, type Destination, findDestination, findDestinations } from './find.ts'
 
 /** Which instances a command is about. */
 export interface InstanceChoice {
@@ -11,6 +12,11 @@ export interface InstanceChoice {
   readonly isInstanceId: boolean
   /** States to look in, best first: `active`, `failed`, `killed`. */
   readonly states: readonly ('active' | 'failed' | 'killed')[]
+  /**
+   * How one of several instances is chosen. `ask` lists those of all clusters and versions. The others take the newest healthy one
+   * of the current version: `primary` only if the cluster is unambiguous, `any` in any cluster.
+   */
+  readonly mode: 'ask' | 'primary' | 'any'
 }
 
 export interface ChosenInstance {
@@ -19,28 +25,71 @@ export interface ChosenInstance {
   readonly instance: Json
 }
 
-/** The instance that a token, a service or an instance's own id means: of a service the newest healthy one. */
+/** The instance that a token, a service or an instance's own id means. */
 export async function chooseInstance(
   context: CommandContext,
   name: string,
-  { isServiceId, isInstanceId, states }: InstanceChoice,
+  choice: InstanceChoice,
 ): Promise<ChosenInstance> {
-  // `<service id>.<the rest>`
-  const serviceName = isInstanceId ? name.replace(/\.[^.]*$/s, '') : name
-  const found = await findDestination(context, serviceName, isServiceId || isInstanceId)
-  const serviceId = found.kind === 'service' ? found.serviceId : await serviceOf(found.api, name)
-  const service = (await found.api.readService(serviceId)) ?? {}
-  const all = states.flatMap(state => listOf(objectOf(service, 'instances'), `${state}-instances`).toSorted(bestFirst))
-  const instance = isInstanceId ? all.find(one => textOf(one, 'id') === name) : all[0]
-  if (instance !== undefined) return { api: found.api, serviceId, instance }
-  const what = isInstanceId ? `no instance ${JSON.stringify(name)}` : 'no instance'
-  throw cliError('notFound', `service ${serviceId} has ${what} that is ${states.join(' or ')}`)
+  const { isInstanceId, states, mode } = choice
+  const destinations = await chooseDestinations(context, name, choice)
+  const all = (await Promise.all(destinations.map(one => listInstances(one, choice)))).flat()
+  const candidates = isInstanceId ? all.filter(({ instance }) => textOf(instance, 'id') === name) : all
+  const [first] = candidates
+  if (first === undefined) {
+    const what = isInstanceId ? `there is no instance ${JSON.stringify(name)}` : `${name} has no instance`
+    throw cliError('notFound', `${what} that is ${states.join(' or ')}`)
+  }
+  if (candidates.length === 1 || mode === 'any') return first
+  if (mode === 'ask') return await askWhich(context, candidates)
+  context.io.err(`waiter: taking the newest healthy one of ${candidates.length} instances; choose with --ask or -i`)
+  return first
 }
 
-async function serviceOf(api: WaiterApi, token: string): Promise<string> {
-  const service = chooseService(await api.listServicesOf(token), token)
-  if (service !== undefined) return textOf(service, 'service-id')
-  throw cliError('notFound', `nothing runs for token ${token}; \`waiter ping ${token}\` starts it`)
+async function chooseDestinations(
+  context: CommandContext,
+  name: string,
+  { isServiceId, isInstanceId, mode }: InstanceChoice,
+): Promise<readonly Destination[]> {
+  // `<service id>.<the rest>`
+  if (isInstanceId) return (await findDestinations(context, name.replace(/\.[^.]*$/s, ''), true)).found
+  if (mode === 'any') return [await findDestination(context, name, isServiceId)]
+  const { found } = await findDestinations(context, name, isServiceId)
+  if (mode === 'ask') return found
+  const copies = found.filter(one => one.kind === 'token')
+  const hint = ', or use --ask'
+  return [
+    copies.length > 0 ? await choosePrimary(copies, hint) : (onlyOne(found, `service ${name}`, hint) as Destination),
+  ]
+}
+
+async function listInstances(found: Destination, { states, mode }: InstanceChoice): Promise<readonly ChosenInstance[]> {
+  const { api } = found
+  const instancesOf = (serviceId: string, service: Json = {}): ChosenInstance[] =>
+    states
+      .flatMap(state => listOf(objectOf(service, 'instances'), `${state}-instances`).toSorted(bestFirst))
+      .map(instance => ({ api, serviceId, instance }))
+  if (found.kind === 'service') return instancesOf(found.serviceId, found.service)
+  const services = await api.listServicesOf(found.token)
+  const current = chooseService(services, found.token)
+  const ids = services.filter(one => mode === 'ask' || one === current).map(one => textOf(one, 'service-id'))
+  return (await Promise.all(ids.map(async id => instancesOf(id, await api.readService(id))))).flat()
+}
+
+async function askWhich({ io }: CommandContext, candidates: readonly ChosenInstance[]): Promise<ChosenInstance> {
+  // The numbers stay the same from one call to the next, also if an instance's health changes.
+  const sorted = candidates.toSorted((a, b) => textOf(a.instance, 'id').localeCompare(textOf(b.instance, 'id')))
+  const rows = sorted.map(({ api, instance }, index) => [
+    String(index + 1),
+    textOf(instance, 'id'),
+    textOf(instance, 'host'),
+    instance['healthy?'] === true ? 'Healthy' : 'Unhealthy',
+    api.cluster.name,
+  ])
+  const table = renderTable(['Index', 'Instance Id', 'Host', 'Status', 'Cluster'], rows)
+  const chosen = sorted[Number(await io.ask(`${table}\nWhich instance?`)) - 1]
+  if (chosen !== undefined) return chosen
+  throw cliError('notDone', `Nothing was done. Answer with an index from 1 to ${rows.length}, or use -i INSTANCE-ID.`)
 }
 
 function bestFirst(a: Json, b: Json): number {

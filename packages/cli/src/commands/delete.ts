@@ -1,32 +1,62 @@
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
-import { textOf } from '../http/waiter-api.ts'
-import { findToken, isInUse } from './find.ts'
+import { objectOf, textOf } from '../http/waiter-api.ts'
+import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
+import { confirmEach } from './confirm.ts'
+import { type Copy, choosePrimaries, choosePrimary, findCopies, isInUse, OR_ALL_CLUSTERS } from './find.ts'
 
-export interface DeleteOptions extends FormatOptions {
+export interface DeleteOptions extends FormatOptions, AllClustersOptions {
+  /** The same as `inUse`; with `--original`, the same as `allClusters`. */
   readonly force?: boolean
+  readonly inUse?: boolean
 }
 
 /** `waiter delete TOKEN`: refuses while a service is in use, and when the token changes meanwhile. */
 export async function deleteToken(context: CommandContext, token: string, options: DeleteOptions): Promise<number> {
   const format = formatOf(options)
-  const { api, stored } = await findToken(context, token)
-  if (options.force !== true) {
-    const using = (await api.listServicesOf(token)).filter(isInUse)
-    if (using.length > 0) {
-      const many = using.length === 1 ? 'is one service' : `are ${using.length} services`
-      const ids = using.map(service => `  ${textOf(service, 'service-id')} (${textOf(service, 'status')})`)
-      throw cliError(
-        'notDone',
-        `There ${many} using token ${token}:\n${ids.join('\n')}\n` +
-          `Nothing was deleted. Stop ${using.length === 1 ? 'it' : 'them'} first (waiter kill), ` +
-          'wait until idle, or use --force: requests that run are served, then the services stop.',
-      )
-    }
-  }
-  await api.deleteToken(token, stored.etag)
-  if (format === 'text') context.io.out(`Successfully deleted ${token} in ${labelOf(api.cluster)}.`)
-  else await print(context.io, { token, cluster: api.cluster.name, result: 'deleted' }, format)
-  return EXIT.ok
+  const { io, isOriginal } = context
+  const { found, reachable } = await findCopies(context, token)
+  const copies = await chooseCopies(context, found, options)
+  if (!(options.inUse || (options.force && !isOriginal))) await refuseIfInUse(isOriginal ? found : copies, token)
+  const clusters = await tryEach(io, copies, async ({ api, stored }) => {
+    await api.deleteToken(token, stored.etag)
+    if (format === 'text') io.out(`Successfully deleted ${token} in ${labelOf(api.cluster)}.`)
+    return api.cluster.name
+  })
+  const result = clusters.length > 0 ? 'deleted' : 'kept'
+  if (format !== 'text') await print(io, { token, cluster: clusters[0], clusters, result }, format)
+  return clusters.length < copies.length || hasMissedCluster(context, reachable, options) ? EXIT.failed : EXIT.ok
+}
+
+async function chooseCopies(
+  { io, isOriginal }: CommandContext,
+  copies: readonly Copy[],
+  { force, allClusters }: DeleteOptions,
+): Promise<readonly Copy[]> {
+  if (copies.length === 1 || allClusters || (force && isOriginal)) return copies
+  // The syncer would not carry the deletion to the other clusters.
+  const isOptedOut = copies.some(
+    ({ stored }) => objectOf(stored.body, 'metadata')['waiter-token-sync-opt-out'] === 'true',
+  )
+  const asks = isOptedOut && !force && (isOriginal || io.isInteractive || (await choosePrimaries(copies)).length > 1)
+  if (!asks) return [await choosePrimary(copies, OR_ALL_CLUSTERS)]
+  const confirmed = await confirmEach(io, copies, ({ api, token }) => `Delete ${token} in ${labelOf(api.cluster)}?`)
+  if (confirmed !== undefined) return confirmed
+  throw cliError('notDone', `Nothing was deleted. Answer y or n, say where with --cluster NAME${OR_ALL_CLUSTERS}.`)
+}
+
+async function refuseIfInUse(copies: readonly Copy[], token: string): Promise<void> {
+  const lines: string[] = []
+  for (const { api } of copies)
+    for (const service of (await api.listServicesOf(token)).filter(isInUse))
+      lines.push(`  ${textOf(service, 'service-id')} (${textOf(service, 'status')}) in ${api.cluster.name}`)
+  if (lines.length === 0) return
+  const [many, them] = lines.length === 1 ? ['is one service', 'it'] : [`are ${lines.length} services`, 'them']
+  throw cliError(
+    'notDone',
+    `There ${many} using token ${token}:\n${lines.join('\n')}\n` +
+      `Nothing was deleted. Stop ${them} first (waiter kill), ` +
+      'wait until idle, or use --in-use: requests that run are served, then the services stop.',
+  )
 }

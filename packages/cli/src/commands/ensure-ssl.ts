@@ -16,7 +16,7 @@ export interface EnsureSslOptions {
 export async function ensureSsl({ io }: CommandContext, token: string, options: EnsureSslOptions): Promise<number> {
   const problem = await shakeHands(token, options.port, options.timeout * MS_PER_S)
   if (problem !== undefined) throw cliError('notDone', `no TLS with ${token}:${options.port}: ${problem}`)
-  io.out(printable(`TLS with ${token}:${options.port} works.`))
+  io.out(printable(`Successfully connected: TLS with ${token}:${options.port} works.`))
   return EXIT.ok
 }
 

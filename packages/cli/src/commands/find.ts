@@ -1,41 +1,113 @@
-import { askAll, type ClusterAnswer, type CommandContext, onlyOne } from '../context.ts'
+import { askAll, type CommandContext, onlyOne } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { type Json, type StoredToken, textOf, type WaiterApi } from '../http/waiter-api.ts'
 
-/** What `TOKEN|SERVICE-ID` turned out to be. */
-export type Destination =
-  | { readonly kind: 'token'; readonly api: WaiterApi; readonly token: string; readonly stored: StoredToken }
-  | { readonly kind: 'service'; readonly api: WaiterApi; readonly service: Json; readonly serviceId: string }
+/** A token as one cluster has it. */
+export interface Copy {
+  readonly kind: 'token'
+  readonly api: WaiterApi
+  readonly token: string
+  readonly stored: StoredToken
+}
 
-/** The cluster that has a token, and the token. @throws WaiterError when none has it, or several */
-export async function findToken(
-  context: CommandContext,
-  token: string,
-): Promise<{ readonly api: WaiterApi; readonly stored: StoredToken }> {
-  const found = await lookUpToken(context, token)
-  if (found !== undefined) return found
+/** A service of one cluster. */
+export interface FoundService {
+  readonly kind: 'service'
+  readonly api: WaiterApi
+  readonly service: Json
+  readonly serviceId: string
+}
+
+/** What `TOKEN|SERVICE-ID` turned out to be. */
+export type Destination = Copy | FoundService
+
+/** The result of asking all clusters. */
+export interface Search<T> {
+  readonly found: readonly T[]
+  /** The clusters that answered. The others have been reported, and need not be asked again. */
+  readonly reachable: CommandContext
+}
+
+async function search<T>(context: CommandContext, ask: (api: WaiterApi) => Promise<readonly T[]>): Promise<Search<T>> {
+  const { answers } = await askAll(context, ask)
+  return { found: answers.flatMap(({ value }) => value), reachable: within(context, answers) }
+}
+
+/** The context for the clusters of these items only. */
+function within(context: CommandContext, items: readonly { readonly api: WaiterApi }[]): CommandContext {
+  return { ...context, apis: [...new Set(items.map(({ api }) => api))] }
+}
+
+export async function searchCopies(context: CommandContext, token: string): Promise<Search<Copy>> {
+  return await search<Copy>(context, async api => {
+    const stored = await api.readToken(token)
+    return stored === undefined ? [] : [{ kind: 'token', api, token, stored }]
+  })
+}
+
+/** The services that were started through a token, even if it has been deleted since. */
+export async function searchServicesOf(context: CommandContext, token: string): Promise<Search<FoundService>> {
+  return await search<FoundService>(context, async api => {
+    const services = await api.listServicesOf(token)
+    return services.map(service => ({ kind: 'service', api, service, serviceId: textOf(service, 'service-id') }))
+  })
+}
+
+/** @throws WaiterError if no cluster has the token */
+export async function findCopies(context: CommandContext, token: string): Promise<Search<Copy>> {
+  const copies = await searchCopies(context, token)
+  if (copies.found.length > 0) return copies
   throw cliError(
     'notFound',
-    `there is no token ${JSON.stringify(token)}${inClusters(context)}; \`waiter tokens --all\` lists all tokens`,
+    `there is no token ${JSON.stringify(token)}${inClusters(copies.reachable)}; \`waiter tokens --all\` lists all tokens`,
   )
 }
 
-/** A token of that name, else a service of that id. With `isServiceId` only the latter. */
+/** @throws WaiterError if no cluster has the service; `isServiceId` false: the name was not a token either */
+export async function findServices(
+  context: CommandContext,
+  serviceId: string,
+  isServiceId: boolean,
+): Promise<Search<FoundService>> {
+  const services = await search<FoundService>(context, async api => {
+    const service = await api.readService(serviceId)
+    return service === undefined ? [] : [{ kind: 'service', api, service, serviceId }]
+  })
+  if (services.found.length > 0) return services
+  const what = isServiceId ? 'no service' : 'neither a token nor a service'
+  throw cliError('notFound', `there is ${what} ${JSON.stringify(serviceId)}${inClusters(services.reachable)}`)
+}
+
+/** The copy of a token that writes go to. @throws WaiterError if there is none, or several */
+export async function findToken(context: CommandContext, token: string): Promise<Omit<Copy, 'kind' | 'token'>> {
+  return await choosePrimary((await findCopies(context, token)).found)
+}
+
+/** All copies of the token with this name, else all services with this id. With `isServiceId` only the latter. */
+export async function findDestinations(
+  context: CommandContext,
+  name: string,
+  isServiceId: boolean,
+): Promise<Search<Destination>> {
+  const copies = isServiceId ? { found: [], reachable: context } : await searchCopies(context, name)
+  return copies.found.length > 0 ? copies : await findServices(copies.reachable, name, isServiceId)
+}
+
+/** One destination for a command that only reads: a cluster where the service runs, if possible the primary one. */
 export async function findDestination(
   context: CommandContext,
   name: string,
   isServiceId: boolean,
 ): Promise<Destination> {
-  if (!isServiceId) {
-    const token = await lookUpToken(context, name)
-    if (token !== undefined) return { kind: 'token', token: name, ...token }
-  }
-  const { answers } = await askAll(context, api => api.readService(name))
-  const services = answers.flatMap(({ api, value }) => (value === undefined ? [] : [{ api, value }]))
-  const found = onlyOne(services, `service ${name}`)
-  if (found !== undefined) return { kind: 'service', api: found.api, service: found.value, serviceId: name }
-  const what = isServiceId ? 'no service' : 'neither a token nor a service'
-  throw cliError('notFound', `there is ${what} ${JSON.stringify(name)}${inClusters(context)}`)
+  const { found } = await findDestinations(context, name, isServiceId)
+  if (found.length === 1) return found[0] as Destination
+  const copies = found.filter(one => one.kind === 'token')
+  const services = copies.length > 0 ? (await searchServicesOf(within(context, copies), name)).found : found
+  const running = services.filter(one => one.kind === 'service' && isInUse(one.service)).map(({ api }) => api)
+  const ranked = [...(await choosePrimaries(copies).catch(() => [])), ...found]
+  const chosen = ranked.find(({ api }) => running.includes(api)) ?? (ranked[0] as Destination)
+  context.io.err(`waiter: using ${name} in ${chosen.api.cluster.name}; --cluster NAME selects another cluster`)
+  return chosen
 }
 
 /** The service that a token means now: of its present version if there is one, else the one that was asked for last. */
@@ -57,13 +129,17 @@ export async function chooseTarget(
   context: CommandContext,
   token: string,
 ): Promise<{ readonly api: WaiterApi; readonly stored: StoredToken | undefined }> {
-  const { answers, hasFailed } = await askAll(context, api => api.readToken(token))
-  if (hasFailed)
-    throw cliError('notDone', `not every cluster could be asked whether it has ${token}; say which with --cluster NAME`)
-  const found = await choosePrimary(context, answers, token)
-  if (found !== undefined) return found
+  const { found, reachable } = await searchCopies(context, token)
+  if (found.length > 0) return await choosePrimary(found)
   const defaults = context.apis.length === 1 ? context.apis : context.apis.filter(api => api.cluster.isDefaultForCreate)
   const [api] = defaults
+  if (reachable.apis.length < context.apis.length && !context.isOriginal) {
+    const name = (reachable.apis.find(one => one === api) ?? reachable.apis[0])?.cluster.name
+    throw cliError(
+      'notDone',
+      `${token} may exist in a cluster that did not answer; --cluster ${name} creates it anyway`,
+    )
+  }
   if (api !== undefined && defaults.length === 1) return { api, stored: undefined }
   throw cliError(
     'usage',
@@ -71,39 +147,37 @@ export async function chooseTarget(
   )
 }
 
-async function lookUpToken(
-  context: CommandContext,
-  token: string,
-): Promise<{ readonly api: WaiterApi; readonly stored: StoredToken } | undefined> {
-  const { answers } = await askAll(context, api => api.readToken(token))
-  return await choosePrimary(context, answers, token)
+/** For commands that have the flag. */
+export const OR_ALL_CLUSTERS = ', or use --all-clusters'
+
+/** @throws WaiterError if the copies are in several sync groups; `hint` ends its message */
+export async function choosePrimary(copies: readonly Copy[], hint = ''): Promise<Copy> {
+  return onlyOne(await choosePrimaries(copies), `token ${copies[0]?.token}`, hint) as Copy
 }
 
-/**
- * Of the clusters of one group, which hold the same tokens, the one that the latest copy says it belongs to (spec
- * §10.1). A cluster without a group is one of its own.
- */
-async function choosePrimary(
-  context: CommandContext,
-  answers: readonly ClusterAnswer<StoredToken | undefined>[],
-  token: string,
-): Promise<{ readonly api: WaiterApi; readonly stored: StoredToken } | undefined> {
-  const found = answers.flatMap(({ api, value }) => (value === undefined ? [] : [{ api, value }]))
-  const groups = new Set(found.map(({ api }) => api.cluster.syncGroup))
-  const isOneGroup = groups.size === 1 && !groups.has(undefined)
-  const [first] = found
-  if (first === undefined || found.length === 1 || !isOneGroup) {
-    const only = onlyOne(found, `token ${token}`)
-    return only && { api: only.api, stored: only.value }
-  }
-  const updatedAt = ({ value }: typeof first): number => Date.parse(textOf(value.body, 'last-update-time')) || 0
-  const latest = found.reduce((best, one) => (updatedAt(one) > updatedAt(best) ? one : best))
-  const home = textOf(latest.value.body, 'cluster').toLowerCase()
-  for (const { api, value } of found)
-    if (api.cluster.name.toLowerCase() === home || (await api.clusterName()).toLowerCase() === home)
-      return { api, stored: value }
-  const names = context.apis.map(api => api.cluster.name).join(', ')
-  throw cliError('notDone', `token ${token} belongs to cluster ${JSON.stringify(home)}, which is none of ${names}`)
+/** One copy of each sync group: in the cluster that the newest copy names. A cluster without a group is its own group. */
+export async function choosePrimaries(copies: readonly Copy[]): Promise<readonly Copy[]> {
+  const groups = Map.groupBy(copies, ({ api }) => api.cluster.syncGroup ?? api)
+  return await Promise.all([...groups.values()].map(primaryOf))
+}
+
+async function primaryOf(group: readonly Copy[]): Promise<Copy> {
+  const updatedAt = ({ stored }: Copy): number => Date.parse(textOf(stored.body, 'last-update-time')) || 0
+  const latest = group.reduce((best, one) => (updatedAt(one) > updatedAt(best) ? one : best))
+  if (group.length === 1) return latest
+  for (const copy of group) if (await belongsTo(latest.stored, copy.api)) return copy
+  const primary = JSON.stringify(textOf(latest.stored.body, 'cluster'))
+  const names = group.map(({ api }) => api.cluster.name).join(', ')
+  throw cliError(
+    'notDone',
+    `token ${latest.token} belongs to cluster ${primary}, which is none of ${names}; say which with --cluster NAME`,
+  )
+}
+
+/** A token names its cluster as the configuration does, or as the cluster calls itself. */
+export async function belongsTo({ body }: StoredToken, api: WaiterApi): Promise<boolean> {
+  const name = textOf(body, 'cluster').toLowerCase()
+  return api.cluster.name.toLowerCase() === name || (await api.clusterName()).toLowerCase() === name
 }
 
 function inClusters({ apis }: CommandContext): string {

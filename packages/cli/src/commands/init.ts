@@ -3,7 +3,7 @@ import { checkTokenName, createServicesConfig } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
 import { type JsonObject, mergeDeep } from '../documents/json-document.ts'
-import { readParameterWords, readValue } from '../documents/token-words.ts'
+import { readTokenWords } from '../documents/token-words.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
@@ -20,27 +20,18 @@ export interface InitOptions {
 
 /** `waiter init [TOKEN]`: a file to begin with, for `waiter apply` or `waiter create`. */
 export async function init({ io }: CommandContext, words: readonly string[], options: InitOptions): Promise<number> {
-  const { token, flags: long } = splitWords(words)
-  const short = Object.entries(options.parameters).flatMap(([key, text]) =>
-    text === undefined ? [] : [[key, readValue(key, text)] as const],
-  )
-  const flags = mergeDeep(readParameterWords(long), Object.fromEntries(short))
+  const { token, parameters: flags, variables } = readTokenWords(words, options.parameters)
+  if (Object.keys(variables).length > 0) throw cliError('usage', 'a context goes with create or update')
+  const checked = checkTokenName(token, createServicesConfig())
+  if (token !== undefined && !checked.ok) throw cliError('usage', explainName(checked.error))
   const isYaml = options.yaml === true || (options.json !== true && /\.ya?ml$/.test(options.file))
   const document = { ...(token === undefined ? {} : { token }), ...mergeDeep(starter(), flags) }
   const text = isYaml ? withComments(await renderData(document, 'yaml')) : await renderData(document, 'json')
   save(resolve(io.workingDirectory, options.file), text, options.file, options.force !== true)
-  io.out(printable(`Writing token ${isYaml ? 'YAML' : 'JSON'} to ${options.file}`))
+  io.out(printable(`Writing token ${isYaml ? 'YAML' : 'JSON'} to ${options.file}\nSuccessfully wrote ${options.file}.`))
   const name = token === undefined ? 'NAME ' : ''
   io.err(printable(`waiter: fill it in, then: waiter apply ${name}-f ${options.file}`))
   return EXIT.ok
-}
-
-function splitWords(words: readonly string[]): { readonly token?: string; readonly flags: readonly string[] } {
-  const [first, ...flags] = words
-  if (first === undefined || first.startsWith('-')) return { flags: words }
-  const checked = checkTokenName(first, createServicesConfig())
-  if (!checked.ok) throw cliError('usage', explainName(checked.error))
-  return { token: first, flags }
 }
 
 /** What the keys of the file mean. */

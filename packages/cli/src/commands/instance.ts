@@ -9,6 +9,7 @@ const MS_PER_S = 1_000
 export interface SignalOptions {
   readonly serviceId?: boolean
   readonly instanceId?: boolean
+  readonly ask?: boolean
   readonly force?: boolean
   readonly timeout?: number
 }
@@ -24,6 +25,7 @@ export async function signalInstance(
     isServiceId: options.serviceId === true,
     isInstanceId: options.instanceId === true,
     states: ['active'],
+    mode: options.ask || context.isOriginal || context.io.isInteractive ? 'ask' : 'primary',
   })
   const { isDone, message } = await api.signalInstance({
     serviceId,
@@ -32,7 +34,7 @@ export async function signalInstance(
     isForced: options.force === true,
     timeoutMs: options.timeout === undefined ? undefined : options.timeout * MS_PER_S,
   })
-  if (isDone) context.io.out(printable(message))
+  if (isDone) context.io.out(printable(`Successfully signalled an instance in ${api.cluster.name}: ${message}`))
   else context.io.err(`waiter: ${message}`)
   return isDone ? EXIT.ok : EXIT.failed
 }

@@ -1,51 +1,67 @@
-import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { type CommandContext, type FormatOptions, formatOf, onlyOne, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
-import { labelOf } from '../http/problems.ts'
-import { type Json, textOf } from '../http/waiter-api.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
-import { findDestination, isInUse } from './find.ts'
+import { type AllClustersOptions, hasMissedCluster } from './all-clusters.ts'
+import {
+  type Copy,
+  choosePrimary,
+  type FoundService,
+  findServices,
+  OR_ALL_CLUSTERS,
+  type Search,
+  searchCopies,
+  searchServicesOf,
+} from './find.ts'
+import { killServices } from './kill-services.ts'
 import { ping } from './ping.ts'
 
-export interface KillOptions extends FormatOptions {
+export interface KillOptions extends FormatOptions, AllClustersOptions {
   readonly timeout: number
   readonly serviceId?: boolean
   readonly force?: boolean
   /** Start it again. */
   readonly ping?: boolean
-  readonly pingTimeout?: number
+  readonly pingTimeout: number
   /** False: `--no-ping-wait`. */
-  readonly pingWait?: boolean
+  readonly pingWait: boolean
 }
 
-const PING_S = 300
-
-const MS_PER_S = 1000
+interface Targets extends Search<FoundService> {
+  readonly kind: 'token' | 'service'
+  readonly copies: readonly Copy[]
+}
 
 /** `waiter kill TOKEN|ID`: stops services; the next request starts them again. */
 export async function kill(context: CommandContext, name: string, options: KillOptions): Promise<number> {
   const format = formatOf(options)
-  const { io } = context
-  const found = await findDestination(context, name, options.serviceId === true)
-  const { api } = found
-  const all = found.kind === 'service' ? [found.service] : await api.listServicesOf(name)
-  const ids = found.kind === 'service' ? [found.serviceId] : all.filter(isInUse).map(one => textOf(one, 'service-id'))
-  if (ids.length === 0 || !all.some(isInUse)) throw cliError('notFound', `nothing runs for ${found.kind} ${name}`)
-  if (ids.length > 1 && options.force !== true) {
-    const list = ids.map(id => `\n  ${id}`).join('')
-    throw cliError('notDone', `${ids.length} services run for token ${name}:${list}\nName one, or use --force for all.`)
-  }
-  const results: Json[] = []
-  for (const id of ids) {
-    const answer = await api.killService(id, options.timeout * MS_PER_S)
-    const isAgreed = answer['routers-agree'] === true
-    results.push({ 'service-id': id, cluster: api.cluster.name, 'routers-agree': isAgreed })
-    if (format !== 'text') continue
-    if (isAgreed) io.out(printable(`Successfully killed ${id} in ${labelOf(api.cluster)}.`))
-    else io.err(`waiter: ${id} is being killed, but not every router knew of it within ${options.timeout} s`)
-  }
-  if (format !== 'text') await print(io, { services: results }, format)
-  if (!results.every(result => result['routers-agree'] === true)) return EXIT.failed
-  if (options.ping !== true) return EXIT.ok
-  const { pingTimeout = PING_S, pingWait = true, serviceId = false } = options
-  return await ping(context, name, { timeout: pingTimeout, wait: pingWait, serviceId })
+  const io = format === 'text' ? context.io : { ...context.io, out: () => undefined }
+  const targets = await findTargets(context, name, options.serviceId === true)
+  const { kind, found, reachable } = targets
+  const { allClusters = false, timeout } = options
+  const only = allClusters || context.isOriginal ? undefined : await chooseCluster(targets, name)
+  const asks = kind === 'token' && options.force !== true
+  const { running, results, isDone } = await killServices(io, found, { name, only, asks, timeout })
+  if (running === 0 && kind === 'token') throw cliError('notFound', `nothing runs for token ${name}`)
+  if (running === 0) io.out(printable(`Service ${name} is already Inactive.`))
+  if (format !== 'text') await print(context.io, { services: results }, format)
+  if (!isDone) return EXIT.failed
+  const apis = only === undefined ? reachable.apis : [only]
+  const again = { timeout: options.pingTimeout, wait: options.pingWait, serviceId: kind === 'service', allClusters }
+  const code = options.ping === true ? await ping({ ...context, io, apis }, name, again) : EXIT.ok
+  return hasMissedCluster(context, reachable, options) ? EXIT.failed : code
+}
+
+async function findTargets(context: CommandContext, name: string, isServiceId: boolean): Promise<Targets> {
+  if (isServiceId) return { kind: 'service', copies: [], ...(await findServices(context, name, true)) }
+  const { found: copies, reachable } = await searchCopies(context, name)
+  const services = await searchServicesOf(reachable, name)
+  if (copies.length > 0 || services.found.length > 0) return { kind: 'token', copies, ...services }
+  return { kind: 'service', copies, ...(await findServices(services.reachable, name, false)) }
+}
+
+async function chooseCluster({ copies, found }: Targets, name: string): Promise<WaiterApi | undefined> {
+  if (copies.length > 0) return (await choosePrimary(copies, OR_ALL_CLUSTERS)).api
+  const onePerCluster = new Map(found.map(one => [one.api, one]))
+  return onlyOne([...onePerCluster.values()], `service ${name}`, OR_ALL_CLUSTERS)?.api
 }

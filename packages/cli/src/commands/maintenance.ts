@@ -1,27 +1,34 @@
 import type { CommandContext } from '../context.ts'
+import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
-import { type Json, textOf } from '../http/waiter-api.ts'
+import type { Json } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
-import { findToken, isInUse } from './find.ts'
-import { ping } from './ping.ts'
+import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
+import {
+  type Copy,
+  choosePrimaries,
+  choosePrimary,
+  findCopies,
+  findToken,
+  OR_ALL_CLUSTERS,
+  searchServicesOf,
+} from './find.ts'
+import { killServices } from './kill-services.ts'
+import { pingAll } from './ping.ts'
 
-const MS_PER_S = 1_000
-/** What Waiter adds to a token. */
-const SYSTEM_KEYS = ['cluster', 'deleted', 'last-update-time', 'last-update-user', 'previous', 'root']
-
-export interface StartMaintenanceOptions {
-  /** Stop the services; with `askKill` only a single one. */
+export interface StartMaintenanceOptions extends AllClustersOptions {
+  /** Stop the services; with `askKill`, ask if there are several. */
   readonly kill: boolean
   readonly askKill?: boolean
   readonly timeout: number
 }
 
-export interface StopMaintenanceOptions {
+export interface StopMaintenanceOptions extends AllClustersOptions {
   readonly ping: boolean
   readonly timeout: number
   readonly wait: boolean
-  readonly check: boolean
+  readonly check?: boolean
 }
 
 /** `waiter maintenance check`: exit code 0 while the token is down. */
@@ -39,23 +46,16 @@ export async function startMaintenance(
   message: string,
   options: StartMaintenanceOptions,
 ): Promise<number> {
-  const { api, stored } = await findToken(context, token)
-  await api.writeToken(token, { ...ownKeys(stored.body), maintenance: { message } }, stored.etag)
-  context.io.out(printable(`Maintenance mode activated for ${token} in ${labelOf(api.cluster)}.`))
-  if (!options.kill) return EXIT.ok
-  const services = (await api.listServicesOf(token)).filter(isInUse).map(one => textOf(one, 'service-id'))
-  if (options.askKill === true && services.length > 1)
-    throw cliError(
-      'notDone',
-      `${services.length} services run for ${token}; \`waiter kill ${token} --force\` stops them`,
-    )
-  let isAgreed = true
-  for (const id of services) {
-    const answer = await api.killService(id, options.timeout * MS_PER_S)
-    isAgreed &&= answer['routers-agree'] === true
-    context.io.out(printable(`Successfully killed ${id} in ${labelOf(api.cluster)}.`))
-  }
-  return isAgreed ? EXIT.ok : EXIT.failed
+  const { primaries, reachable, isEverywhere } = await findPrimaries(context, token, options)
+  const written = await tryEach(context.io, primaries, copy => writeMaintenance(context, copy, { message }))
+  if (written.length < primaries.length) return EXIT.failed
+  const code = hasMissedCluster(context, reachable, options) ? EXIT.failed : EXIT.ok
+  if (!options.kill) return code
+  const only = isEverywhere ? undefined : primaries[0]?.api
+  const services = await searchServicesOf(reachable, token)
+  const order = { name: token, only, asks: options.askKill === true, timeout: options.timeout }
+  const { isDone } = await killServices(context.io, services.found, order)
+  return isDone && services.reachable.apis.length === reachable.apis.length ? code : EXIT.failed
 }
 
 /** `waiter maintenance stop`: the token serves again. */
@@ -64,17 +64,32 @@ export async function stopMaintenance(
   token: string,
   options: StopMaintenanceOptions,
 ): Promise<number> {
-  const { api, stored } = await findToken(context, token)
-  const { maintenance, ...body } = ownKeys(stored.body)
-  if (maintenance === undefined && options.check)
+  const { primaries, reachable } = await findPrimaries(context, token, options)
+  const down = primaries.filter(({ stored }) => stored.body.maintenance !== undefined)
+  if (down.length === 0 && (options.check ?? !context.isOriginal))
     throw cliError('notDone', `${token} is not in maintenance mode; --no-check goes on nevertheless`)
-  if (maintenance !== undefined) {
-    await api.writeToken(token, body, stored.etag)
-    context.io.out(printable(`Maintenance mode deactivated for ${token} in ${labelOf(api.cluster)}.`))
-  }
-  return options.ping ? await ping(context, token, { timeout: options.timeout, wait: options.wait }) : EXIT.ok
+  if (down.length === 0) context.io.out(`${token} is not in maintenance mode`)
+  const written = await tryEach(context.io, down, copy => writeMaintenance(context, copy, undefined))
+  const code = options.ping ? await pingAll(context, primaries, options) : EXIT.ok
+  return written.length < down.length || hasMissedCluster(context, reachable, options) ? EXIT.failed : code
 }
 
-function ownKeys(body: Json): Json {
-  return Object.fromEntries(Object.entries(body).filter(([key]) => !SYSTEM_KEYS.includes(key)))
+/** Within a sync group only the primary copy is written. The syncer carries the change to the others. */
+async function findPrimaries(context: CommandContext, token: string, options: AllClustersOptions) {
+  const { found, reachable } = await findCopies(context, token)
+  const isEverywhere = options.allClusters === true || context.isOriginal
+  const primaries = isEverywhere ? await choosePrimaries(found) : [await choosePrimary(found, OR_ALL_CLUSTERS)]
+  return { primaries, reachable, isEverywhere }
+}
+
+async function writeMaintenance(
+  { io }: CommandContext,
+  { api, token, stored }: Copy,
+  maintenance: Json | undefined,
+): Promise<void> {
+  await api.writeToken(token, { ...withoutSystemKeys(stored.body), maintenance }, stored.etag)
+  const change = maintenance === undefined ? 'deactivated' : 'activated'
+  io.out(
+    printable(`Maintenance mode ${change} for ${token} in ${labelOf(api.cluster)}.\nSuccessfully updated ${token}.`),
+  )
 }

@@ -1,13 +1,15 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
-import { labelOf } from '../http/problems.ts'
-import { type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { labelOf, readWaiterError } from '../http/problems.ts'
+import { CALL_MS_MAX, type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
-import { findDestination } from './find.ts'
+import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
+import { belongsTo, type Destination, findDestinations } from './find.ts'
 import { tellProgress } from './tell-progress.ts'
 
-export interface PingOptions extends FormatOptions {
+export interface PingOptions extends FormatOptions, AllClustersOptions {
   readonly timeout: number
   readonly serviceId?: boolean
   /** False: `--no-wait`. */
@@ -15,6 +17,8 @@ export interface PingOptions extends FormatOptions {
 }
 
 const MS_PER_S = 1000
+/** `--no-wait` still gives a broken command the time to fail. */
+const NO_WAIT_S = 5
 const POLL_MS = 500
 /** What an instance said to its health check is shown this far. */
 const BODY_CHARS_SHOWN = 500
@@ -23,28 +27,76 @@ const OUTPUT_LINES_SHOWN = 10
 
 /** `waiter ping`: starts the service if needed, asks an instance for its health check page, waits until it runs. */
 export async function ping(context: CommandContext, name: string, options: PingOptions): Promise<number> {
+  const { found, reachable } = await findDestinations(context, name, options.serviceId === true)
+  const code = await pingAll(context, options.allClusters ? found : await skipForeignCopies(context, found), options)
+  return hasMissedCluster(context, reachable, options) ? EXIT.failed : code
+}
+
+/** Leaves out copies of a token that belong to another cluster, unless that would leave none. */
+export async function skipForeignCopies(
+  { io }: CommandContext,
+  found: readonly Destination[],
+): Promise<readonly Destination[]> {
+  if (found.length === 1) return found
+  const isOwn = await Promise.all(
+    found.map(async one => one.kind === 'service' || (await belongsTo(one.stored, one.api))),
+  )
+  const { own, foreign = [] } = Object.groupBy(found, (_, index) => (isOwn[index] ? 'own' : 'foreign'))
+  if (own === undefined) return found
+  for (const { api } of foreign)
+    io.err(`waiter: skipping ${api.cluster.name}, because the token belongs to another cluster`)
+  return own
+}
+
+/** Pings one cluster after the other. Each has the whole time-out. */
+export async function pingAll(
+  { io }: CommandContext,
+  targets: readonly Destination[],
+  options: PingOptions,
+): Promise<number> {
   const format = formatOf(options)
-  const { io } = context
-  const deadlineMs = performance.now() + options.timeout * MS_PER_S
-  const found = await findDestination(context, name, options.serviceId === true)
+  const progress = format === 'text' ? io : { ...io, out: () => undefined, err: () => undefined }
+  const results = await tryEach(io, targets, target => pingOne(progress, target, options))
+  const success = results.filter(result => result['success']).length === targets.length
+  if (format !== 'text') await print(io, { ...results[0], success, ...(targets.length > 1 ? { results } : {}) }, format)
+  return success ? EXIT.ok : EXIT.failed
+}
+
+async function pingOne(io: Io, found: Destination, options: PingOptions): Promise<Json> {
   const { api } = found
-  if (format === 'text') io.out(`Pinging ${found.kind} ${name} in ${labelOf(api.cluster)} …`)
-  const target = found.kind === 'token' ? name : `^SERVICE-ID#${name}`
+  const what = `${found.kind} ${found.kind === 'token' ? found.token : found.serviceId} in ${labelOf(api.cluster)}`
+  io.out(`Pinging ${what} …`)
+  const deadlineMs =
+    performance.now() + (options.wait ? options.timeout : Math.min(options.timeout, NO_WAIT_S)) * MS_PER_S
   const pinged = new AbortController()
-  if (format === 'text') void tellProgress(io, found, pinged.signal)
-  const timeoutMs = Math.max(1, Math.round(deadlineMs - performance.now()))
-  const answer = await api.ping(target, timeoutMs).finally(() => pinged.abort())
+  void tellProgress(io, found, pinged.signal)
+  const answer = await sendPing(found, deadlineMs).finally(() => pinged.abort())
   const response = objectOf(answer, 'ping-response')
   const state = objectOf(answer, 'service-state')
   const serviceId = textOf(state, 'service-id')
   const isAnswered = isSuccess(response) || servesWithoutPage(answer)
-  if (format === 'text') io.out(isAnswered ? `${io.style('green', 'Ping successful.')}` : renderFailure(response))
+  const isPending = !options.wait && hasTimedOut(answer)
+  if (isAnswered) io.out(io.style('green', 'Ping successful.'))
+  else io.out(isPending ? 'The service has not answered yet.' : renderFailure(response))
   let status = textOf(state, 'status')
   if (isAnswered && options.wait && serviceId !== '') status = await waitForRunning(api, serviceId, status, deadlineMs)
-  const isOk = isAnswered && (!options.wait || status === 'Running')
-  if (format !== 'text') await print(io, { cluster: api.cluster.name, success: isOk, status, ...answer }, format)
-  else if (status !== '') io.out(printable(`Service${serviceId === '' ? '' : ` ${serviceId}`} is currently ${status}.`))
-  return isOk ? EXIT.ok : EXIT.failed
+  const success = isPending || (isAnswered && (!options.wait || status === 'Running'))
+  if (success) io.out(`Successfully pinged ${what}.`)
+  if (status !== '') io.out(printable(`${`Service ${serviceId}`.trimEnd()} is currently ${status}.`))
+  return { cluster: api.cluster.name, success, status, ...answer }
+}
+
+/** A time-out that is too long for one call is split into several. */
+async function sendPing(found: Destination, deadlineMs: number): Promise<Json> {
+  const target = found.kind === 'token' ? found.token : `^SERVICE-ID#${found.serviceId}`
+  for (let leftMs = Math.max(1, Math.round(deadlineMs - performance.now())); ; leftMs -= CALL_MS_MAX) {
+    const answer = await found.api.ping(target, Math.min(leftMs, CALL_MS_MAX))
+    if (leftMs <= CALL_MS_MAX || !hasTimedOut(answer)) return answer
+  }
+}
+
+function hasTimedOut(answer: Json): boolean {
+  return textOf(objectOf(answer, 'ping-response'), 'result') === 'timed-out'
 }
 
 /** An instance answered its health check with success. */
@@ -68,7 +120,8 @@ function renderFailure(response: Json): string {
       'descriptor-error': 'there is no service to ask',
       'waiter-response': `Waiter answered ${numberOf(response, 'status')} for it`,
     }[textOf(response, 'result')] ?? 'Waiter could not do it'
-  const body = printable(textOf(response, 'body')).trim()
+  const text = textOf(response, 'body')
+  const body = printable(readWaiterError({ body: Buffer.from(text) })?.message ?? text).trim()
   const shown = body.length > BODY_CHARS_SHOWN ? `${body.slice(0, BODY_CHARS_SHOWN)}…` : body
   return [`Ping failed: ${what}.`, shown, ...explain(objectOf(response, 'details'))]
     .filter(line => line !== '')

@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
-import { objectOf, textOf } from '../http/waiter-api.ts'
+import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { waitForSsl } from './ensure-ssl.ts'
-import { chooseService, findToken } from './find.ts'
-import { ping } from './ping.ts'
+import { chooseService, findDestinations } from './find.ts'
+import { pingAll, skipForeignCopies } from './ping.ts'
 
 const MS_PER_S = 1_000
 const POLL_MS = 2_000
@@ -21,28 +21,35 @@ export interface ReadyOptions {
 
 /** `waiter ready TOKEN`: its service answers, is the version that is expected, and (unless `--no-ssl`) has TLS. */
 export async function ready(context: CommandContext, token: string, options: ReadyOptions): Promise<number> {
-  const code = await ping(context, token, { timeout: options.pingTimeout, wait: true })
-  if (code !== EXIT.ok) return code
-  await waitForExpected(context, token, options)
+  const targets = await skipForeignCopies(context, (await findDestinations(context, token, false)).found)
+  for (const target of targets) {
+    const ping = () => pingAll(context, [target], { timeout: options.pingTimeout, wait: true })
+    if ((await ping()) !== EXIT.ok) return EXIT.failed
+    // A version that came meanwhile has not answered yet.
+    if ((await waitForExpected(target.api, token, options)) && (await ping()) !== EXIT.ok) return EXIT.failed
+  }
   if (!options.ssl) return EXIT.ok
   return await waitForSsl(context, token, { timeout: options.connectTimeout, port: options.port })
 }
 
-async function waitForExpected(context: CommandContext, token: string, options: ReadyOptions): Promise<void> {
+/** @returns whether it had to wait */
+async function waitForExpected(api: WaiterApi, token: string, options: ReadyOptions): Promise<boolean> {
   const { image, version, pingTimeout } = options
   const expected = Object.entries({ image, version }).filter((pair): pair is [string, string] => pair[1] !== undefined)
   const deadlineMs = performance.now() + pingTimeout * MS_PER_S
-  while (expected.length > 0) {
-    const { api } = await findToken(context, token)
+  for (let hasWaited = false; ; hasWaited = true) {
     const service = chooseService(await api.listServicesOf(token), token)
     const description = objectOf(service ?? {}, 'service-description')
     const wrong = expected.filter(([key, value]) => textOf(description, key) !== value)
-    if (wrong.length === 0) return
+    if (wrong.length === 0) return hasWaited
     if (performance.now() + POLL_MS >= deadlineMs) {
       const shown = wrong.map(
         ([key, value]) => `${key} is ${JSON.stringify(textOf(description, key))}, not ${JSON.stringify(value)}`,
       )
-      throw cliError('notDone', `the service of ${token} is not what is expected: ${shown.join('; ')}`)
+      throw cliError(
+        'notDone',
+        `the service of ${token} in ${api.cluster.name} is not what is expected: ${shown.join('; ')}`,
+      )
     }
     await wait(POLL_MS)
   }

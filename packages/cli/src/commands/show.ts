@@ -3,7 +3,7 @@ import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { type Json, numberOf, objectOf, type StoredToken, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
-import { renderAge } from '../output/format.ts'
+import { renderAge, sortKeys } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
 import { renderFields, renderTable } from '../output/table.ts'
 
@@ -14,25 +14,27 @@ export interface ShowOptions extends FormatOptions {
 
 interface Found {
   readonly stored: StoredToken
-  readonly services: readonly Json[]
+  readonly services: readonly Json[] | undefined
 }
 
 /** `waiter show TOKEN`: what it says and what runs for it, in every cluster that has it. */
 export async function showToken(context: CommandContext, token: string, options: ShowOptions): Promise<number> {
   const format = formatOf(options)
-  const { answers, hasFailed } = await askAll(context, api => ask(api, token, options.services))
+  const { answers } = await askAll(context, api => ask(api, token, options.services))
   const found = answers.flatMap(({ api, value }) => (value === undefined ? [] : [{ api, value }]))
-  if (format !== 'text') await print(context.io, toData(found), format)
-  if (found.length === 0)
-    throw cliError('notFound', `No matching data found: there is no token ${JSON.stringify(token)}`)
+  if (format !== 'text') await print(context.io, sortKeys(toData(found)), format)
+  if (found.length === 0) throw cliError('notFound', `there is no token ${JSON.stringify(token)}`)
   if (format === 'text') for (const one of found) context.io.out(`${renderToken(one, token, context.io)}\n`)
-  return hasFailed ? EXIT.failed : EXIT.ok
+  return EXIT.ok
 }
 
 async function ask(api: WaiterApi, token: string, withServices: boolean): Promise<Found | undefined> {
   const stored = await api.readToken(token)
   if (stored === undefined) return undefined
-  return { stored, services: withServices ? await api.listServicesOf(token) : [] }
+  return {
+    stored,
+    services: withServices ? await api.listServicesOf(token, { 'effective-parameters': 'true' }) : undefined,
+  }
 }
 
 function toData(found: readonly ClusterAnswer<Found>[]): Json {
@@ -46,7 +48,7 @@ function toData(found: readonly ClusterAnswer<Found>[]): Json {
 /** Shown apart from the fields, or of no interest to people. */
 const APART = ['cmd', 'env', 'previous']
 
-function renderToken({ api, value: { stored, services } }: ClusterAnswer<Found>, token: string, io: Io): string {
+function renderToken({ api, value: { stored, services = [] } }: ClusterAnswer<Found>, token: string, io: Io): string {
   const { body, etag } = stored
   const fields = Object.entries(body)
     .filter(([key]) => !APART.includes(key))
@@ -59,33 +61,43 @@ function renderToken({ api, value: { stored, services } }: ClusterAnswer<Found>,
     String(value),
   ])
   if (environment.length > 0) parts.push(`${io.style('bold', 'Environment')}\n${renderFields(environment)}`)
-  if (services.length > 0) parts.push(`${io.style('bold', 'Services')}\n${renderServices(services, token, io)}`)
+  if (services.length > 0)
+    parts.push(`${io.style('bold', 'Services')}\n${renderServices(services, token, api, io)}`, renderTotals(services))
   return parts.join('\n\n')
 }
 
 const SERVICE_COLUMNS = [
-  ...['Service Id', 'Run as user', 'Instances', 'CPUs', 'Memory', 'Version', 'Status', 'Last request'],
+  ...['Service Id', 'Cluster', 'Run as user', 'Instances', 'CPUs', 'Memory', 'Version', 'Status', 'Last request'],
   ...['Current?', 'Scaling State'],
 ]
 
 /** The first of them are left out first where a terminal is narrow. */
-const SPARE_COLUMNS = ['Scaling State', 'Run as user', 'CPUs', 'Memory', 'Last request', 'Instances', 'Version']
+const SPARE_COLUMNS = [
+  'Cluster',
+  'Scaling State',
+  'Run as user',
+  'CPUs',
+  'Memory',
+  'Last request',
+  'Instances',
+  'Version',
+]
 
-function renderServices(services: readonly Json[], token: string, { columns }: Io): string {
+function renderServices(services: readonly Json[], token: string, api: WaiterApi, { columns }: Io): string {
   const now = Date.now()
   return renderTable(
     SERVICE_COLUMNS,
     services.map(service => {
       const description = objectOf(service, 'service-description')
-      const counts = objectOf(service, 'instance-counts')
-      const usage = objectOf(service, 'resource-usage')
+      const effective = objectOf(service, 'effective-parameters')
       const current = service['current-for-tokens']
       return [
         textOf(service, 'service-id'),
+        api.cluster.name,
         textOf(description, 'run-as-user'),
-        String(numberOf(counts, 'healthy-instances') + numberOf(counts, 'unhealthy-instances')),
-        String(Number(numberOf(usage, 'cpus').toFixed(2))),
-        `${Math.round(numberOf(usage, 'mem'))} MiB`,
+        String(countInstances(service)),
+        String(numberOf(effective, 'cpus')),
+        `${Math.round(numberOf(effective, 'mem'))} MiB`,
         textOf(description, 'version'),
         textOf(service, 'status'),
         renderAge(textOf(service, 'last-request-time'), now),
@@ -95,6 +107,23 @@ function renderServices(services: readonly Json[], token: string, { columns }: I
     }),
     { columns, spare: SPARE_COLUMNS },
   )
+}
+
+function countInstances(service: Json): number {
+  const counts = objectOf(service, 'instance-counts')
+  return numberOf(counts, 'healthy-instances') + numberOf(counts, 'unhealthy-instances')
+}
+
+function renderTotals(services: readonly Json[]): string {
+  const total = (count: (service: Json) => number): number => services.reduce((sum, one) => sum + count(one), 0)
+  const used = (resource: string): number => total(service => numberOf(objectOf(service, 'resource-usage'), resource))
+  return renderFields([
+    ['# Services', String(services.length)],
+    ['# Failing', String(services.filter(service => textOf(service, 'status') === 'Failing').length)],
+    ['# Instances', String(total(countInstances))],
+    ['Total Memory', `${Math.round(used('mem'))} MiB`],
+    ['Total CPUs', String(Number(used('cpus').toFixed(2)))],
+  ])
 }
 
 function renderValue(value: unknown): string {

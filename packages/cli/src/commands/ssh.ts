@@ -32,6 +32,7 @@ export async function ssh(
     isServiceId: options.serviceId === true,
     isInstanceId: options.instanceId === true,
     states: wanted,
+    mode: 'any',
   })
   const directory = textOf(instance, 'log-directory')
   if (directory === '')

@@ -1,7 +1,7 @@
 import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
-import { EXIT } from '../errors.ts'
+import { cliError, EXIT } from '../errors.ts'
 import { type Json, textOf, type WaiterApi } from '../http/waiter-api.ts'
-import { renderAge } from '../output/format.ts'
+import { renderAge, sortKeys } from '../output/format.ts'
 import { renderTable } from '../output/table.ts'
 
 export interface TokensOptions extends FormatOptions {
@@ -12,14 +12,15 @@ export interface TokensOptions extends FormatOptions {
 /** `waiter tokens`: what there is. Without a flag, what the caller owns. */
 export async function listTokens(context: CommandContext, options: TokensOptions): Promise<number> {
   const format = formatOf(options)
-  const { answers, hasFailed } = await askAll(context, api => ask(api, options))
+  const { answers } = await askAll(context, api => ask(api, options))
   const count = answers.reduce((sum, { value }) => sum + value.length, 0)
   if (format !== 'text') {
-    const clusters = answers.map(({ api, value }) => [api.cluster.name, { count: value.length, tokens: value }])
-    await print(context.io, { clusters: Object.fromEntries(clusters), count }, format)
+    const shown = count === 0 || context.isOriginal ? answers.filter(({ value }) => value.length > 0) : answers
+    const clusters = shown.map(({ api, value }) => [api.cluster.name, { count: value.length, tokens: value }])
+    await print(context.io, sortKeys({ clusters: Object.fromEntries(clusters), count }), format)
   } else if (count === 0) {
     const whose = options.user === undefined ? "you own none; --all lists everybody's" : `${options.user} owns none`
-    context.io.err(`waiter: No matching data found: ${options.all === true ? 'there are no tokens' : whose}`)
+    throw cliError('notFound', options.all === true ? 'there are no tokens' : whose)
   } else {
     const rows = answers.flatMap(({ api, value }) => value.map(token => ({ cluster: api.cluster.name, token })))
     rows.sort((a, b) => compare(a, b, ({ token }) => textOf(token, 'token')) || compare(a, b, row => row.cluster))
@@ -30,7 +31,7 @@ export async function listTokens(context: CommandContext, options: TokensOptions
       }),
     )
   }
-  return count === 0 || hasFailed ? EXIT.failed : EXIT.ok
+  return count === 0 ? EXIT.failed : EXIT.ok
 }
 
 async function ask(api: WaiterApi, { user, all }: TokensOptions): Promise<readonly Json[]> {
@@ -41,7 +42,7 @@ async function ask(api: WaiterApi, { user, all }: TokensOptions): Promise<readon
 function toRow({ cluster, token }: { cluster: string; token: Json }): string[] {
   const isInMaintenance = token.maintenance === true
   const age = renderAge(textOf(token, 'last-update-time'), Date.now())
-  return [cluster, textOf(token, 'owner'), textOf(token, 'token'), isInMaintenance ? 'Yes' : 'No', age]
+  return [cluster, textOf(token, 'owner'), textOf(token, 'token'), isInMaintenance ? 'True' : 'False', age]
 }
 
 function compare<T>(a: T, b: T, textIn: (row: T) => string): number {

@@ -3,14 +3,17 @@ import { resolve } from 'node:path'
 import { checkTokenName, createServicesConfig, localAddress } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
-import { commonPaths, isMap, type JsonObject, mergeDeep } from '../documents/json-document.ts'
-import { type DocumentFormat, fillIn, readDocument } from '../documents/read-document.ts'
-import { nameOf } from '../documents/read-text.ts'
-import { readParameterWords, readValue } from '../documents/token-words.ts'
+import { commonPaths, type JsonObject, mergeDeep } from '../documents/json-document.ts'
+import { type DocumentFormat, readDocument } from '../documents/read-document.ts'
+import { nameOf, readText } from '../documents/read-text.ts'
+import { withoutSystemKeys } from '../documents/system-keys.ts'
+import { parseTemplate } from '../documents/template.ts'
+import { readTokenWords } from '../documents/token-words.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
-import { renderData } from '../output/format.ts'
+import { renderData, sortKeys } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
+import { isOn } from '../yes-or-no.ts'
 import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing, withSuggestions } from './token-hints.ts'
 
@@ -21,7 +24,7 @@ export interface WriteOptions {
   readonly input?: string
   /** A file of variables. */
   readonly context?: string
-  /** True: flags win over the file; false or absent: both is an error. */
+  /** True: flags win over the file; false: the file wins; absent: a conflict is an error. */
   readonly override?: boolean
   /** Where the document goes instead of a Waiter. */
   readonly output?: string
@@ -29,10 +32,6 @@ export interface WriteOptions {
   /** Parameters with a short flag, as text. */
   readonly parameters: Readonly<Record<string, string | undefined>>
 }
-
-/** What Waiter adds to a token. */
-const SYSTEM_KEYS = ['cluster', 'deleted', 'last-update-time', 'last-update-user', 'previous', 'root']
-const CONTEXT_FLAG = /^--context\./
 
 /** `waiter create` makes a token what flags and file say; `waiter update` changes what they name. */
 export async function writeToken(
@@ -46,14 +45,13 @@ export async function writeToken(
   const checked = checkTokenName(name, createServicesConfig())
   if (!checked.ok) throw cliError('usage', explainName(checked.error))
   const { api, stored } = await chooseTarget(context, name)
-  const before = (stored?.body ?? {}) as JsonObject
-  const kept = Object.fromEntries(Object.entries(before).filter(([key]) => !SYSTEM_KEYS.includes(key)))
+  const kept = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
   // A file replaces what it names as a whole, flags go into maps.
   const body =
     kind === 'create' || stored === undefined
       ? mergeDeep(wanted.file, wanted.flags)
       : mergeDeep({ ...kept, ...wanted.file }, wanted.flags)
-  if (options.output !== undefined) return await writeOutput(context, options.output, { token: name, ...body })
+  if (options.output !== undefined) return await writeOutput(context, options.output, name, body)
   const mode = options.admin === true ? 'admin' : undefined
   const { result, warnings } = await api.writeToken(name, body, stored?.etag ?? '', mode).catch((error: unknown) => {
     throw withSuggestions(error, body)
@@ -74,50 +72,32 @@ export async function writeToken(
 }
 
 async function readWanted(context: CommandContext, words: readonly string[], options: WriteOptions) {
-  const first = words.findIndex(word => word.startsWith('-'))
-  const operands = first < 0 ? words : words.slice(0, first)
-  const [named, ...others] = operands
-  if (others.length > 0) throw cliError('usage', `one token at a time: ${others.join(' ')} is too much`)
-  const rest = first < 0 ? [] : words.slice(first)
-  const split = splitContext(rest)
-  const short = Object.entries(options.parameters).flatMap(([key, text]) =>
-    text === undefined ? [] : [[key, readValue(key, text)] as const],
-  )
-  const flags = mergeDeep(readParameterWords(split.parameters), Object.fromEntries(short))
-  const source = await readSource(context, options, split.context)
+  if (options.admin === true && !isOn(context.io.environment['WAITER_ADMIN']))
+    throw cliError('usage', '--admin needs the environment variable WAITER_ADMIN=true')
+  const { token: named, parameters: flags, variables } = readTokenWords(words, options.parameters)
+  const source = await readSource(context, options, variables)
   const { token: said, ...file } = source.document
   if (said !== undefined && typeof said !== 'string') throw cliError('document', `${source.name}: token is not text`)
-  if (said !== undefined && named !== undefined && options.override !== true)
+  if (said !== undefined && named !== undefined && said !== named && options.override !== true)
     throw cliError('usage', `the command line and ${source.name} both name the token; --override takes the former`)
   const token = named ?? said
   if (token === undefined) throw cliError('usage', 'must specify the token name')
   const both = commonPaths(file, flags)
-  if (both.length > 0 && options.override === undefined)
-    throw cliError(
-      'usage',
-      `${both.join(', ')}: in ${source.name} and as a flag; --override takes the flag, --no-override the file`,
-    )
-  return options.override === false ? { token, file: {}, flags: mergeDeep(flags, file) } : { token, file, flags }
-}
-
-function splitContext(words: readonly string[]): { readonly context: string[]; readonly parameters: string[] } {
-  const split = { context: [] as string[], parameters: [] as string[] }
-  for (let at = 0; at < words.length; ) {
-    const word = words[at] as string
-    const size = word.includes('=') ? 1 : 2
-    const pair = words.slice(at, at + size)
-    if (CONTEXT_FLAG.test(word)) split.context.push(word.replace(CONTEXT_FLAG, '--'), ...pair.slice(1))
-    else split.parameters.push(...pair)
-    at += size
+  if (both.length > 0 && options.override !== true) {
+    const conflict = `${both.join(', ')}: in ${source.name} and as a flag; --override takes the flag`
+    if (context.isOriginal) throw cliError('usage', conflict)
+    if (options.override === undefined) throw cliError('usage', `${conflict}, --no-override the file`)
+    context.io.err(`waiter: ${conflict}. Because of --no-override, the flag is ignored.`)
   }
-  return split
+  const doesFileWin = options.override === false && !context.isOriginal
+  return doesFileWin ? { token, file: {}, flags: mergeDeep(flags, file) } : { token, file, flags }
 }
 
 /** The file that was named, with the variables of the context in their places. */
 async function readSource(
   { io }: CommandContext,
   options: WriteOptions,
-  contextWords: readonly string[],
+  variables: JsonObject,
 ): Promise<{ readonly name: string; readonly document: JsonObject }> {
   const files = [
     ['json', options.json],
@@ -126,21 +106,27 @@ async function readSource(
   ].filter((pair): pair is [DocumentFormat, string] => pair[1] !== undefined)
   const [found, ...others] = files
   if (others.length > 0) throw cliError('usage', 'give one of --json, --yaml and --input')
-  const hasContext = options.context !== undefined || contextWords.length > 0
+  const hasContext = options.context !== undefined || Object.keys(variables).length > 0
   if (found === undefined) {
     if (hasContext) throw cliError('usage', 'a context goes with a file: --json, --yaml or --input')
     return { name: 'the file', document: {} }
   }
   const [format, file] = found
-  const document = await readDocument(io, file, format)
-  if (!hasContext) return { name: nameOf(file), document }
+  const name = nameOf(file)
+  if (!hasContext) return { name, document: await readDocument(io, file, format) }
+  const text = await readText(io, file)
   const fromFile = options.context === undefined ? {} : await readDocument(io, options.context, 'yaml')
-  const filled = fillIn(document, { ...fromFile, ...readParameterWords(contextWords) })
-  return { name: nameOf(file), document: isMap(filled) ? filled : {} }
+  return { name, document: await parseTemplate({ name, text }, format, { ...fromFile, ...variables }) }
 }
 
-async function writeOutput({ io }: CommandContext, file: string, document: JsonObject): Promise<number> {
-  const text = await renderData(document, /\.ya?ml$/.test(file) ? 'yaml' : 'json')
+async function writeOutput(
+  { io, isOriginal }: CommandContext,
+  file: string,
+  token: string,
+  body: JsonObject,
+): Promise<number> {
+  const isYaml = isOriginal ? file !== '-' && !file.endsWith('.json') : /\.ya?ml$/.test(file)
+  const text = await renderData(sortKeys(isOriginal ? body : { token, ...body }), isYaml ? 'yaml' : 'json')
   if (file === '-') io.out(text)
   else save(resolve(io.workingDirectory, file), text, file)
   return EXIT.ok

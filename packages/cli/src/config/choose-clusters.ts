@@ -10,13 +10,20 @@ export function chooseClusters(
   const { cluster: name, url } = wanted
   if (name !== undefined && url !== undefined) throw cliError('usage', 'give either --cluster or --url, not both')
   if (url !== undefined) return [clusterAt(config, url, '--url')]
+  if (name === undefined && config.clusters.length === 0)
+    throw cliError('config', `You must specify at least one cluster. ${config.file} names none that is not disabled.`)
   if (name === undefined) return config.clusters
-  const found =
-    config.clusters.find(cluster => cluster.name === name) ??
-    config.clusters.find(cluster => cluster.name.toLowerCase() === name.toLowerCase())
+  const found = clusterNamed(config, name)
   if (found !== undefined) return [found]
-  const names = config.clusters.map(cluster => cluster.name).join(', ')
+  const names = [...config.clusters, ...config.disabled].map(cluster => cluster.name).join(', ')
   throw cliError('usage', `there is no cluster named ${JSON.stringify(name)}; configured: ${names}`)
+}
+
+export function clusterNamed({ clusters, disabled }: CliConfig, name: string): Cluster | undefined {
+  return (
+    clusters.find(cluster => cluster.name === name) ??
+    [...clusters, ...disabled].find(cluster => cluster.name.toLowerCase() === name.toLowerCase())
+  )
 }
 
 /** @param source what named the URL, for messages */

@@ -1,3 +1,6 @@
+/** Where `npm start` and `waiter up` listen. */
+export const LOCAL_URL = 'http://127.0.0.1:9091'
+
 /** How to prove who one is. */
 export type Credentials =
   | { readonly kind: 'basic'; readonly user: string; readonly pass: string }
@@ -13,6 +16,7 @@ export interface Cluster {
   readonly isDefaultForCreate: boolean
   /** Clusters of one group hold the same tokens: the one that changed a token last is where it is changed. */
   readonly syncGroup?: string | undefined
+  readonly proxy?: URL | undefined
 }
 
 /** How requests are sent (`http` in the configuration). */
@@ -28,6 +32,8 @@ export interface HttpSettings {
 export interface CliConfig {
   readonly http: HttpSettings
   readonly clusters: readonly Cluster[]
+  /** These are used only if a command names them. */
+  readonly disabled: readonly Cluster[]
   /** For `--url`. */
   readonly credentials: Credentials | undefined
   /** For messages; undefined: there is no file. */

@@ -32,9 +32,9 @@ const clusterSchema = z.strictObject({
 export const configSchema = z.strictObject({
   http: z
     .strictObject({
-      retries: z.int().min(0).max(10).optional(),
-      'connect-timeout': z.number().positive().max(300).optional(),
-      'read-timeout': z.number().positive().max(3_600).optional(),
+      retries: z.int().min(0).optional(),
+      'connect-timeout': z.number().positive().optional(),
+      'read-timeout': z.number().positive().optional(),
       auth: authSchema.optional(),
     })
     .optional(),

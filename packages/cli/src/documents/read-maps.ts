@@ -11,6 +11,7 @@ import {
   type YAMLMap,
 } from 'yaml'
 import type { DocumentProblem, Place } from './token-document.ts'
+import { ALIASES_MAX, resolveBooleans, YAML_OPTIONS } from './yaml-dialect.ts'
 
 /** A file that a user wrote. */
 export interface DocumentFile {
@@ -28,9 +29,6 @@ export interface WrittenMap {
   sourceOf(path: readonly string[]): string | undefined
 }
 
-/** More aliases than anybody writes by hand. */
-const ALIASES_MAX = 100
-
 /**
  * Reads YAML or JSON: documents and lists of maps. A document that cannot be read does not keep the others.
  *
@@ -41,7 +39,7 @@ export function readMaps(
   expected: string,
 ): { readonly maps: readonly WrittenMap[]; readonly problems: readonly DocumentProblem[] } {
   const lines = new LineCounter()
-  const parsed = parseAllDocuments(file.text, { lineCounter: lines, prettyErrors: false, uniqueKeys: true })
+  const parsed = parseAllDocuments(file.text, { lineCounter: lines, ...YAML_OPTIONS })
   const problems: DocumentProblem[] = []
   const maps: WrittenMap[] = []
   for (const document of parsed) {
@@ -50,6 +48,7 @@ export function readMaps(
       problems.push({ file: file.name, line: lines.linePos(first.pos[0]).line, message: first.message })
       continue
     }
+    resolveBooleans(document)
     const { contents } = document
     if (contents === null || (isScalar(contents) && contents.value === null)) continue
     for (const node of isSeq(contents) ? contents.items : [contents]) {

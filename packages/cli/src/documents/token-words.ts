@@ -1,63 +1,69 @@
-import { findTokenKeyProblems } from '@waiter/services'
-import type { JsonObject, JsonValue } from './json-document.ts'
 import { cliError } from '../errors.ts'
+import { isMap, type JsonObject, type JsonValue } from './json-document.ts'
+import { type ReadScalar, typeParameter } from './parameter-types.ts'
 
-const WHOLE = /-(?:failures|index|instances|length|level|mins|ms|secs)$/
-const DECIMAL = /-(?:factor|rate|threshold)$/
-const NUMBERS: ReadonlyMap<string, 'whole' | 'decimal'> = new Map([
-  ['cpus', 'decimal'],
-  ['mem', 'decimal'],
-  ['ports', 'whole'],
-])
-/** Maps whose values are text, whatever they look like. */
-const TEXT_MAPS: ReadonlySet<string> = new Set(['env', 'metadata'])
-const YES = /^(?:yes|true|y)$/i
-const NO = /^(?:no|false|n)$/i
 const KEY_PARTS_MAX = 8
 
+export interface TokenWords {
+  readonly token: string | undefined
+  readonly parameters: JsonObject
+  /** From `--context.NAME VALUE`. */
+  readonly variables: JsonObject
+}
+
 /**
- * Parameters of a token as flags, `--cpus 0.1 --env.COLOUR red`: the type of a value follows from the name,
- * and a name with dots is a place in a map.
+ * Reads `--min-instances 2 TOKEN --env.COLOUR red`. Each flag takes one value, and a name with dots is a place in a map. The
+ * word that is left over is the token.
  *
- * @throws WaiterError for a word that is neither a flag nor its value
+ * @param declared parameters that have flags of their own
  */
-export function readParameterWords(words: readonly string[]): JsonObject {
-  let document: JsonObject = {}
-  for (let at = 0; at < words.length; ) {
+export function readTokenWords(
+  words: readonly string[],
+  declared: Readonly<Record<string, string | undefined>>,
+): TokenWords {
+  const { operands, flags } = splitWords(words)
+  const [token, ...others] = operands
+  if (others.length > 0) throw cliError('usage', `one token at a time: ${others.join(' ')} is too much`)
+  let texts: JsonObject = {}
+  for (const [name, text] of [...Object.entries(declared), ...flags])
+    if (text !== undefined) texts = place(texts, name.split('.'), 0, text)
+  const { context, ...rest } = texts
+  const typed = Object.entries(rest).map(([key, value]) => [key, typeParameter(key, read => readAll(value, read))])
+  return { token, parameters: Object.fromEntries(typed), variables: isMap(context) ? context : {} }
+}
+
+function splitWords(words: readonly string[]): { operands: string[]; flags: [name: string, text: string][] } {
+  const operands: string[] = []
+  const flags: [string, string][] = []
+  for (let at = 0; at < words.length; at++) {
     const word = words[at] as string
+    if (!word.startsWith('-')) {
+      operands.push(word)
+      continue
+    }
     const [, name, given] = /^--([^=\s]+)(?:=(.*))?$/s.exec(word) ?? []
     if (name === undefined) throw cliError('usage', `${JSON.stringify(word)} is neither a flag nor the value of one`)
-    const value = given ?? words[at + 1]
+    const value = given ?? words[++at]
     if (value === undefined || (given === undefined && value.startsWith('--')))
       throw cliError('usage', `--${name} needs a value`)
-    document = place(document, name.split('.'), readValue(name, value))
-    at += given === undefined ? 2 : 1
+    flags.push([name, value])
   }
-  return document
+  return { operands, flags }
 }
 
-/** What was meant by a value that a shell passes as text. */
-export function readValue(name: string, text: string): JsonValue {
-  if (TEXT_MAPS.has(name.split('.', 1)[0] as string)) return text
-  const kind = NUMBERS.get(name) ?? (WHOLE.test(name) ? 'whole' : DECIMAL.test(name) ? 'decimal' : undefined)
-  if (kind === 'whole' && /^-?\d{1,15}$/.test(text)) return Number(text)
-  if (kind === 'decimal' && /^-?\d{1,15}(?:\.\d{1,15})?$/.test(text)) return Number(text)
-  if (!(YES.test(text) || NO.test(text)) || takesText(name, text)) return text
-  return YES.test(text)
+function readAll(value: JsonValue, read: ReadScalar): JsonValue {
+  if (!isMap(value)) return read(String(value))
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, readAll(item, read)]))
 }
 
-/** `--cmd true` is a command, `--https-redirect true` is none. */
-function takesText(name: string, text: string): boolean {
-  return findTokenKeyProblems({ [name]: text }).length === 0
-}
-
-function place(document: JsonObject, [key = '', ...rest]: readonly string[], value: JsonValue): JsonObject {
-  if (key === '' || key === '__proto__' || rest.length >= KEY_PARTS_MAX)
+function place(map: JsonObject, path: readonly string[], depth: number, text: string): JsonObject {
+  const key = path[depth] ?? ''
+  if (key === '' || key === '__proto__' || path.length > KEY_PARTS_MAX)
     throw cliError('usage', 'a flag is the name of a parameter, with dots between the keys of a map')
-  const before = Object.hasOwn(document, key) ? document[key] : undefined
-  if (rest.length === 0 && before !== undefined) throw cliError('usage', `--${key} is there twice`)
-  if (rest.length === 0) return { ...document, [key]: value }
-  if (before !== undefined && (typeof before !== 'object' || before === null || Array.isArray(before)))
-    throw cliError('usage', `--${key} is both a value and a map`)
-  return { ...document, [key]: place((before ?? {}) as JsonObject, rest, value) }
+  const flag = `--${path.slice(0, depth + 1).join('.')}`
+  const before = Object.hasOwn(map, key) ? map[key] : undefined
+  const isLast = depth === path.length - 1
+  if (isLast && before !== undefined) throw cliError('usage', `${flag} is there twice`)
+  if (before !== undefined && !isMap(before)) throw cliError('usage', `${flag} is both a value and a map`)
+  return { ...map, [key]: isLast ? text : place(before ?? {}, path, depth + 1, text) }
 }

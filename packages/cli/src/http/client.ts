@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, RequestOptions } from 'node:http'
-import { request as requestHttps } from 'node:https'
+import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { Readable } from 'node:stream'
 import { setTimeout as wait } from 'node:timers/promises'
 import { WaiterError } from '@waiter/base'
@@ -9,7 +9,7 @@ import { VERSION } from '../version.ts'
 import { connectionProblem } from './problems.ts'
 
 // To import `node:http` also loads the WebSocket client of Node, which takes 80 ms.
-const { request: requestHttp } = process.getBuiltinModule('node:http')
+const { Agent: HttpAgent, request: requestHttp } = process.getBuiltinModule('node:http')
 
 /** One call of a Waiter's API. */
 export interface ApiRequest {
@@ -106,7 +106,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
   const options: RequestOptions = {
     method: request.method,
     headers: headersOf(cluster, request, cid),
-    agent: false,
+    agent: agentFor(cluster, http),
     signal: AbortSignal.timeout(TOTAL_TIMEOUT_MS),
   }
   let wasSent = false
@@ -120,12 +120,15 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
     http.connectTimeoutMs,
   )
   const readTimeoutMs = request.readTimeoutMs ?? http.readTimeoutMs
+  const onConnected = (): void => {
+    clearTimeout(connecting)
+    wasSent = true
+    outgoing.setTimeout(readTimeoutMs, () => fail(new Error(`no answer within ${readTimeoutMs} ms`)))
+  }
   outgoing.once('socket', socket => {
-    socket.once(url.protocol === 'https:' ? 'secureConnect' : 'connect', () => {
-      clearTimeout(connecting)
-      wasSent = true
-      outgoing.setTimeout(readTimeoutMs, () => fail(new Error(`no answer within ${readTimeoutMs} ms`)))
-    })
+    // A tunnel through a proxy arrives connected.
+    if (socket.connecting) socket.once(url.protocol === 'https:' ? 'secureConnect' : 'connect', onConnected)
+    else onConnected()
   })
   outgoing.once('close', () => clearTimeout(connecting))
   outgoing.on('error', fail)
@@ -141,6 +144,13 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
   if (request.upload === undefined) outgoing.end(request.body)
   else request.upload.open().once('error', fail).pipe(outgoing)
   return promise
+}
+
+function agentFor({ url, proxy }: Cluster, http: HttpSettings): RequestOptions['agent'] {
+  if (proxy === undefined) return false
+  if (url.startsWith('http:')) return new HttpAgent({ proxyEnv: { HTTP_PROXY: proxy.href } })
+  // The time-out closes the connection to a proxy that never opens the tunnel.
+  return new HttpsAgent({ proxyEnv: { HTTPS_PROXY: proxy.href }, timeout: http.connectTimeoutMs })
 }
 
 function headersOf(cluster: Cluster, request: ApiRequest, cid: string): Record<string, string> {

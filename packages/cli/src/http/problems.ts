@@ -22,8 +22,10 @@ export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
       : code?.startsWith('ERR_TLS') || code?.includes('CERT') || code?.includes('SIGNED')
         ? 'Its certificate is not trusted: give the authority that signed it in NODE_EXTRA_CA_CERTS.'
         : 'Check the URL and whether a Waiter runs there.'
-  const what = error.message === '' ? (code ?? 'failed') : error.message
-  return cliError('unreachable', `Encountered connection error with ${labelOf(cluster)}: ${what}. ${hint}`, error)
+  // Node's message has the proxy's URL, with its password.
+  const what = error.message === '' ? (code ?? 'failed') : error.message.replaceAll(/\/\/[^\s/]*@/g, '//')
+  const via = cluster.proxy === undefined ? '' : ` through the proxy ${cluster.proxy.host} (NO_PROXY avoids it)`
+  return cliError('unreachable', `Encountered connection error with ${labelOf(cluster)}${via}: ${what}. ${hint}`, error)
 }
 
 /** The answer is not what was hoped for; says what Waiter said. */
@@ -53,7 +55,7 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
 
 /** A waiter-error as JSON, if that is what the answer holds. */
 export function readWaiterError(
-  answer: ApiAnswer,
+  answer: Pick<ApiAnswer, 'body'>,
 ): { message: string; code: string | undefined; details: Record<string, unknown> } | undefined {
   let parsed: unknown
   try {

@@ -37,6 +37,10 @@ const PARTIAL = 206
 const UNSATISFIABLE = 416
 /** Beyond the ping itself: all routers are asked for at most 6 s, and the answer has a way to go. */
 const PING_SLACK_MS = 15_000
+/** A Waiter waits no longer than this in one call. */
+export const CALL_MS_MAX = 3_600_000
+/** A Waiter refuses to wait longer for its routers after a kill. */
+const KILL_MS_MAX = 300_000
 
 /** What the commands ask a Waiter. Everything else than the expected answers is thrown. */
 export class WaiterApi {
@@ -112,8 +116,8 @@ export class WaiterApi {
   }
 
   /** Everybody's services of a token, those first that were asked for last. */
-  async listServicesOf(token: string): Promise<readonly Json[]> {
-    const services = await this.#list(`/apps?${query({ 'run-as-user': '*', token: literalPattern(token) })}`)
+  async listServicesOf(token: string, more: Query = {}): Promise<readonly Json[]> {
+    const services = await this.#list(`/apps?${query({ 'run-as-user': '*', token: literalPattern(token), ...more })}`)
     return services.toSorted((a, b) => textOf(b, 'last-request-time').localeCompare(textOf(a, 'last-request-time')))
   }
 
@@ -127,7 +131,7 @@ export class WaiterApi {
   async killService(serviceId: string, timeoutMs: number): Promise<Json> {
     const request: ApiRequest = {
       method: 'DELETE',
-      path: `/apps/${encodeURIComponent(serviceId)}?${query({ timeout: String(timeoutMs) })}`,
+      path: `/apps/${encodeURIComponent(serviceId)}?${query({ timeout: String(Math.min(timeoutMs, KILL_MS_MAX)) })}`,
       readTimeoutMs: timeoutMs + PING_SLACK_MS,
     }
     return this.#json(request, await this.#client.send(request))
@@ -144,10 +148,14 @@ export class WaiterApi {
     const { serviceId, instanceId, kind, isForced, timeoutMs } = address
     const search = query({
       force: isForced === true ? 'true' : undefined,
-      timeout: timeoutMs === undefined ? undefined : String(timeoutMs),
+      timeout: timeoutMs === undefined ? undefined : String(Math.min(timeoutMs, CALL_MS_MAX)),
     })
     const path = `/apps/${encodeURIComponent(serviceId)}/instance/${encodeURIComponent(instanceId)}/${kind}`
-    const request: ApiRequest = { method: 'POST', path: search === '' ? path : `${path}?${search}` }
+    const request: ApiRequest = {
+      method: 'POST',
+      path: search === '' ? path : `${path}?${search}`,
+      ...(timeoutMs === undefined ? {} : { readTimeoutMs: timeoutMs + PING_SLACK_MS }),
+    }
     const answer = await this.#client.send(request)
     const isSaid = answer.status === NOT_FOUND && readWaiterError(answer) === undefined
     const said = objectOf(this.#json(request, isSaid ? { ...answer, status: 200 } : answer), 'signal-response')

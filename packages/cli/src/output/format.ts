@@ -7,15 +7,16 @@ export type Format = 'text' | 'json' | 'yaml'
 export async function renderData(data: unknown, format: 'json' | 'yaml'): Promise<string> {
   if (format === 'json') return printable(JSON.stringify(data, null, 2))
   // Loaded only when wanted: it takes longer than most commands.
-  const { Document, visit } = await import('yaml')
-  const document = new Document(data, { aliasDuplicateObjects: false })
-  visit(document, {
-    Scalar: (_, scalar) => {
-      // Only double quotes know `\u009b`.
-      if (typeof scalar.value === 'string' && printable(scalar.value) !== scalar.value) scalar.type = 'QUOTE_DOUBLE'
-    },
-  })
-  return printable(document.toString({ lineWidth: 0 })).trimEnd()
+  const { renderYaml } = await import('./render-yaml.ts')
+  return renderYaml(data)
+}
+
+/** Sorts the keys of all maps, so that saved output can be compared as text. */
+export function sortKeys(data: unknown): unknown {
+  if (Array.isArray(data)) return data.map(sortKeys)
+  if (typeof data !== 'object' || data === null) return data
+  const entries = Object.entries(data).sort(([a], [b]) => (a < b ? -1 : 1))
+  return Object.fromEntries(entries.map(([key, value]) => [key, sortKeys(value)]))
 }
 
 const UNITS = [

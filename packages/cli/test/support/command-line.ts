@@ -57,6 +57,7 @@ export function createCommandLine(defaultUrl: string): CommandLine {
     },
     runHere: async (args, { stdin = '', url = defaultUrl, columns, env = {} } = {}) => {
       const printed = { out: '', err: '' }
+      const answers = stdin.match(/.+/g) ?? []
       const io: Io = {
         out: text => {
           printed.out += `${text}\n`
@@ -72,8 +73,13 @@ export function createCommandLine(defaultUrl: string): CommandLine {
         stdinLines: async function* () {
           yield* stdin.trimEnd().split('\n')
         },
+        ask: async question => {
+          io.err(question)
+          return answers.shift()
+        },
+        isInteractive: columns !== undefined,
         columns,
-        environment: { ...process.env, ...env },
+        environment: { ...process.env, no_proxy: '*', ...env },
         workingDirectory: directory,
         homeDirectory: directory,
       }

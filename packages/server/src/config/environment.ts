@@ -15,7 +15,7 @@ const OF_INSTANCES = new Set(
   ),
 )
 /** What the `waiter` command reads. */
-const OF_COMMAND_LINE = new Set(['ADMIN', 'FORCE_CLI_TTY', 'SITE_CONFIG', 'SSH', 'URL'])
+const OF_COMMAND_LINE = new Set(['ADMIN', 'FORCE_CLI_TTY', 'ORIGINAL', 'SITE_CONFIG', 'SSH', 'URL'])
 /** What Kubernetes puts into every container for services that are called `waiter` or `waiter-…`. */
 const OF_KUBERNETES = /(?:^|_)(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/
 const KUBERNETES_VALUE = /^(?:tcp|udp|sctp):\/\//

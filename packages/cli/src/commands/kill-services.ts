@@ -1,0 +1,74 @@
+import { cliError } from '../errors.ts'
+import { labelOf } from '../http/problems.ts'
+import { type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
+import { renderAge } from '../output/format.ts'
+import { printable } from '../output/printable.ts'
+import { renderFields } from '../output/table.ts'
+import { tryEach } from './all-clusters.ts'
+import { confirmEach } from './confirm.ts'
+import { type FoundService, isInUse } from './find.ts'
+
+const MS_PER_S = 1000
+
+export interface KillOrder {
+  /** The token or service id that the user named. */
+  readonly name: string
+  /** Undefined: all clusters. */
+  readonly only: WaiterApi | undefined
+  /** Ask for each service if there are several. */
+  readonly asks: boolean
+  readonly timeout: number
+}
+
+/** Kills those of the services that run, the most recently requested one first. */
+export async function killServices(
+  io: Io,
+  services: readonly FoundService[],
+  { name, only, asks, timeout }: KillOrder,
+): Promise<{ readonly running: number; readonly results: readonly Json[]; readonly isDone: boolean }> {
+  const all = services.filter(one => isInUse(one.service)).sort((a, b) => lastRequest(b).localeCompare(lastRequest(a)))
+  const { running = [], elsewhere = [] } = Object.groupBy(all, ({ api }) =>
+    api === (only ?? api) ? 'running' : 'elsewhere',
+  )
+  for (const { api, serviceId } of elsewhere)
+    io.err(`waiter: ${serviceId} keeps running in ${api.cluster.name}; --all-clusters stops it, too`)
+  const chosen = asks && running.length > 1 ? await confirmEach(io, running, renderQuestion) : running
+  if (chosen === undefined) {
+    const list = running.map(({ serviceId }) => `\n  ${serviceId}`).join('')
+    throw cliError(
+      'notDone',
+      `${running.length} services run for token ${name}:${list}\nName one, or use \`waiter kill --force\` for all.`,
+    )
+  }
+  const results = await tryEach(io, chosen, async ({ api, serviceId }) => {
+    const isAgreed = (await api.killService(serviceId, timeout * MS_PER_S))['routers-agree'] === true
+    if (isAgreed) io.out(printable(`Successfully killed ${serviceId} in ${labelOf(api.cluster)}.`))
+    else io.err(`waiter: ${serviceId} is being killed, but not every router knew of it in time`)
+    return { 'service-id': serviceId, cluster: api.cluster.name, 'routers-agree': isAgreed }
+  })
+  return {
+    running: running.length,
+    results,
+    isDone: results.filter(one => one['routers-agree']).length === chosen.length,
+  }
+}
+
+function lastRequest({ service }: FoundService): string {
+  return textOf(service, 'last-request-time')
+}
+
+function renderQuestion(found: FoundService): string {
+  const { api, service, serviceId } = found
+  const counts = objectOf(service, 'instance-counts')
+  const fields = renderFields([
+    ['Status', textOf(service, 'status')],
+    [
+      'Instances',
+      `${numberOf(counts, 'healthy-instances')} healthy, ${numberOf(counts, 'unhealthy-instances')} unhealthy`,
+    ],
+    ['URL', `${api.cluster.url}/apps/${serviceId}`],
+    ['Last request', renderAge(lastRequest(found), Date.now())],
+  ])
+  return `\n${fields}\nKill ${serviceId} in ${api.cluster.name}?`
+}

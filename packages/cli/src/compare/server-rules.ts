@@ -1,0 +1,51 @@
+import { createServicesConfig, type ServicesConfig } from '@waiter/services'
+import { type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
+
+/** The settings of a server that decide what a token means there. */
+export interface ServerRules {
+  /** It is Two Sigma's Waiter. */
+  readonly isOriginal: boolean
+  readonly config: ServicesConfig
+  /** The kind of each platform, by name. */
+  readonly platforms: ReadonlyMap<string, string>
+  readonly authenticator: string
+}
+
+/** Reads `/settings` of this Waiter or of the original. Missing keys have their built-in defaults. */
+export function readServerRules(settings: Json): ServerRules {
+  const base = createServicesConfig()
+  const tokens = objectOf(settings, 'token-config')
+  const platforms = readPlatforms(objectOf(settings, 'scheduler-config'))
+  const profiles = objectOf(settings, 'profile-config')
+  const hostnames = asList(settings['hostname']).map(name => String(name).toLowerCase())
+  const config = createServicesConfig({
+    waiterHostnames: [...base.waiterHostnames, ...hostnames],
+    defaults: { ...base.defaults, ...objectOf(settings, 'service-description-defaults') },
+    constraints: objectOf(settings, 'service-description-constraints'),
+    profiles: Object.fromEntries(
+      Object.keys(profiles).map(name => [name, { defaults: objectOf(objectOf(profiles, name), 'defaults') }]),
+    ),
+    metricGroupMappings: asList(settings['metric-group-mappings'])
+      .map(asList)
+      .map(([pattern, group]) => ({ pattern: String(pattern), group: String(group) })),
+    token: {
+      ...base.token,
+      liveTokensPerOwnerMax: numberOf(tokens, 'limit-per-owner') || base.token.liveTokensPerOwnerMax,
+      defaults: { ...base.token.defaults, ...objectOf(tokens, 'token-defaults') },
+    },
+    hasSharedNamespaces: [...platforms.values()].includes('kubernetes'),
+  })
+  const authenticator = textOf(objectOf(settings, 'authenticator-config'), 'kind')
+  return { isOriginal: Object.hasOwn(settings, 'zookeeper'), config, platforms, authenticator }
+}
+
+function readPlatforms(scheduler: Json): ReadonlyMap<string, string> {
+  const named = objectOf(scheduler, 'platforms')
+  const entries = Object.keys(named).map(name => [name, textOf(objectOf(named, name), 'kind')] as const)
+  const kind = textOf(scheduler, 'kind').replace(/^shell$/, 'process')
+  return new Map(entries.length > 0 ? entries : [[kind, kind]])
+}
+
+function asList(value: unknown): readonly unknown[] {
+  return [value ?? []].flat()
+}

@@ -1,0 +1,37 @@
+import { join } from 'node:path'
+import { FILE_BYTES_MAX, readTextFile } from '../documents/read-text.ts'
+import type { Io } from '../io.ts'
+import type { Credentials } from './cluster.ts'
+
+/** A macro up to its empty line, a comment, or a keyword with its value. */
+const ITEM = /macdef\s.*?(?:\n\n|$)|#[^\n]*|(default)(?!\S)|(\S+)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))/gs
+
+/** The login for a URL's host in `~/.netrc`. The `default` entry is ignored: its password was not meant for a Waiter. */
+export function findNetrcLogin(
+  io: Pick<Io, 'environment' | 'homeDirectory' | 'err'>,
+  url: string,
+): Credentials | undefined {
+  const file = io.environment['NETRC'] || join(io.homeDirectory, '.netrc')
+  const host = new URL(url).hostname
+  try {
+    const entry = parseEntries(readTextFile(file, FILE_BYTES_MAX)).find(
+      one => one.get('machine')?.toLowerCase() === host,
+    )
+    const user = entry?.get('login') ?? entry?.get('user') ?? entry?.get('account')
+    return user === undefined ? undefined : { kind: 'basic', user, pass: entry?.get('password') ?? '' }
+  } catch (error) {
+    const { code = '', message } = error as NodeJS.ErrnoException
+    // Service accounts often have no home directory, or another user's.
+    if (!['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) io.err(`waiter: ignoring ${file}: ${message}`)
+    return undefined
+  }
+}
+
+function parseEntries(text: string): readonly ReadonlyMap<string, string>[] {
+  const entries: Map<string, string>[] = []
+  for (const [, fallback, keyword, quoted, bare] of text.matchAll(ITEM)) {
+    if (fallback !== undefined || keyword === 'machine') entries.push(new Map())
+    if (keyword !== undefined) entries.at(-1)?.set(keyword, (quoted ?? bare ?? '').replaceAll(/\\(.)/g, '$1'))
+  }
+  return entries
+}

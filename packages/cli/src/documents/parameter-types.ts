@@ -1,0 +1,34 @@
+import { findTokenKeyProblems } from '@waiter/services'
+import { isNo, isYes } from '../yes-or-no.ts'
+import type { JsonValue } from './json-document.ts'
+
+/** Their values are text, whatever they look like. */
+const TEXT_KEYS: ReadonlySet<string> = new Set([
+  'cmd',
+  'cmd-type',
+  'env',
+  'metadata',
+  'name',
+  'owner',
+  'token',
+  'version',
+])
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
+
+/** Turns the text of a flag or a variable into a value. */
+export type ReadScalar = (text: string) => JsonValue
+
+/**
+ * Builds the value of a token's key from texts. They stay texts if the key accepts that (`--image 7`). Otherwise they
+ * become the numbers and booleans that they look like (`--cpus .5`).
+ */
+export function typeParameter(key: string, build: (read: ReadScalar) => JsonValue): JsonValue {
+  const asText = build(text => text)
+  return TEXT_KEYS.has(key) || findTokenKeyProblems({ [key]: asText }).length === 0 ? asText : build(guessType)
+}
+
+function guessType(text: string): JsonValue {
+  if (DECIMAL.test(text) && Number.isFinite(Number(text))) return Number(text)
+  if (isYes(text) || /^on$/i.test(text)) return true
+  return isNo(text) || /^off$/i.test(text) ? false : text
+}

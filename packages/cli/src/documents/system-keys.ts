@@ -1,0 +1,7 @@
+/** What Waiter adds to a token. */
+const SYSTEM_KEYS = ['cluster', 'deleted', 'last-update-time', 'last-update-user', 'previous', 'root']
+
+/** The part of a stored token that its owner wrote. */
+export function withoutSystemKeys<T>(body: Readonly<Record<string, T>>): Record<string, T> {
+  return Object.fromEntries(Object.entries(body).filter(([key]) => !SYSTEM_KEYS.includes(key)))
+}

@@ -1,0 +1,30 @@
+import type { Readable } from 'node:stream'
+
+/** A script may have left its pipe open without planning to answer. A terminal has no time limit. */
+export const PIPED_ANSWER_MS = 3_000
+const ANSWER_CHARS_MAX = 1_024
+
+/** Returns a function that reads one line, or undefined if none comes. The stream is paused between the calls. */
+export function createAnswerReader(input: Readable & { readonly isTTY?: boolean }): () => Promise<string | undefined> {
+  let pending = ''
+  const hasLine = (): boolean => pending.includes('\n') || pending.length > ANSWER_CHARS_MAX
+  const fill = async (): Promise<void> => {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const take = (chunk: Buffer): void => {
+      pending += chunk.toString()
+      if (hasLine()) resolve()
+    }
+    const timer = input.isTTY === true ? undefined : setTimeout(resolve, PIPED_ANSWER_MS)
+    input.on('data', take).on('end', resolve).on('error', resolve).resume()
+    await promise
+    clearTimeout(timer)
+    input.pause().off('data', take).off('end', resolve).off('error', resolve)
+  }
+  return async () => {
+    if (!hasLine() && input.readable) await fill()
+    if (pending === '') return undefined
+    const [line = ''] = pending.split('\n', 1)
+    pending = pending.slice(line.length + 1)
+    return line.trim()
+  }
+}

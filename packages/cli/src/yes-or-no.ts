@@ -1,0 +1,12 @@
+export function isYes(text: string | undefined): boolean {
+  return /^(?:yes|true|y)$/i.test(text ?? '')
+}
+
+export function isNo(text: string | undefined): boolean {
+  return /^(?:no|false|n)$/i.test(text ?? '')
+}
+
+/** Does the value of an environment variable turn something on? */
+export function isOn(value: string | undefined): boolean {
+  return value === '1' || isYes(value)
+}

@@ -1,0 +1,15 @@
+import t from 'tap'
+import { testCompare } from './compare.ts'
+import { testConfiguration } from './configuration.ts'
+import { testScripts } from './scripts.ts'
+import { testServices } from './services.ts'
+import { testTokenFiles } from './token-files.ts'
+import { startTwoClusters } from './two-clusters.ts'
+
+// The script starts a dozen programs, which is slow on a busy machine.
+t.setTimeout(480_000)
+
+/** What users of the original's command expect (docs/cli-compatibility.md). All parts share two Waiters. */
+const clusters = await startTwoClusters(t)
+for (const addTests of [testCompare, testTokenFiles, testConfiguration, testServices, testScripts])
+  addTests(t, clusters)
