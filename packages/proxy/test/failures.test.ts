@@ -175,6 +175,22 @@ t.test('a write that the kernel refuses has sent nothing, so even a POST goes ou
   t.equal(harness.proxy.stats().staleRetriesTotal, 1, 'taken: the engine repeats it')
 })
 
+t.test('a POST whose write is still deferred when the connection goes stale counts as unsent', async t => {
+  const harness = await createHarness(t)
+  for (const spoil of [socket => socket.destroy(), socket => socket.write(ok('stray'))]) {
+    const first = await harness.forwarded(get('/first'))
+    first.upstream.write(ok('1'))
+    await first.outcome
+    first.client.write('POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n')
+    const exchange = await harness.nextExchange()
+    // From here, the event loop reads sockets before it flushes again.
+    await new Promise(setImmediate)
+    spoil(first.upstream.socket)
+    t.match(await harness.forward(exchange), { kind: 'not-sent', reason: 'stale' })
+    exchange.respond({ status: 502, headers: [] })
+  }
+})
+
 t.test('an idle connection that the backend closes leaves the pool', async t => {
   const harness = await createHarness(t)
   const { outcome, upstream } = await harness.forwarded(get('/'))

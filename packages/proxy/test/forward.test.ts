@@ -226,7 +226,7 @@ t.test('a response that ends with the connection goes on in chunks, to HTTP/1.0 
     await client.until('abc')
     upstream.socket.end('defg')
     t.match(await outcome, { kind: 'completed', status: 200 })
-    await client.until('efg')
+    await client.until(response)
     t.equal(undated(client.text), `HTTP/1.1 200 OK\r\n${response}`)
   }
   t.equal(harness.proxy.stats().upstreamConnections, 0)

@@ -71,6 +71,28 @@ for (const [way, WriteRequest] of ways) {
     t.equal(writer.length, 0)
   })
 
+  t.test(`${way}: deferred text keeps its place before every other write`, async t => {
+    const { socket, peer } = await pair(t)
+    const writer = new TextWriter(socket, WriteRequest, () => undefined)
+    for (const write of [
+      () => writer.deferText('a'),
+      () => writer.writeText('b'),
+      () => writer.writeBytes(Buffer.from('c')),
+      () => writer.writePair('d', Buffer.from('e')),
+      () => writer.end(),
+    ]) {
+      writer.deferText('-')
+      write()
+    }
+    t.equal(await readAll(peer), '-a-b-c-de-')
+  })
+
+  t.test(`${way}: deferred text is sent without a further call`, async t => {
+    const { socket, peer } = await pair(t)
+    new TextWriter(socket, WriteRequest, () => undefined).deferText('alone')
+    t.equal(String(await once(peer.resume(), 'data')), 'alone')
+  })
+
   t.test(`${way}: a peer that reset the connection is an error of the socket, not a throw`, async t => {
     const { socket, peer } = await pair(t)
     const writer = new TextWriter(socket, WriteRequest, () => undefined)

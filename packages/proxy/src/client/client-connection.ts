@@ -286,6 +286,7 @@ export class ClientConnection implements SocketListener {
   drain(): void {
     if (this.#isTunnel) this.#side?.onTunnelDrain()
     if (!this.isIdle) return
+    this.#socket.flush()
     if (this.#socket.writableLength > 0) this.#linger()
     else this.destroy()
   }

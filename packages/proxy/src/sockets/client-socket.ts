@@ -79,8 +79,14 @@ export class ClientSocket {
     return this.#isPaused
   }
 
+  /** Short text is written at the end of the turn. */
   writeText(text: string): void {
-    this.#writer.writeText(text)
+    this.#writer.deferText(text)
+  }
+
+  /** Writes deferred text now, so that `writableLength` is complete. */
+  flush(): void {
+    this.#writer.flush()
   }
 
   /** `bytes` must stay untouched until sent. */
@@ -95,6 +101,7 @@ export class ClientSocket {
 
   /** One chunk of a chunked answer. */
   writeChunk(bytes: Uint8Array): void {
+    this.flush()
     this.#socket.cork()
     this.#socket.write(`${bytes.length.toString(16)}\r\n`, 'latin1')
     this.#socket.write(bytes)
@@ -126,6 +133,7 @@ export class ClientSocket {
 
   /** Closes with RST, so that the client cannot take the end for a clean one. */
   reset(): void {
+    this.flush()
     // Of TLS a missing close_notify says the same; its sockets have no reset. Behind our FIN there is no reset any more:
     // libuv refuses it, and Node would leave the descriptor open.
     if (this.isSecure || this.#socket.writableEnded) this.#socket.destroy()
@@ -133,6 +141,7 @@ export class ClientSocket {
   }
 
   destroy(): void {
+    this.flush()
     this.#socket.destroy()
   }
 }

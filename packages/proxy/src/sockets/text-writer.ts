@@ -1,5 +1,9 @@
 import type { Socket } from 'node:net'
 import { handleOf, type WriteRequest, type WriteRequestConstructor, writeError } from './direct-writes.ts'
+import { flushSoon } from './write-batch.ts'
+
+/** Back-pressure does not see deferred text, so longer text is written at once. */
+const DEFERRED_CHARS_MAX = 16 * 1024
 
 /** A write that the kernel takes at once leaves its request untouched: the next one, of any socket, has it. */
 let spare: WriteRequest | null = null
@@ -16,6 +20,7 @@ export class TextWriter {
   /** Bytes of the one direct write that waits for the kernel. */
   #waitingBytes = 0
   #isEnded = false
+  #deferred = ''
 
   /** @param onFailed told of a write that fails; true: the socket stays, to be read. Otherwise it is destroyed, as by Node */
   constructor(
@@ -34,13 +39,37 @@ export class TextWriter {
     })
   }
 
-  /** Bytes that the kernel has not taken yet. */
+  /** Bytes that the kernel has not taken yet, without deferred text. */
   get length(): number {
     return this.#socket.writableLength + this.#waitingBytes
   }
 
+  get hasDeferred(): boolean {
+    return this.#deferred !== ''
+  }
+
+  /** Like `writeText`, but it may wait for the end of the turn. Call `flush` before you use the socket itself. */
+  deferText(text: string): void {
+    if (this.#deferred !== '' || text.length > DEFERRED_CHARS_MAX || this.#WriteRequest === null || this.length > 0) {
+      this.writeText(text)
+      return
+    }
+    this.#deferred = text
+    flushSoon(this)
+  }
+
+  flush(): void {
+    if (this.#deferred !== '') this.writeText('')
+  }
+
+  dropDeferred(): void {
+    this.#deferred = ''
+  }
+
   /** Latin-1 text in one system call. */
-  writeText(text: string): void {
+  writeText(more: string): void {
+    const text = this.#deferred + more
+    this.#deferred = ''
     const socket = this.#socket
     const handle = handleOf(socket)
     if (
@@ -63,6 +92,7 @@ export class TextWriter {
 
   /** @param onSent told, never at once, when `bytes` may be changed again; with an error when they were not sent */
   writeBytes(bytes: Uint8Array, onSent?: (error?: Error | null) => void): void {
+    this.flush()
     this.#socket.write(bytes, onSent)
   }
 
@@ -72,6 +102,7 @@ export class TextWriter {
       this.writeBytes(bytes, onSent)
       return
     }
+    this.flush()
     this.#socket.cork()
     this.#socket.write(text, 'latin1')
     this.#socket.write(bytes, onSent)
@@ -80,12 +111,14 @@ export class TextWriter {
 
   /** Sends FIN after what is queued. */
   end(): void {
+    this.flush()
     this.#isEnded = true
     this.#socket.end()
   }
 
   /** Closes once what is queued has been sent. */
   destroySoon(): void {
+    this.flush()
     this.#isEnded = true
     this.#socket.destroySoon()
   }

@@ -165,20 +165,27 @@ export class UpstreamConnection {
   }
 
   writeText(text: string): void {
-    this.#writeCount += 1
-    this.#writer.writeText(text)
+    this.#countWrite()
+    if (this.isReused && this.#writeCount === 1) this.#writer.deferText(text)
+    else this.#writer.writeText(text)
   }
 
   /** `bytes` must stay untouched until sent. */
   writeBytes(bytes: Uint8Array): void {
-    this.#writeCount += 1
+    this.#countWrite()
     this.#writer.writeBytes(bytes)
   }
 
   /** One system call for a head and the first piece of a body. */
   writePair(text: string, bytes: Uint8Array): void {
-    this.#writeCount += 1
+    this.#countWrite()
     this.#writer.writePair(text, bytes)
+  }
+
+  /** A deferred first write goes out by itself: if it fails, the request is known to be unsent. */
+  #countWrite(): void {
+    this.#writer.flush()
+    this.#writeCount += 1
   }
 
   /** Sends FIN after what is queued (tunnels). */
@@ -262,7 +269,7 @@ export class UpstreamConnection {
   }
 
   #onRead(bytes: Buffer, length: number): void {
-    if (this.#state === State.IDLE) {
+    if (this.#state === State.IDLE || this.#writer.hasDeferred) {
       // Nobody asked for this: whatever it is, it must not become the answer to the next request.
       this.#context.log.debug({ host: this.host, port: this.port, length }, 'bytes on an idle upstream connection')
       this.#break({ kind: 'malformed', detail: 'bytes on an idle connection', syscall: '' })
@@ -366,7 +373,9 @@ export class UpstreamConnection {
     else this.handler.onTimeout()
   }
 
-  #break(cause: UpstreamFailure): void {
+  #break(failure: UpstreamFailure): void {
+    // A deferred request has not left, so it can be sent elsewhere like one whose write has failed.
+    const cause: UpstreamFailure = this.#writer.hasDeferred ? { ...failure, kind: 'error', syscall: 'write' } : failure
     const handler = this.handler
     this.handler = null
     this.#close(true)
@@ -378,6 +387,7 @@ export class UpstreamConnection {
     this.#state = State.CLOSED
     this.timer.release()
     this.#input.clear()
+    this.#writer.dropDeferred()
     this.#socket.destroy()
     this.#returnBulkBuffer()
     this.#owner.forget(this, byBackend)

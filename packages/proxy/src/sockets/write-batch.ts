@@ -1,0 +1,32 @@
+/** Larger batches save no more CPU time, and delay their first write longer. */
+const WRITES_MAX = 32
+
+interface Writer {
+  flush(): void
+}
+
+let writers: Writer[] = []
+let isScheduled = false
+
+/**
+ * Flushes a writer together with others, at the end of this turn of the event loop at the latest. Writes in a row cost
+ * less than writes between the parsing of requests (benchmarks/proxy/README.md).
+ */
+export function flushSoon(writer: Writer): void {
+  if (writers.push(writer) >= WRITES_MAX) flushAll()
+  else if (!isScheduled) {
+    isScheduled = true
+    setImmediate(endTurn)
+  }
+}
+
+function endTurn(): void {
+  isScheduled = false
+  flushAll()
+}
+
+function flushAll(): void {
+  const batch = writers
+  writers = []
+  for (const writer of batch) writer.flush()
+}
