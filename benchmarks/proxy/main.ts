@@ -62,6 +62,8 @@ try {
 async function startAll(): Promise<void> {
   const waiter = await startWaiterContestant('waiter')
   running.push(waiter)
+  if (!values.quick)
+    running.push(await startWaiterContestant('waiter, short log', { config: { 'request-log': { format: 'short' } } }))
   if (values.against !== undefined)
     running.push(await startWaiterContestant('other waiter', { checkout: values.against }))
   const { backendPort } = waiter

@@ -20,16 +20,16 @@ export interface WaiterContestant extends Contestant {
 /**
  * Starts Waiter as `npm start` does, with a service for the backend, and pins its processes to the proxy's CPU.
  *
- * @param options `checkout` of the Waiter to start, this one by default; `hasLog`: with its request log
+ * @param options `checkout` of the Waiter to start, this one by default; `config`: its configuration
  */
 export async function startWaiterContestant(
   name: string,
-  { checkout = ROOT, hasLog = true }: { readonly checkout?: string; readonly hasLog?: boolean } = {},
+  { checkout = ROOT, config = {} }: { readonly checkout?: string; readonly config?: object } = {},
 ): Promise<WaiterContestant> {
   const testkit = (await import(resolve(checkout, 'packages/testkit/src/index.ts'))) as {
     startWaiter: (options: { config: object }) => Promise<StartedWaiter>
   }
-  const waiter = await testkit.startWaiter({ config: hasLog ? {} : { 'request-log': { enabled: false } } })
+  const waiter = await testkit.startWaiter({ config })
   try {
     await register(waiter)
     const first = await waiter.request({ path: '/', headers: { host: HOST } })

@@ -1,6 +1,16 @@
 import type { Exchange, HeaderGetter, Refusal } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
-import { LineWriter, ready, toAsciiJson, wireToAsciiJson } from './line-writer.ts'
+import type {
+  LoggedIdentity,
+  LoggedInstance,
+  OwnEnding,
+  ProxiedEnding,
+  RequestType,
+  ResponseLogPart,
+  ServiceLogPart,
+} from './entries.ts'
+import { field, key, redact, wireField } from './fields.ts'
+import { LineWriter, ready } from './line-writer.ts'
 import type { LogFileStats } from './log-file.ts'
 import { WallClock } from './wall-clock.ts'
 
@@ -18,9 +28,6 @@ const DIGIT_ZERO = 0x30
 const NOTHING: Uint8Array = new Uint8Array(0)
 const PROTOCOLS: Readonly<Record<string, string>> = { '1.0': 'HTTP/1.0', '1.1': 'HTTP/1.1', '2.0': 'HTTP/2.0' }
 
-/** What kind of request it was, as the log calls it. */
-export type RequestType = 'waiter-api' | 'waiter-proxy' | 'ping' | 'websocket-upgrade' | 'async-status-check'
-
 /** Where lines go. */
 export interface LineSink {
   /** @param bytes memory that the next line overwrites */
@@ -33,85 +40,13 @@ export interface AccessLogOptions {
   readonly sink: LineSink
   readonly nowMs: () => number
   readonly wallMs?: () => number
+  /** `short` leaves out the fields that are constant, derivable or rarely read. Default: `full`. */
+  readonly format?: 'full' | 'short'
   /** Names of headers to log as `request-header-NAME` and `response-header-NAME`. */
   readonly requestHeaders: readonly string[]
   readonly responseHeaders: readonly string[]
   /** Names of fields to leave out. */
   readonly omittedFields: readonly string[]
-}
-
-/** What is the same in every line about one descriptor's requests; made once. */
-export interface ServiceLogPart {
-  readonly json: Uint8Array
-  readonly redacted: ReadonlySet<string>
-  readonly backendProto: string
-  /** Parts about instances, by instance id; forgotten when there are too many. */
-  readonly instances: Map<string, Uint8Array>
-}
-
-/** An instance that got a request. */
-export interface LoggedInstance {
-  readonly instanceId: string
-  readonly host: string
-  readonly port: number
-}
-
-/** What to remember of a backend's response until the line is written. */
-export interface ResponseLogPart {
-  readonly json: Uint8Array
-  readonly contentLength: number
-}
-
-/** What became of a request that was handed to a service. */
-export interface ProxiedEnding {
-  /** Absent when the client left before any. */
-  readonly status: number | undefined
-  readonly cid: string
-  readonly service: ServiceLogPart
-  /** The one that had it last; absent when there was none. */
-  readonly instance: LoggedInstance | undefined
-  /** Absent when no backend answered. */
-  readonly response: ResponseLogPart | undefined
-  /** Moments by the monotonic clock; negative when there was none, except of the end. */
-  readonly grantedAtMs: number
-  readonly answeredAtMs: number
-  readonly endedAtMs: number
-  readonly retries: number
-  /** For example `client-gone`; absent when all went well. */
-  readonly problem: string | undefined
-  /** What an instance did wrong, for example the rule that its answer breaks; absent when all went well. */
-  readonly backendFailure?: string | undefined
-  readonly errorClass: string | undefined
-  /** As sent to the client. Absent if the request was not gRPC. */
-  readonly grpcStatus: string | undefined
-  /** Absent when the token disables authentication. */
-  readonly identity: LoggedIdentity | undefined
-}
-
-/** What became of a request that Waiter answered itself. */
-export interface OwnEnding {
-  readonly cid: string
-  readonly type: RequestType
-  /** Absent when the client left before any. */
-  readonly status?: number | undefined
-  readonly errorClass?: string | undefined
-  readonly grpcStatus?: string | undefined
-  readonly identity?: LoggedIdentity | undefined
-  readonly meant?: MeantService | undefined
-}
-
-/** Which service a request meant that Waiter refused, as far as that is known. */
-export interface MeantService {
-  /** Knows everything else too. */
-  readonly service?: ServiceLogPart | undefined
-  /** As the client named it, when no service was found: maybe there is no such token. */
-  readonly token?: string | undefined
-}
-
-/** Who sent a request; one object for all requests of the same proof. */
-export interface LoggedIdentity {
-  readonly principal: string
-  readonly method: string
 }
 
 /**
@@ -127,6 +62,7 @@ export class AccessLog {
   readonly #requestHeaders: readonly (readonly [name: string, key: Uint8Array])[]
   readonly #responseHeaders: readonly string[]
   readonly #omitted: ReadonlySet<string>
+  readonly #isShort: boolean
   #lastClient = { host: '', address: '', port: -1, json: NOTHING }
   #lastKind = { method: '', version: '', type: '', isSecure: false, count: -1, json: NOTHING }
   #lastIdentity: { readonly identity: LoggedIdentity | undefined; readonly json: Uint8Array } = {
@@ -142,6 +78,7 @@ export class AccessLog {
     this.#requestHeaders = withoutSecrets(options.requestHeaders).map(name => [name, key(`request-header-${name}`)])
     this.#responseHeaders = withoutSecrets(options.responseHeaders)
     this.#omitted = new Set(options.omittedFields)
+    this.#isShort = options.format === 'short'
   }
 
   stats(): LogFileStats {
@@ -159,23 +96,23 @@ export class AccessLog {
     for (const name of (effective.env[REDACTION_VARIABLE] ?? '').split(','))
       if (name.trim() !== '') redacted.add(name.trim())
     const token = tokens.map(source => source.token).join(',')
-    const json =
+    const details =
       field('metric-group', effective['metric-group']) +
       field('run-as-user', effective['run-as-user']) +
       field('service-id', serviceId) +
       field('service-name', effective.name) +
       field('service-version', effective.version) +
       field('service-image', effective.image) +
-      field('service-profile', effective.profile) +
-      field('token', token === '' ? undefined : token)
+      field('service-profile', effective.profile)
+    const json = this.#ifFull(details) + field('token', token === '' ? undefined : token)
     return { json: ready(json), redacted, backendProto: effective['backend-proto'], instances: new Map() }
   }
 
   /** What to keep of a backend's response head. */
   responsePart(get: HeaderGetter, fieldCount: number): ResponseLogPart {
     const length = get('content-length')
-    const kind = this.#kindOfResponse(get('server'), get('content-type'), fieldCount)
-    let rest = wireField('response-location', get('location'))
+    const kind = this.#isShort ? NOTHING : this.#kindOfResponse(get('server'), get('content-type'), fieldCount)
+    let rest = this.#isShort ? '' : wireField('response-location', get('location'))
     for (const name of this.#responseHeaders) rest += wireField(`response-header-${name}`, get(name))
     const json = rest === '' ? kind : Buffer.concat([kind, ready(rest)])
     return { json, contentLength: parseLength(length) }
@@ -187,14 +124,14 @@ export class AccessLog {
     const { status, grantedAtMs, answeredAtMs, service, instance, response, errorClass } = ending
     const { arrivedAtMs } = exchange
     this.#request(exchange, ending.cid, type)
-    if (instance !== undefined) line.raw(instancePart(service, instance))
+    if (instance !== undefined) line.raw(instancePart(service, instance, this.#isShort))
     if (response !== undefined) {
       line.raw(response.json)
       this.#number(KEY.responseLength, response.contentLength)
     }
     this.#number(KEY.status, status ?? -1)
     if (grantedAtMs >= 0) this.#number(KEY.getInstanceNs, toNs(grantedAtMs - arrivedAtMs))
-    if (answeredAtMs >= 0) this.#number(KEY.backendNs, toNs(answeredAtMs - grantedAtMs))
+    if (answeredAtMs >= 0 && !this.#isShort) this.#number(KEY.backendNs, toNs(answeredAtMs - grantedAtMs))
     if (ending.retries > 0) this.#number(KEY.retries, ending.retries)
     if (ending.problem !== undefined) this.#text(KEY.outcome, ending.problem)
     if (ending.backendFailure !== undefined) this.#text(KEY.backendFailure, ending.backendFailure)
@@ -229,7 +166,7 @@ export class AccessLog {
     this.#text(KEY.outcome, refusal.message)
     this.#text(KEY.remoteAddress, refusal.remoteAddress)
     this.#number(KEY.serverPort, refusal.localPort)
-    line.raw(REFUSED_TIME)
+    line.raw(KEY.time)
     line.raw(this.#clock.iso(this.#nowMs()))
     line.raw(QUOTE)
     this.#end(0, this.#omitted)
@@ -241,17 +178,25 @@ export class AccessLog {
     line.begin()
     line.raw(KEY.cid)
     line.text(cid)
-    line.raw(KEY.requestId)
-    line.text(cid)
-    // Behind the id: the quote of its end makes way.
-    line.length -= 1
-    line.raw(exchange.isSecure ? KEY.secureRequestTime : KEY.requestTime)
+    if (this.#isShort) line.raw(KEY.time)
+    else {
+      line.raw(KEY.requestId)
+      line.text(cid)
+      // The scheme is appended to the id, in place of its closing quote.
+      line.length -= 1
+      line.raw(exchange.isSecure ? KEY.secureRequestTime : KEY.requestTime)
+    }
     line.raw(this.#clock.iso(exchange.arrivedAtMs))
     line.raw(QUOTE)
     line.raw(this.#clientOf(exchange))
     line.raw(this.#kindOf(exchange, type))
     this.#wire(KEY.path, head.path)
     if (head.query !== null) this.#wire(KEY.query, head.query)
+    if (!this.#isShort) this.#usualHeaders(exchange)
+    for (const [name, headerKey] of this.#requestHeaders) this.#wire(headerKey, head.get(name))
+  }
+
+  #usualHeaders({ head }: Exchange): void {
     this.#wire(KEY.userAgent, head.get('user-agent'))
     this.#wire(KEY.origin, head.get('origin'))
     this.#wire(KEY.referer, head.get('referer'))
@@ -260,7 +205,6 @@ export class AccessLog {
       this.#wire(KEY.requestType, head.get('content-type'))
       this.#number(KEY.requestLength, head.contentLength)
     }
-    for (const [name, headerKey] of this.#requestHeaders) this.#wire(headerKey, head.get(name))
   }
 
   #end(tookMs: number, redacted: ReadonlySet<string>): void {
@@ -280,8 +224,10 @@ export class AccessLog {
   #clientOf({ head, remoteAddress, localPort }: Exchange): Uint8Array {
     const last = this.#lastClient
     if (last.host === head.authority && last.address === remoteAddress && last.port === localPort) return last.json
-    const text = wireField('host', head.authority) + field('remote-addr', remoteAddress)
-    const json = ready(`${text},"server-port":${localPort}`)
+    const address = field('remote-addr', remoteAddress)
+    const json = ready(
+      this.#isShort ? address : `${wireField('host', head.authority)}${address},"server-port":${localPort}`,
+    )
     this.#lastClient = { host: head.authority, address: remoteAddress, port: localPort, json }
     return json
   }
@@ -290,7 +236,9 @@ export class AccessLog {
     if (identity === undefined) return NOTHING
     const last = this.#lastIdentity
     if (last.identity === identity) return last.json
-    const json = ready(field('authentication-method', identity.method) + field('principal', identity.principal))
+    const json = ready(
+      this.#ifFull(field('authentication-method', identity.method)) + field('principal', identity.principal),
+    )
     this.#lastIdentity = { identity, json }
     return json
   }
@@ -301,14 +249,13 @@ export class AccessLog {
     const isSame = last.method === method && last.version === httpVersion && last.isSecure === isSecure
     if (isSame && last.type === type && last.count === fieldCount) return last.json
     const protocol = PROTOCOLS[httpVersion]
-    const json = ready(
-      wireField('method', method) +
-        field('scheme', isSecure ? 'https' : 'http') +
-        field('request-type', type) +
-        field('client-protocol', protocol) +
-        field('internal-protocol', protocol) +
-        `,"request-header-count":${fieldCount}`,
-    )
+    const details =
+      field('scheme', isSecure ? 'https' : 'http') +
+      field('request-type', type) +
+      field('client-protocol', protocol) +
+      field('internal-protocol', protocol) +
+      `,"request-header-count":${fieldCount}`
+    const json = ready(wireField('method', method) + this.#ifFull(details))
     this.#lastKind = { method, version: httpVersion, type, isSecure, count: fieldCount, json }
     return json
   }
@@ -321,6 +268,10 @@ export class AccessLog {
     )
     this.#lastResponse = { server, contentType, count, json }
     return json
+  }
+
+  #ifFull(fields: string): string {
+    return this.#isShort ? '' : fields
   }
 
   /** Nothing when it is negative: not known. */
@@ -355,6 +306,7 @@ const KEY = {
   requestId: ready(',"request-id":'),
   requestTime: ready('-http","request-time":"'),
   secureRequestTime: ready('-https","request-time":"'),
+  time: ready(',"request-time":"'),
   path: key('path'),
   query: key('query-string'),
   userAgent: key('user-agent'),
@@ -377,48 +329,29 @@ const KEY = {
   remoteAddress: key('remote-addr'),
   serverPort: key('server-port'),
 }
-const REFUSED_TIME = ready(',"request-time":"')
 const QUOTE = ready('"')
 const CLOSE = ready('}')
 
-function key(name: string): Uint8Array {
-  return ready(`,${toAsciiJson(name)}:`)
-}
-
 /** The part about the instance that got the request. */
-function instancePart(service: ServiceLogPart, { instanceId, host, port }: LoggedInstance): Uint8Array {
+function instancePart(
+  service: ServiceLogPart,
+  { instanceId, host, port }: LoggedInstance,
+  isShort: boolean,
+): Uint8Array {
   const known = service.instances.get(instanceId)
   if (known !== undefined) return known
   const { backendProto } = service
-  const json = ready(
+  const id = field('instance-id', instanceId)
+  const full =
     field('instance-host', host) +
-      field('instance-id', instanceId) +
-      `,"instance-port":${port}` +
-      field('instance-proto', backendProto) +
-      field('backend-protocol', backendProto.startsWith('h2') ? 'HTTP/2.0' : 'HTTP/1.1'),
-  )
+    id +
+    `,"instance-port":${port}` +
+    field('instance-proto', backendProto) +
+    field('backend-protocol', backendProto.startsWith('h2') ? 'HTTP/2.0' : 'HTTP/1.1')
+  const json = ready(isShort ? id : full)
   if (service.instances.size >= INSTANCES_REMEMBERED_MAX) service.instances.clear()
   service.instances.set(instanceId, json)
   return json
-}
-
-/** Slow, and only for those who asked for it. */
-function redact(line: string, names: ReadonlySet<string>): Buffer {
-  const kept = Object.entries(JSON.parse(line) as Record<string, unknown>).filter(([name]) => !names.has(name))
-  const fields = kept.map(
-    ([name, value]) => `${toAsciiJson(name)}:${typeof value === 'string' ? toAsciiJson(value) : value}`,
-  )
-  return Buffer.from(`{${fields.join(',')}}\n`, 'latin1')
-}
-
-/** A field of ours; nothing when there is no value. */
-function field(name: string, value: string | undefined): string {
-  return value === undefined ? '' : `,${toAsciiJson(name)}:${toAsciiJson(value)}`
-}
-
-/** A field that came from the wire; bounded like all of them. */
-function wireField(name: string, value: string | undefined): string {
-  return value === undefined ? '' : `,${toAsciiJson(name)}:${wireToAsciiJson(value)}`
 }
 
 /** -1 unless it is a plain decimal number. A loop is cheaper than a regular expression and `Number`. */

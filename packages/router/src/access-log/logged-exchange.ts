@@ -1,5 +1,6 @@
 import type { Exchange, ForwardTarget, OwnResponse, RequestHead, StreamWriter } from '@waiter/proxy'
-import type { AccessLog, LoggedIdentity, MeantService, RequestType } from './access-log.ts'
+import type { AccessLog } from './access-log.ts'
+import type { LoggedIdentity, MeantService, RequestType } from './entries.ts'
 
 /** An exchange that Waiter answers itself. It gets exactly one line in the log, however it ends. */
 export class LoggedExchange implements Exchange {

@@ -12,7 +12,8 @@ import {
   withoutPort,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
-import type { AccessLog, MeantService, RequestType } from '../access-log/access-log.ts'
+import type { AccessLog } from '../access-log/access-log.ts'
+import type { MeantService, RequestType } from '../access-log/entries.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import { type RequestError, toRequestError } from '../errors/error-response.ts'

@@ -1,6 +1,6 @@
 import type { RequestHead } from '@waiter/proxy'
 import { computeRequestTimeouts, type Descriptor, type RequestTimeouts, type WaiterHeaders } from '@waiter/services'
-import type { ServiceLogPart } from '../access-log/access-log.ts'
+import type { ServiceLogPart } from '../access-log/entries.ts'
 import { isGrpcRequest } from '../errors/grpc.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()

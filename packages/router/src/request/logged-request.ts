@@ -1,5 +1,5 @@
 import { QueuedRequest } from '@waiter/slots'
-import type { LoggedInstance, RequestType, ResponseLogPart } from '../access-log/access-log.ts'
+import type { LoggedInstance, RequestType, ResponseLogPart } from '../access-log/entries.ts'
 import type { RequestError } from '../errors/error-response.ts'
 import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'

@@ -1,6 +1,7 @@
 import type { BackendProtocol, Exchange } from '@waiter/proxy'
 import type { Descriptor, RequestTimeouts } from '@waiter/services'
-import type { AccessLog, ServiceLogPart } from '../access-log/access-log.ts'
+import type { AccessLog } from '../access-log/access-log.ts'
+import type { ServiceLogPart } from '../access-log/entries.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import type { Identity } from '../client/identity.ts'
 import type { RequestError } from '../errors/error-response.ts'

@@ -1,6 +1,7 @@
 import type { Descriptor } from '@waiter/services'
 import t from 'tap'
-import { AccessLog, type AccessLogOptions, type ProxiedEnding } from '../../src/access-log/access-log.ts'
+import { AccessLog, type AccessLogOptions } from '../../src/access-log/access-log.ts'
+import type { ProxiedEnding } from '../../src/access-log/entries.ts'
 import { LoggedExchange } from '../../src/access-log/logged-exchange.ts'
 import { FakeExchange, headOf } from '../support/fake-exchange.ts'
 
@@ -266,4 +267,20 @@ t.test('an answer of our own is logged once, however it ends', async t => {
   released.exchange.release()
   released.fake.leave()
   t.equal(lines.length, 2, 'a request that goes to a service has a line of its own')
+})
+
+t.test('a short line has the main fields, failures and chosen headers, with the values of the full line', async t => {
+  const [full, short] = (['full', 'short'] as const).map(format => {
+    const { log, lines } = logOf({ format, requestHeaders: ['x-tenant'], responseHeaders: ['etag'] })
+    const { exchange } = exchangeOf({ path: '/a?b', headers: { host: 'h', 'user-agent': 'curl', 'x-tenant': 't' } })
+    const response = log.responsePart(() => '3', 5)
+    log.proxied(exchange, endingOf(log, { response, grantedAtMs: START_MS, answeredAtMs: START_MS, retries: 1 }))
+    return lines[0]
+  })
+  t.has(full, short)
+  t.same(Object.keys(short), [
+    ...['cid', 'request-time', 'remote-addr', 'method', 'path', 'query-string', 'request-header-x-tenant'],
+    ...['instance-id', 'response-header-etag', 'response-content-length', 'status', 'get-instance-latency-ns'],
+    ...['retries', 'token', 'principal', 'handle-request-latency-ns'],
+  ])
 })

@@ -353,6 +353,10 @@ const requestLog = section(
       .default([])
       .describe('Request headers to log in addition to the usual fields. Credentials are never logged.'),
     'response-headers': z.array(headerName).max(HEADERS_LOGGED_MAX).default([]).describe('Response headers to log.'),
+    format: z
+      .enum(['full', 'short'])
+      .default('full')
+      .describe('`short` writes only the main fields, in a third of the bytes.'),
     'omitted-fields': z.array(z.string()).default([]).describe('Fields to leave out.'),
   },
 )

@@ -232,6 +232,7 @@ function createAccessLog({ settings, requestLogFile }: RouterStart, log: Logger)
   return new AccessLog({
     sink,
     nowMs,
+    format: wanted.format,
     requestHeaders: wanted['request-headers'],
     responseHeaders: wanted['response-headers'],
     omittedFields: wanted['omitted-fields'],
