@@ -1,5 +1,6 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { getSystemErrorName } from 'node:util'
+import { crc32 } from 'node:zlib'
 
 /** What Node keeps of a write that the kernel did not take at once. */
 export interface WriteRequest {
@@ -31,9 +32,9 @@ export function writeError(status: number): NodeJS.ErrnoException {
 
 /** A connection to ourselves takes a millisecond. */
 const PROBE_MS_MAX = 2_000
-/** A few of these are more than the kernel takes for a peer that does not read. */
-const FILL_BYTES = 1024 * 1024
-const FILLS_MAX = 64
+/** Together these are more than the kernel takes for a peer that does not read. Node copies 16 KiB without an allocation. */
+const FILL_BYTES = 16_000
+const FILLS_MAX = 4_096
 const PING = 'ping'
 
 let result: Promise<WriteRequestConstructor | null> | undefined
@@ -51,8 +52,10 @@ export function findDirectWrites(): Promise<WriteRequestConstructor | null> {
 async function probe(): Promise<WriteRequestConstructor | null> {
   const { promise, resolve, reject } = Promise.withResolvers<WriteRequestConstructor | null>()
   const sockets: Socket[] = []
+  const accepted = Promise.withResolvers<Socket>()
   const server = createServer({ pauseOnConnect: true }, peer => {
     sockets.push(peer)
+    accepted.resolve(peer)
     peer.on('error', () => undefined)
   })
   const timer = setTimeout(() => resolve(null), PROBE_MS_MAX)
@@ -64,7 +67,7 @@ async function probe(): Promise<WriteRequestConstructor | null> {
       socket.on('error', () => undefined)
       socket.on('connect', () => {
         try {
-          tryWrites(socket, () => sockets.find(other => other !== socket), resolve)
+          tryWrites(socket, accepted.promise, resolve)
         } catch (error) {
           reject(error)
         }
@@ -81,7 +84,7 @@ async function probe(): Promise<WriteRequestConstructor | null> {
 
 function tryWrites(
   socket: Socket,
-  peerOf: () => Socket | undefined,
+  accepted: Promise<Socket>,
   resolve: (found: WriteRequestConstructor | null) => void,
 ): void {
   const WriteRequest = learnConstructor(socket)
@@ -92,11 +95,12 @@ function tryWrites(
   }
   // One request for many writes, as long as the kernel takes them.
   const spare = new WriteRequest()
-  let expected = PING + PING
+  const sent = new Checksum()
+  sent.add(PING + PING)
   if (handle.writeLatin1String(spare, PING) !== 0 || handle.writeQueueSize !== 0) resolve(null)
   for (let i = 0; i < FILLS_MAX && handle.writeQueueSize === 0; i++) {
     const text = String.fromCharCode(0x61 + (i % 26)).repeat(FILL_BYTES)
-    expected += text
+    sent.add(text)
     const waiting = i === 0 ? spare : new WriteRequest()
     waiting.handle = handle
     waiting.oncomplete = status => {
@@ -112,30 +116,28 @@ function tryWrites(
   socket.write(PING, 'latin1', error => {
     if (error) resolve(null)
   })
-  expected += PING
+  sent.add(PING)
   const read = (peer: Socket): void => {
-    let received = ''
+    const received = new Checksum()
     peer.on('data', chunk => {
-      received += chunk.toString('latin1')
-      if (received.length < expected.length) return
-      resolve(received === expected && handle.writeQueueSize === 0 ? WriteRequest : null)
+      received.add(chunk)
+      if (received.bytes < sent.bytes) return
+      resolve(received.crc === sent.crc && handle.writeQueueSize === 0 ? WriteRequest : null)
     })
     peer.resume()
   }
-  const peer = peerOf()
-  if (peer !== undefined) read(peer)
-  else setImmediate(() => retryRead(peerOf, read, resolve))
+  void accepted.then(read)
 }
 
-/** The accepted side may come a turn later than the connecting one. */
-function retryRead(
-  peerOf: () => Socket | undefined,
-  read: (peer: Socket) => void,
-  resolve: (found: null) => void,
-): void {
-  const peer = peerOf()
-  if (peer === undefined) setImmediate(() => retryRead(peerOf, read, resolve))
-  else read(peer)
+/** The probe moves megabytes. To keep them for a comparison would cost every process 30 MiB. */
+class Checksum {
+  bytes = 0
+  crc = 0
+
+  add(ascii: string | Buffer): void {
+    this.bytes += ascii.length
+    this.crc = crc32(ascii, this.crc)
+  }
 }
 
 /** Node does not export the class: an ordinary write shows it. */

@@ -27,14 +27,15 @@ export interface RouterAddresses {
  * - A first burst, in which requests wait and so outlive a collection or two, made V8 decide for good that requests
  *   live long and are better allocated among old objects: pauses of 20 to 35 ms twice a second, and 100 MiB of garbage
  *   between full collections. Without that guess: 0.4 ms.
- * - The young generation begins at 1 MiB and grows only when much survives; at its full size from the start it is
- *   collected some times a second instead of some fifty.
+ * - The young generation has a fixed size. V8 would begin with 1 MiB, which is collected fifty times a second, and
+ *   would grow it under load until the process takes 100 MiB more.
  * - Threads that help to collect cost more than they save where little survives: 4 to 8 % of a small request. Pauses
  *   are as long without them (benchmarks/proxy/README.md). A router is one of many processes on its machine anyway.
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
-  '--min-semi-space-size=16',
+  '--min-semi-space-size=8',
+  '--max-semi-space-size=8',
   '--single-threaded-gc',
 ]
 
