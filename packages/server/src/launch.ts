@@ -7,6 +7,7 @@ import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { findIdleAdministrators } from './config/administrators.ts'
 import { loadSettings } from './config/load-settings.ts'
 import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory.ts'
+import { finishStart } from './launcher/finish-start.ts'
 import { createLogger, type LogTarget } from './logging.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
@@ -68,12 +69,12 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   if (!options.isJson) process.stdout.write(`Starting Waiter in ${data.paths.path} …\n`)
 
   let cluster: RunningCluster | undefined
-  const starting = startCluster({ options, settings, data, logTarget, onOutdated: exitOutdated, log, predecessor })
+  const starting = startCluster({ options, settings, data, logTarget, onOutdated: exitWith, log, predecessor })
   // The parent was killed, so exit at once too. Instances are adopted next time.
   process.on('disconnect', () => process.exit(1))
   stopOnSignal(async () => {
     if (!options.isJson) process.stdout.write('\nStopping Waiter and what it started (Ctrl-C again: at once) …\n')
-    cluster ??= await starting
+    cluster ??= await finishStart(starting)
     if (!options.isJson && cluster.moveMs > 0)
       process.stdout.write(
         `What runs here is started on other hosts first, for at most ${cluster.moveMs / 1_000} s …\n`,
@@ -100,8 +101,8 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   process.exit(0)
 }
 
-/** Routers and control processes end with this one. Instances go on, and the newer release adopts them. */
-function exitOutdated(why: string): void {
+/** Routers and control processes end with this one. Instances go on, and the next start adopts them. */
+function exitWith(why: string): void {
   process.stderr.write(`waiter: ${why}\n`)
   process.exit(1)
 }
@@ -114,7 +115,7 @@ function stopOnSignal(stop: () => Promise<void>): void {
       firstAtMs = performance.now()
       stop().then(
         () => process.exit(0),
-        () => process.exit(1),
+        (error: Error) => exitWith(error.message),
       )
     } else if (performance.now() - firstAtMs > SAME_SIGNAL_MS) process.exit(1)
   }

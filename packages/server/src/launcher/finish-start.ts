@@ -1,0 +1,14 @@
+/** A start takes seconds. Without a majority of the control nodes it never ends. Kubernetes kills a pod after 30 s. */
+const FINISH_MS_MAX = 25_000
+
+/** Waits for a start that a signal has interrupted. Only a started host can stop its instances in order. */
+export async function finishStart<Started>(starting: Promise<Started>): Promise<Started> {
+  const late = Promise.withResolvers<never>()
+  const message = 'Waiter was stopped before it was ready. Instances keep running, and the next start adopts them.'
+  const timer = setTimeout(() => late.reject(new Error(message)), FINISH_MS_MAX)
+  try {
+    return await Promise.race([starting, late.promise])
+  } finally {
+    clearTimeout(timer)
+  }
+}
