@@ -10,7 +10,11 @@ export interface ColdStart {
 
 const WARM_REQUESTS = 5
 
-export async function measureColdStarts({ cluster, waiter }: Setup, count: number): Promise<ColdStart[]> {
+export async function measureColdStarts(
+  { cluster, waiter }: Setup,
+  count: number,
+  image: string,
+): Promise<ColdStart[]> {
   const starts: ColdStart[] = []
   for (let index = 0; index < count; index++) {
     const name = `cold${index}`
@@ -20,13 +24,13 @@ export async function measureColdStarts({ cluster, waiter }: Setup, count: numbe
     const [createdMs, runningMs, answeredMs] = await Promise.all([
       cluster.until(() => isCreated() && performance.now(), 'the ReplicaSet'),
       cluster.until(() => findPod()?.status.phase === 'Running' && performance.now(), 'the pod'),
-      askPod(waiter, name).then(() => performance.now()),
+      askPod(waiter, name, { image }).then(() => performance.now()),
     ])
     await cluster.until(() => findPod()?.metadata.annotations?.['waiter/healthy'], 'the start to be complete')
     const warmMs: number[] = []
     while (warmMs.length < WARM_REQUESTS) {
       const beganMs = performance.now()
-      await askPod(waiter, name)
+      await askPod(waiter, name, { image })
       warmMs.push(performance.now() - beganMs)
     }
     starts.push({ coldMs: answeredMs - sentMs - (runningMs - createdMs), warmMs: percentileOf(warmMs, 50) })

@@ -13,7 +13,7 @@ const WARM_UP_STARTS = 10
 const { values } = parseArgs({
   options: {
     json: { type: 'boolean' },
-    only: { type: 'string', default: 'cold,large,outage' },
+    only: { type: 'string', default: 'cold,instant,large,outage' },
     samples: { type: 'string', default: '200' },
     services: { type: 'string', default: '1000' },
     'outage-secs': { type: 'string', default: '600' },
@@ -26,14 +26,8 @@ const outageSecs = readCount('outage-secs', 3_600)
 const rate = readCount('rate', 1_000)
 
 const PARTS: Record<string, (cluster: FakeCluster) => Promise<{ passed: boolean }>> = {
-  cold: async cluster => {
-    await using waiter = await startWaiterOn(cluster)
-    const starts = await measureColdStarts({ cluster, waiter }, WARM_UP_STARTS + samples)
-    const shares = starts.map(({ coldMs, warmMs }) => coldMs - warmMs)
-    const shareMs = summarize(shares.slice(WARM_UP_STARTS))
-    const warmMs = summarize(starts.map(start => start.warmMs)).p50
-    return { samples, firstMs: Math.round(shares[0] ?? 0), warmMs, shareMs, passed: shareMs.p99 < GOALS.shareMs }
-  },
+  cold: cluster => measureShare(cluster, 'slow'),
+  instant: cluster => measureShare(cluster, 'web'),
   large: async cluster => {
     {
       await using waiter = await startWaiterOn(cluster)
@@ -63,6 +57,15 @@ for (const name of values.only.split(',')) {
 const passed = Object.values(results).every(result => result.passed)
 console.log(JSON.stringify({ ...results, passed }, null, values.json ? undefined : 2))
 process.exitCode = passed ? 0 : 1
+
+async function measureShare(cluster: FakeCluster, image: string) {
+  await using waiter = await startWaiterOn(cluster)
+  const starts = await measureColdStarts({ cluster, waiter }, WARM_UP_STARTS + samples, image)
+  const shares = starts.map(({ coldMs, warmMs }) => coldMs - warmMs)
+  const shareMs = summarize(shares.slice(WARM_UP_STARTS))
+  const warmMs = summarize(starts.map(start => start.warmMs)).p50
+  return { samples, firstMs: Math.round(shares[0] ?? 0), warmMs, shareMs, passed: shareMs.p99 < GOALS.shareMs }
+}
 
 function readCount(name: keyof typeof values, max: number): number {
   const count = Number(values[name])

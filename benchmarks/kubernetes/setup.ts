@@ -10,6 +10,7 @@ const serve =
 /** Pods answer with their name. A `lingering` one keeps serving during its grace period. */
 export const IMAGES: NonNullable<FakeClusterOptions['images']> = {
   web: { serve },
+  slow: { serve, startMs: 5_000 }, // 100 ms at the time scale of the double
   lingering: { serve, ignoresSigterm: true },
 }
 

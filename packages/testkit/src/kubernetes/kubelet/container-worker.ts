@@ -193,6 +193,7 @@ export class ContainerWorker {
     const { pod, container, ip } = this.#options
     const directory = this.#root
     if ('serve' in image) {
+      if (image.startMs) await this.#pause(image.startMs)
       const listener = image.serve({ pod, env: environment, root: directory })
       const options = { host: ip, port: Number(environment.PORT), ignoresSigterm: image.ignoresSigterm }
       return listener === undefined ? startNothing() : await startServer(listener, options)

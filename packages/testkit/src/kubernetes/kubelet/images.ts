@@ -17,6 +17,8 @@ export type FakeImage =
        * listener the container runs, but never opens its port.
        */
       serve(container: { readonly pod: Pod; readonly env: Labels; readonly root: string }): RequestListener | undefined
+      /** How long the container takes to start. The time scale of the cluster applies. */
+      readonly startMs?: number
       readonly ignoresSigterm?: boolean
     }
   /** Runs no process: it is running and ready at once. */
