@@ -1,10 +1,11 @@
+import { syntaxHint } from '@waiter/base'
 import { lineOfJsonError } from '@waiter/services'
 import { cliError } from '../errors.ts'
 
 /**
  * Reads JSON that a user wrote.
  *
- * @param hint what may be wrong
+ * @param hint what may be wrong, if it is none of the common mistakes
  * @throws WaiterError naming file and line; `JSON.parse`'s own message would repeat a piece of the text
  */
 export async function parseJsonText(
@@ -15,8 +16,25 @@ export async function parseJsonText(
   try {
     return JSON.parse(text)
   } catch (error) {
-    const line = lineOfJsonError(error) ?? (await findYamlProblem(text))
-    throw cliError(kind, `${name}${line === undefined ? '' : `:${line}`}: not valid JSON (${hint})`)
+    if (text.trim() === '') throw cliError(kind, `${name}: not valid JSON (it is empty)`)
+    const known = findCommonMistake(text)
+    const line = lineOfJsonError(error) ?? known?.line ?? (await findYamlProblem(text))
+    throw cliError(kind, `${name}${line === undefined ? '' : `:${line}`}: not valid JSON (${known?.hint ?? hint})`)
+  }
+}
+
+function findCommonMistake(text: string): { readonly line: number; readonly hint: string } | undefined {
+  const withoutStrings = text.replaceAll(/"[^"\\\n]*(?:\\.[^"\\\n]*)*"?/g, '""')
+  const comma = withoutStrings.search(/,\s*[\]}]/)
+  for (const [index, line] of withoutStrings.split('\n').entries()) {
+    const word = /\b(?:NaN|Infinity|None|True|False)\b/.exec(line)?.[0]
+    const hint = syntaxHint(line) ?? (word && line.includes('"":') ? `JSON has no ${word}` : undefined)
+    if (hint !== undefined) return { line: index + 1, hint }
+  }
+  if (comma < 0) return undefined
+  return {
+    line: withoutStrings.slice(0, comma).split('\n').length,
+    hint: 'remove the comma before the closing bracket',
   }
 }
 

@@ -1,3 +1,4 @@
+import { withSyntaxHint } from '@waiter/base'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { isMap, type JsonObject, type JsonValue } from './json-document.ts'
@@ -32,8 +33,10 @@ async function parseYaml({ name, text }: DocumentFile): Promise<JsonValue> {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines, ...YAML_OPTIONS })
   const [problem] = document.errors
-  if (problem !== undefined)
-    throw cliError('document', `${name}:${lines.linePos(problem.pos[0]).line}: ${problem.message}`)
+  if (problem !== undefined) {
+    const { line } = lines.linePos(problem.pos[0])
+    throw cliError('document', `${name}:${line}: ${withSyntaxHint(problem.message, text, line)}`)
+  }
   resolveBooleans(document)
   try {
     return document.toJS({ maxAliasCount: ALIASES_MAX }) as JsonValue

@@ -1,3 +1,4 @@
+import { withSyntaxHint } from '@waiter/base'
 import type { JsonObject } from '@waiter/services'
 import {
   type Document,
@@ -45,7 +46,8 @@ export function readMaps(
   for (const document of parsed) {
     const [first] = [...document.errors, ...document.warnings]
     if (first !== undefined) {
-      problems.push({ file: file.name, line: lines.linePos(first.pos[0]).line, message: first.message })
+      const { line } = lines.linePos(first.pos[0])
+      problems.push({ file: file.name, line, message: withSyntaxHint(first.message, file.text, line) })
       continue
     }
     resolveBooleans(document)

@@ -7,6 +7,7 @@ import type { TwoClusters } from './two-clusters.ts'
 export function testTokenFiles(t: Test, clusters: TwoClusters): void {
   t.test('flags', t => testFlags(t, clusters))
   t.test('YAML 1.1 and encodings', t => testReading(t, clusters))
+  t.test('syntax errors name their cause', t => testSyntaxErrors(t, clusters))
   t.test('templates', t => testTemplates(t, clusters))
   t.test('output', t => testOutput(t, clusters))
 }
@@ -102,4 +103,16 @@ async function testOutput(t: Test, { apart, directory, run, environment }: TwoCl
   environment['WAITER_FORCE_CLI_TTY'] = 'true'
   t.match(await run(['show', 'saved']), { stdout: '\u001b[1msaved in east' })
   delete environment['WAITER_FORCE_CLI_TTY']
+}
+
+async function testSyntaxErrors(t: Test, { apart }: TwoClusters): Promise<void> {
+  for (const [command, stdin, stderr] of [
+    ['create bad --json', '{"cmd": "“a”",\n"cpus": NaN}', /:2: .*JSON has no NaN/],
+    ['create bad --json', '{"cpus": 1,\n}', /:2: .*remove the comma/],
+    ['create bad --json', '{“cpus”: 1}', /:1: .*typographic quotes/],
+    ['create bad --json', '', /it is empty/],
+    ['create bad --yaml', 'cpus:\u00A01\nmem: 1', /:1: .*no-break space/],
+    ['apply bad -f', '```yaml\ncpus: 1\n```', /:1: .*Markdown fence/],
+  ] as const)
+    t.match(await apart(`${command} -`, { stdin }), { code: 1, stderr })
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { decodeText, nearestWord, WaiterError } from '@waiter/base'
+import { decodeText, nearestWord, WaiterError, withSyntaxHint } from '@waiter/base'
 import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml'
 import type { z } from 'zod'
 import { applyOverrides, nameOfOverride, type Override, readOverrides } from './environment.ts'
@@ -92,14 +92,19 @@ function noFile(overrides: readonly Override[]): Source {
 
 function readSource(file: string, overrides: readonly Override[]): Source {
   const lines = new LineCounter()
-  const document = parseDocument(readConfig(file), { lineCounter: lines, uniqueKeys: true })
+  const text = readConfig(file)
+  const document = parseDocument(text, { lineCounter: lines, uniqueKeys: true })
   // What follows the first syntax error may follow from it.
   const errors = document.errors.filter((error, index) => index === 0 || error.code === 'DUPLICATE_KEY')
   if (errors.length > 0)
     throw configError(
       errors.map(({ linePos, message }) => {
         const line = linePos?.[0].line ?? 1
-        return { line, name: `${file}:${line}`, problem: message.split('\n')[0] ?? 'not YAML' }
+        return {
+          line,
+          name: `${file}:${line}`,
+          problem: withSyntaxHint(message.split('\n')[0] ?? 'not YAML', text, line),
+        }
       }),
     )
   return {
