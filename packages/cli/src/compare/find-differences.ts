@@ -132,6 +132,8 @@ export function findGeneralNotes({ from, to }: Move, moving: readonly Json[]): r
   const { liveTokensPerOwnerMax, defaults } = to.config.token
   if (from.authenticator !== to.authenticator)
     notes.push(`Users log in with ${to.authenticator}, not with ${from.authenticator}.`)
+  if (from.scalingPolicy !== to.scalingPolicy)
+    notes.push(`The default of scaling-policy is ${to.scalingPolicy}, not ${from.scalingPolicy}.`)
   for (const [owner, { length }] of Map.groupBy(moving, entry => textOf(entry, 'owner')))
     if (length > liveTokensPerOwnerMax)
       notes.push(`${owner} has ${length} tokens, but token-config.limit-per-owner is ${liveTokensPerOwnerMax}.`)

@@ -9,6 +9,8 @@ export interface ServerRules {
   /** The kind of each platform, by name. */
   readonly platforms: ReadonlyMap<string, string>
   readonly authenticator: string
+  /** The default. Servers without this parameter scale as the policy `waiter` does. */
+  readonly scalingPolicy: string
 }
 
 /** Reads `/settings` of this Waiter or of the original. Missing keys have their built-in defaults. */
@@ -16,11 +18,12 @@ export function readServerRules(settings: Json): ServerRules {
   const base = createServicesConfig()
   const tokens = objectOf(settings, 'token-config')
   const platforms = readPlatforms(objectOf(settings, 'scheduler-config'))
+  const { 'scaling-policy': policy = 'waiter', ...defaults } = objectOf(settings, 'service-description-defaults')
   const profiles = objectOf(settings, 'profile-config')
   const hostnames = asList(settings['hostname']).map(name => String(name).toLowerCase())
   const config = createServicesConfig({
     waiterHostnames: [...base.waiterHostnames, ...hostnames],
-    defaults: { ...base.defaults, ...objectOf(settings, 'service-description-defaults') },
+    defaults: { ...base.defaults, ...defaults },
     constraints: objectOf(settings, 'service-description-constraints'),
     profiles: Object.fromEntries(
       Object.keys(profiles).map(name => [name, { defaults: objectOf(objectOf(profiles, name), 'defaults') }]),
@@ -36,7 +39,13 @@ export function readServerRules(settings: Json): ServerRules {
     hasSharedNamespaces: [...platforms.values()].includes('kubernetes'),
   })
   const authenticator = textOf(objectOf(settings, 'authenticator-config'), 'kind')
-  return { isOriginal: Object.hasOwn(settings, 'zookeeper'), config, platforms, authenticator }
+  return {
+    isOriginal: Object.hasOwn(settings, 'zookeeper'),
+    config,
+    platforms,
+    authenticator,
+    scalingPolicy: String(policy),
+  }
 }
 
 function readPlatforms(scheduler: Json): ReadonlyMap<string, string> {

@@ -69,6 +69,6 @@ async function testOriginal(t: Test, { apart }: TwoClusters): Promise<void> {
     const differences = report.tokens.find(({ token }) => token === name)?.differences ?? []
     t.match(differences.map(({ kind, message }) => `${kind}: ${message}`).join('\n'), wanted, name)
   }
-  t.match(report.notes, [/not with kerberos/, /streaming-timeout-ms is 60000, not 20000/])
+  t.match(report.notes.join(), /not with kerberos.*streaming-timeout-ms is 60000, not 20000/)
   t.match(await apart(`compare west ${old}`), { code: 2, stderr: /name the old server first/ })
 }
