@@ -1,4 +1,5 @@
 import { DEFAULT_LIMITS } from '@waiter/proxy'
+import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { SETTINGS_SHAPE, type SettingShape } from '@waiter/server'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
@@ -7,6 +8,8 @@ import { TIMEOUT_S_MAX } from '../../packages/cli/src/add-command.ts'
 import { TOKENS_MAX } from '../../packages/cli/src/commands/apply.ts'
 import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
 import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
+import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
+import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
@@ -239,6 +242,8 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
       ['tokens in one `waiter apply`', count(TOKENS_MAX), 'nothing is changed', FIXED],
       ['`--timeout` of the `waiter` command', duration(TIMEOUT_S_MAX * 1000), 'this value is used', FIXED],
       ['wait of `waiter` for an answer from a pipe', duration(PIPED_ANSWER_MS), 'exit code 1', FIXED],
+      ['trace of `waiter simulate`', `${bytes(TRACE_BYTES_MAX)}, ${TRACE_DAYS_MAX} days`, 'it is refused', FIXED],
+      ['requests in one `waiter simulate`', count(REQUESTS_MAX), 'it is refused', FIXED],
       ['file that the `waiter` command reads', bytes(FILE_BYTES_MAX), 'nothing is changed', FIXED],
     ],
   },

@@ -8,6 +8,7 @@ import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
 import { addServerCommands } from './server-commands.ts'
+import { addSimulate } from './simulate-command.ts'
 import { addSyncer } from './syncer-commands.ts'
 import { addMaintenance, addTokenCommands } from './token-commands.ts'
 import { VERSION } from './version.ts'
@@ -82,6 +83,7 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   addKill(add)
   addPing(add)
   addLogs(add)
+  addSimulate(add)
   addTokenCommands(add)
   addInstanceCommands(add)
   const maintenance = program.command('maintenance').description('take a token down, and up again')

@@ -121,6 +121,15 @@ export class WaiterApi {
     return services.toSorted((a, b) => textOf(b, 'last-request-time').localeCompare(textOf(a, 'last-request-time')))
   }
 
+  /** The requests that the leader has counted for a token, by interval. */
+  async readDemand(token: string, sinceSeconds: number): Promise<Json> {
+    const request: ApiRequest = {
+      method: 'GET',
+      path: `/token-demand?${query({ token, 'since-secs': `${sinceSeconds}` })}`,
+    }
+    return this.#json(request, await this.#client.send(request))
+  }
+
   async readService(serviceId: string): Promise<Json | undefined> {
     const request: ApiRequest = { method: 'GET', path: `/apps/${encodeURIComponent(serviceId)}` }
     const answer = await this.#client.send(request)

@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { escapeHtml, WaiterError } from '@waiter/base'
 import type { OwnResponse } from '@waiter/proxy'
 import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
@@ -224,16 +224,6 @@ th{text-align:left;vertical-align:top;padding-right:1.5rem;font-weight:600;white
 </style></head><body><h1>${error.status} ${escapeHtml(title)}</h1><p>${linkUrls(escapeHtml(error.message)).replaceAll('\n', '<br>')}</p>
 ${error.explanation === undefined ? '' : `<p>${escapeHtml(error.explanation)}</p>\n`}<table>${rows.join('\n')}</table>${help.length === 0 ? '' : `<h2>Getting Help</h2><ul>${help.join('')}</ul>`}</body></html>
 `
-}
-
-/** Text as HTML shows it. */
-export function escapeHtml(text: string): string {
-  return text
-    .replaceAll('&', '&amp;')
-    .replaceAll('<', '&lt;')
-    .replaceAll('>', '&gt;')
-    .replaceAll('"', '&quot;')
-    .replaceAll("'", '&#39;')
 }
 
 function linkTo(value: string): string {

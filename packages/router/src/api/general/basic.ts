@@ -1,6 +1,7 @@
+import { escapeHtml } from '@waiter/base'
 import { localAddress } from '@waiter/services'
 import { z } from 'zod'
-import { chooseFormat, escapeHtml } from '../../errors/error-response.ts'
+import { chooseFormat } from '../../errors/error-response.ts'
 import { supportLinksFor } from '../../errors/support-info.ts'
 import { schemeOf } from '../../http/scheme.ts'
 import { type ApiParts, answer } from '../api-context.ts'

@@ -1,0 +1,53 @@
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { DEFAULT_START_SPREAD } from '@waiter/scaling/simulator'
+import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { nameOf } from '../documents/read-text.ts'
+import { cliError, EXIT } from '../errors.ts'
+import { compare, type Source } from '../simulate/compare.ts'
+import { readTrace } from '../simulate/read-trace.ts'
+import { readRecorded } from '../simulate/recorded.ts'
+import { renderReport } from '../simulate/render-report.ts'
+import { renderText, toData } from '../simulate/render-summary.ts'
+import { parseVariants, type VariantOptions } from '../simulate/variants.ts'
+
+const DEFAULT_START_SECONDS = 2
+
+export interface SimulateOptions extends FormatOptions, VariantOptions {
+  readonly trace?: string
+  readonly recorded?: string
+  readonly since?: string
+  readonly startSeconds?: number
+  readonly startSpread?: number
+  readonly durationSeconds?: number
+  readonly seed: number
+  readonly out?: string
+}
+
+/** `waiter simulate`: replays traffic against scaling policies. It changes nothing in a cluster. */
+export async function simulatePolicies(context: CommandContext, options: SimulateOptions): Promise<number> {
+  const { io } = context
+  const format = formatOf(options)
+  const variants = parseVariants(options)
+  const source = await readSource(context, options)
+  const comparison = compare(source, variants, {
+    startSeconds: options.startSeconds ?? source.startSeconds ?? DEFAULT_START_SECONDS,
+    startSpread: options.startSpread ?? DEFAULT_START_SPREAD,
+    seed: options.seed,
+  })
+  if (format === 'text') io.out(renderText(comparison))
+  else await print(io, toData(comparison), format)
+  if (options.out === undefined) return EXIT.ok
+  await writeFile(resolve(io.workingDirectory, options.out), renderReport(comparison)).catch((error: Error) => {
+    throw cliError('notDone', `cannot write ${options.out}: ${error.message}`, error)
+  })
+  io.err(`waiter: the report is in ${options.out}`)
+  return EXIT.ok
+}
+
+async function readSource(context: CommandContext, options: SimulateOptions): Promise<Source> {
+  const { trace, recorded, since = '24h', seed, durationSeconds } = options
+  if (recorded !== undefined) return await readRecorded(context, recorded, since, seed)
+  if (trace === undefined) throw cliError('usage', 'name the traffic with --trace FILE or --recorded TOKEN')
+  return { name: nameOf(trace), ...(await readTrace(context.io, trace, { seed, durationSeconds })) }
+}

@@ -1,0 +1,53 @@
+import { InvalidArgumentError, Option } from 'commander'
+import { type AddCommand, collect, wholeNumber, withFormats } from './add-command.ts'
+
+const SECONDS_MAX = 3_600
+const SPREAD_MAX = 2
+const SEED_MAX = 1_000_000
+
+export function addSimulate(add: AddCommand): void {
+  withFormats(
+    add('simulate', 'compare the cost and the waiting times of scaling policies', async (context, options) => {
+      const { simulatePolicies } = await import('./commands/simulate.ts')
+      return await simulatePolicies(context, options)
+    })
+      .option('--trace <file>', 'CSV with the columns start,duration or time,count; - is standard input')
+      .addOption(
+        new Option('--recorded <token>', 'the traffic that Waiter has recorded for a token').conflicts('trace'),
+      )
+      .addOption(new Option('--since <time>', 'with --recorded: 30m, 24h or a time (default: 24h)').conflicts('trace'))
+      .option(
+        '--policy <name>',
+        'adaptive, kpa, waiter, or a variant such as adaptive:price=40; may be repeated (default: all three)',
+        collect,
+      )
+      .option(
+        '--start-seconds <seconds>',
+        'start time of an instance (default: as recorded, else 2)',
+        numberUpTo(SECONDS_MAX),
+      )
+      .option(
+        '--start-spread <sigma>',
+        'how much start times vary; 0 makes them equal (default: 0.2)',
+        numberUpTo(SPREAD_MAX),
+      )
+      .option('--slots <count>', 'concurrency-level: requests per instance at a time')
+      .option('--price <seconds>', 'instance-seconds that one second of waiting is worth')
+      .option('--wear <seconds>', 'instance-seconds that a start costs besides its time')
+      .option('--set <name=value>', 'another scaling parameter, such as max-instances=20; may be repeated', collect)
+      .option(
+        '--duration-seconds <seconds>',
+        'mean duration of a request if the trace has none (default: 0.5)',
+        numberUpTo(SECONDS_MAX),
+      )
+      .option('--seed <number>', 'seed of the random numbers', wholeNumber(0, SEED_MAX), 1)
+      .option('--out <file>', 'also write an HTML report with plots'),
+  )
+}
+
+function numberUpTo(max: number): (text: string) => number {
+  return text => {
+    if (/^\d*\.?\d+$/.test(text) && Number(text) <= max) return Number(text)
+    throw new InvalidArgumentError(`It takes a number from 0 to ${max}.`)
+  }
+}

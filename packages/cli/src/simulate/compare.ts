@@ -1,0 +1,73 @@
+import {
+  type Baseline,
+  computeBaseline,
+  type Run,
+  type Setup,
+  simulate,
+  summarizeWaits,
+  type Waits,
+} from '@waiter/scaling/simulator'
+import type { ServiceDescription } from '@waiter/services'
+import type { Trace } from './parse-trace.ts'
+import { setupOf, type Variant } from './variants.ts'
+
+const SECONDS_PER_HOUR = 3_600
+/** A report explains this many changes of each policy. */
+const REASONS_MAX = 100
+
+/** Traffic, and what is known about the service that got it. */
+export interface Source extends Trace {
+  readonly name: string
+  readonly parameters?: ServiceDescription
+  readonly startSeconds?: number | undefined
+}
+
+type Conditions = Pick<Setup, 'startSeconds' | 'startSpread' | 'seed'>
+
+export interface Outcome extends Variant, Omit<Run, 'waits'> {
+  /** Instance-seconds relative to the baseline. */
+  readonly cost: number
+  readonly waits: Waits
+  /** Per service. */
+  readonly changesPerHour: number
+  /** The first changes, if there is only one service. */
+  readonly reasons: readonly { readonly seconds: number; readonly reason: string }[]
+}
+
+export interface Comparison extends Conditions {
+  readonly source: Source
+  readonly slots: number
+  readonly baseline: Baseline
+  readonly outcomes: readonly Outcome[]
+}
+
+/** Runs each variant on the same requests and start times. There must be at least one. */
+export function compare(source: Source, variants: readonly Variant[], conditions: Conditions): Comparison {
+  const { workload } = source
+  const merged = variants.map(variant => ({ ...variant, parameters: { ...source.parameters, ...variant.parameters } }))
+  const setups = merged.map(({ policy, parameters }) => setupOf(policy, parameters))
+  const slots = setups[0]!.spec.concurrencyLevel
+  const baseline = computeBaseline(workload, slots, conditions.startSeconds)
+  const serviceHours = (workload.services.length * Math.max(1, workload.seconds)) / SECONDS_PER_HOUR
+  const outcomes = merged.map((variant, index) => {
+    const reasons: Outcome['reasons'][number][] = []
+    const run = simulate(workload, {
+      ...setups[index]!,
+      ...conditions,
+      onChange(seconds, decision) {
+        if (workload.services.length === 1 && reasons.length < REASONS_MAX)
+          reasons.push({ seconds, reason: decision.reason })
+      },
+    })
+    const cost = run.instanceSeconds / baseline.instanceSeconds
+    return {
+      ...variant,
+      ...run,
+      cost,
+      waits: summarizeWaits(run.waits),
+      changesPerHour: run.changes / serviceHours,
+      reasons,
+    }
+  })
+  return { ...conditions, source, slots, baseline, outcomes }
+}

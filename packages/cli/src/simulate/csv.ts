@@ -1,0 +1,77 @@
+/** CSV as programs and spreadsheets write it. */
+
+/** The separator is chosen from this much of the text. */
+const SAMPLE_CHARS = 65_536
+const SAMPLE_LINES = 20
+/** The comma comes last, because it can also be a decimal mark. */
+const SEPARATORS = ['\t', ';', '|', ','] as const
+const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
+const ISO_TIME =
+  /^(\d{4})[-/](\d\d)[-/](\d\d)(?:[T ](\d\d:\d\d(?::\d\d)?)(?:[.,](\d+))? ?(?:Z|UTC|([+-]\d\d):?(\d\d)?)?)?$/
+const SHOWN_CHARS_MAX = 40
+
+export class Row {
+  readonly line: number
+  readonly cells: readonly string[]
+  readonly #separator: string
+
+  constructor(line: number, cells: readonly string[], separator: string) {
+    this.line = line
+    this.cells = cells
+    this.#separator = separator
+  }
+
+  /** NaN if the cell is no number, or if its comma may separate thousands. */
+  tryNumber(column: number): number {
+    const text = this.cells[column] ?? ''
+    const isDecimalComma = text.includes(',') && (this.#separator === ';' || !/^[1-9]\d{0,2},\d{3}$/.test(text))
+    const plain = isDecimalComma ? text.replace(',', '.') : text
+    return NUMBER.test(plain) ? Number(plain) : Number.NaN
+  }
+
+  amount(column: number): number {
+    const value = this.tryNumber(column)
+    if (value >= 0 && Number.isFinite(value)) return value
+    throw this.error(column, 'a number of 0 or more, such as 1234.5')
+  }
+
+  /** Seconds since 1970; NaN if the cell is no ISO 8601 time. A time without a zone is UTC. */
+  tryDate(column: number): number {
+    const [, year, month, day, time = '00:00', fraction = '0', hours = '+00', minutes = '00'] =
+      ISO_TIME.exec(this.cells[column] ?? '') ?? []
+    if (year === undefined) return Number.NaN
+    return Date.parse(`${year}-${month}-${day}T${time}${hours}:${minutes}`) / 1_000 + Number(`0.${fraction}`)
+  }
+
+  error(column: number, expected: string): Error {
+    const found = JSON.stringify((this.cells[column] ?? '').slice(0, SHOWN_CHARS_MAX))
+    return new Error(`line ${this.line}, column ${column + 1}: expected ${expected}, found ${found}`)
+  }
+}
+
+/** Empty rows, `#` comments and empty cells at the end of a row are skipped. Lines must end with `\n`. */
+export function* readRows(text: string): Generator<Row, undefined> {
+  const separator = chooseSeparator(text)
+  const cell = new RegExp(`(?: *"([^"]*(?:""[^"]*)*)" *|([^\\n${separator}]*))([\\n${separator}]|$)`, 'y')
+  for (let line = 1; cell.lastIndex < text.length; line++) {
+    const firstLine = line
+    const cells: string[] = []
+    for (let end = separator; end === separator; ) {
+      const [, quoted, plain, after] = cell.exec(text)!
+      if (quoted !== undefined) line += quoted.split('\n').length - 1
+      cells.push((plain ?? quoted!.replaceAll('""', '"')).trim())
+      end = after!
+    }
+    while (cells.at(-1) === '') cells.pop()
+    if (cells.length > 0 && !cells[0]!.startsWith('#')) yield new Row(firstLine, cells, separator)
+  }
+}
+
+function chooseSeparator(text: string): string {
+  const lines = text
+    .slice(0, SAMPLE_CHARS)
+    .replace(/"[^"]*"/g, '')
+    .split('\n', SAMPLE_LINES)
+    .filter(line => /^[^#]/.test(line))
+  return SEPARATORS.find(separator => lines.filter(line => line.includes(separator)).length > lines.length / 2) ?? ','
+}

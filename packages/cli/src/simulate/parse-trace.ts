@@ -1,0 +1,188 @@
+import { createPrng } from '@waiter/base'
+import { drawLogNormal, type Workload, WorkloadBuilder } from '@waiter/scaling/simulator'
+import { type Row, readRows } from './csv.ts'
+import { type Columns, durationIn, findColumns, serviceIn, timeIn } from './trace-columns.ts'
+
+export const DEFAULT_DURATION_SECONDS = 0.5
+/** Where only the mean duration is known, nine of ten requests take 0.4 to 2 times as long. */
+export const DURATION_SPREAD = 0.5
+/** A longer trace is more likely a wrong unit, and its idle time alone would take minutes to simulate. */
+export const TRACE_DAYS_MAX = 400
+/** Titles and notes may precede the header. */
+const HEADER_LINE_MAX = 20
+const SECONDS_PER_MINUTE = 60
+const SECONDS_PER_DAY = 86_400
+
+export interface TraceOptions {
+  readonly seed: number
+  /** The mean duration of requests that have none in the trace. */
+  readonly durationSeconds?: number | undefined
+  /** Mean durations by service, from `parseDurations`. */
+  readonly durations?: ReadonlyMap<string, number> | undefined
+  readonly durationSecondsMax?: number | undefined
+  /** Each interval of a rate profile lasts this many times as long. */
+  readonly stretch?: number | undefined
+}
+
+export interface Trace {
+  readonly workload: Workload
+  /** Sentences about what the trace did not say. */
+  readonly assumptions: readonly string[]
+}
+
+/** Reads a row per request, a row per interval, or a row per service. @throws {Error} that names the line */
+export function parseTrace(text: string, options: TraceOptions): Trace {
+  const { columns, line } = findHeader(text)
+  const reader = new TraceReader(columns, options)
+  const rows = rowsAfter(text, line, columns.width)
+  if (line === 0)
+    reader.assumptions.add('The file has no header. It is read as a LIMBO profile: second, requests per second.')
+  if ((columns.start ?? columns.end) === undefined) reader.readServices(rows)
+  else if ((columns.count ?? columns.rate) === undefined) reader.readRequests(rows)
+  else reader.readIntervals([...rows])
+  const workload = reader.builder.build()
+  if (workload.requests === 0) throw new Error('it has no requests')
+  if (workload.seconds > TRACE_DAYS_MAX * SECONDS_PER_DAY)
+    throw new Error(
+      `it spans more than ${TRACE_DAYS_MAX} days; if times are not in seconds, name the unit, as in start_ms`,
+    )
+  return { workload, assumptions: [...reader.assumptions] }
+}
+
+/** Reads a table with the mean duration of each service. */
+export function parseDurations(text: string): ReadonlyMap<string, number> {
+  const [header, ...rows] = readRows(text)
+  const columns = findColumns(header?.cells ?? [])
+  const { duration, service, app } = columns
+  if (duration === undefined || (service ?? app) === undefined)
+    throw new Error('its first line must name the columns: service,duration')
+  return new Map(rows.map(row => [serviceIn(row, columns), durationIn(row, duration)]))
+}
+
+function findHeader(text: string): { readonly columns: Columns; readonly line: number } {
+  let previous: Row | undefined
+  for (const row of readRows(text)) {
+    if (row.line > HEADER_LINE_MAX) break
+    const columns = findColumns(row.cells)
+    const hasMinutes = columns.minutes.length > 1 && (columns.service ?? columns.app ?? columns.duration) !== undefined
+    if (hasMinutes || (columns.start ?? columns.end) !== undefined) return { columns, line: row.line }
+    // A LIMBO profile gives the middle of each second.
+    if (previous?.line === 1 && previous.tryNumber(0) === 0.5 && row.tryNumber(0) === 1.5)
+      return { columns: findColumns(['time', 'rate']), line: 0 }
+    previous = row
+  }
+  throw new Error(
+    'its first line must name the columns: start,duration for requests, or time,count or time,rate for intervals',
+  )
+}
+
+function* rowsAfter(text: string, line: number, width: number): Generator<Row> {
+  for (const row of readRows(text)) {
+    if (row.line <= line) continue
+    if (row.cells.length > width) throw row.error(width, `only ${width} columns`)
+    yield row
+  }
+}
+
+class TraceReader {
+  readonly builder = new WorkloadBuilder()
+  readonly assumptions = new Set<string>()
+  readonly #columns: Columns
+  readonly #options: TraceOptions
+  readonly #prng
+
+  constructor(columns: Columns, options: TraceOptions) {
+    this.#columns = columns
+    this.#options = options
+    this.#prng = createPrng(options.seed)
+  }
+
+  readRequests(rows: Iterable<Row>): void {
+    const { start, end } = this.#columns
+    for (const row of rows) {
+      const duration = this.#durationOfRequest(row)
+      const at = start === undefined ? timeIn(row, end!) - duration : timeIn(row, start)
+      this.builder.add(serviceIn(row, this.#columns), at, duration)
+    }
+  }
+
+  readIntervals(rows: readonly Row[]): void {
+    const { start, end, count, rate } = this.#columns
+    const { stretch = 1 } = this.#options
+    const times = rows.map(row => timeIn(row, (start ?? end)!) * stretch)
+    const seconds = findInterval(times)
+    this.#assumeRandomArrivals(seconds)
+    for (const [index, row] of rows.entries()) {
+      const amount = row.amount((count ?? rate)!.index)
+      if (amount === 0) continue
+      const add = count === undefined ? 'addRate' : 'addCount'
+      this.builder[add](
+        serviceIn(row, this.#columns),
+        times[index]!,
+        seconds,
+        amount,
+        this.#drawDurations(row),
+        this.#prng,
+      )
+    }
+  }
+
+  readServices(rows: Iterable<Row>): void {
+    this.#assumeRandomArrivals(SECONDS_PER_MINUTE)
+    for (const row of rows) {
+      const draw = this.#drawDurations(row)
+      for (const [minute, column] of this.#columns.minutes.entries())
+        this.builder.addCount(
+          `${row.line}`,
+          minute * SECONDS_PER_MINUTE,
+          SECONDS_PER_MINUTE,
+          row.amount(column),
+          draw,
+          this.#prng,
+        )
+    }
+  }
+
+  #assumeRandomArrivals(seconds: number): void {
+    this.assumptions.add(`Requests arrive at random times within intervals of ${seconds} s.`)
+  }
+
+  #durationOfRequest(row: Row): number {
+    const { start, end, duration, contextTokens, generatedTokens } = this.#columns
+    if (duration !== undefined) return durationIn(row, duration)
+    if (start !== undefined && end !== undefined) {
+      const seconds = timeIn(row, end) - timeIn(row, start)
+      if (seconds < 0) throw row.error(end.index, 'an end that is not before the start')
+      return seconds
+    }
+    if (contextTokens === undefined || generatedTokens === undefined) return this.#drawDurations(row)()
+    this.assumptions.add('A request takes 0.1 s, plus 0.1 ms per context token and 30 ms per generated token.')
+    return 0.1 + 0.0001 * row.amount(contextTokens.index) + 0.03 * row.amount(generatedTokens.index)
+  }
+
+  #drawDurations(row: Row): () => number {
+    const { duration } = this.#columns
+    const {
+      durations,
+      durationSeconds = DEFAULT_DURATION_SECONDS,
+      durationSecondsMax = Number.POSITIVE_INFINITY,
+    } = this.#options
+    const mean = duration === undefined ? durations?.get(serviceIn(row, this.#columns)) : durationIn(row, duration)
+    if (mean === undefined)
+      this.assumptions.add(`Requests without a duration take ${durationSeconds} s on average (--duration-seconds).`)
+    return () => Math.min(durationSecondsMax, drawLogNormal(this.#prng, mean ?? durationSeconds, DURATION_SPREAD))
+  }
+}
+
+/** The most common step between two times, and of those the shortest. Intervals without requests may be missing. */
+function findInterval(times: readonly number[]): number {
+  const sorted = Float64Array.from(times).sort()
+  const counts = new Map<number, number>()
+  for (let index = 1; index < sorted.length; index++) {
+    const step = Number((sorted[index]! - sorted[index - 1]!).toFixed(3))
+    if (step > 0) counts.set(step, (counts.get(step) ?? 0) + 1)
+  }
+  const [best] = [...counts].sort(([a, countA], [b, countB]) => countB - countA || a - b)
+  if (best === undefined) throw new Error('it needs at least two different times, which give the length of an interval')
+  return best[0]
+}

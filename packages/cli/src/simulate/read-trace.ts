@@ -1,0 +1,43 @@
+import { createReadStream, existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { gunzipSync } from 'node:zlib'
+import { decodeText } from '@waiter/base'
+import { nameOf } from '../documents/read-text.ts'
+import { cliError } from '../errors.ts'
+import type { Io } from '../io.ts'
+import { parseDurations, parseTrace, type Trace, type TraceOptions } from './parse-trace.ts'
+
+/** Compressed or not. This is half of the longest string that Node can hold. */
+export const TRACE_BYTES_MAX = 256 * 1024 * 1024
+const TOO_LARGE = `it is larger than ${TRACE_BYTES_MAX} bytes; simulate a shorter time`
+
+/** Reads a CSV file, which may be compressed with gzip. The durations for `NAME_inv.csv` are in `NAME_run.csv`, if that exists. */
+export async function readTrace(io: Io, file: string, options: TraceOptions): Promise<Trace> {
+  const companion = file.replace(/_inv(\.csv(?:\.gz)?)$/, '_run$1')
+  const hasCompanion = companion !== file && existsSync(resolve(io.workingDirectory, companion))
+  const durations = hasCompanion ? await parseFile(io, companion, parseDurations) : undefined
+  const trace = await parseFile(io, file, text => parseTrace(text, { ...options, durations }))
+  return hasCompanion
+    ? { ...trace, assumptions: [...trace.assumptions, `Mean durations come from ${companion}.`] }
+    : trace
+}
+
+async function parseFile<T>(io: Io, file: string, parse: (text: string) => T): Promise<T> {
+  try {
+    const bytes =
+      file === '-'
+        ? await io.readStdin(TRACE_BYTES_MAX)
+        : await buffer(createReadStream(resolve(io.workingDirectory, file), { end: TRACE_BYTES_MAX }))
+    if (bytes.length > TRACE_BYTES_MAX) throw new Error(TOO_LARGE)
+    const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b
+    return parse(decodeText(isGzip ? gunzipSync(bytes, { maxOutputLength: TRACE_BYTES_MAX }) : bytes))
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    throw cliError(
+      'document',
+      `cannot read ${nameOf(file)}: ${code === 'ERR_BUFFER_TOO_LARGE' ? TOO_LARGE : message}`,
+      error,
+    )
+  }
+}

@@ -1,0 +1,94 @@
+import { countOf } from '../output/format.ts'
+import { printableLine } from '../output/printable.ts'
+import { renderTable } from '../output/table.ts'
+import type { Comparison, Outcome } from './compare.ts'
+
+export const HEADINGS = [
+  'Policy',
+  'Cost',
+  'Instance time',
+  'Mean wait',
+  'p50',
+  'p95',
+  'p99',
+  'Cold starts',
+  'Changes/h',
+]
+
+export function renderText(comparison: Comparison): string {
+  const table = renderTable(
+    HEADINGS.map(heading => heading.toUpperCase()),
+    comparison.outcomes.map(cellsOf),
+  )
+  const title = `${comparison.source.name}: ${describeInput(comparison)}`
+  return [printableLine(title), '', table, '', ...notesOf(comparison).map(printableLine)].join('\n')
+}
+
+export function describeInput({ source: { workload }, slots, startSeconds }: Comparison): string {
+  return (
+    `${countOf(workload.requests, 'request')} to ${countOf(workload.services.length, 'service')} in ${renderSeconds(workload.seconds)}. ` +
+    `An instance has ${countOf(slots, 'slot')} and starts in ${renderSeconds(startSeconds)}.`
+  )
+}
+
+export function cellsOf({
+  label,
+  cost,
+  instanceSeconds,
+  waits,
+  coldStarts,
+  changesPerHour,
+}: Outcome): readonly string[] {
+  const times = [instanceSeconds, waits.mean, waits.p50, waits.p95, waits.p99].map(renderSeconds)
+  return [label, Number.isFinite(cost) ? cost.toFixed(2) : '-', ...times, `${coldStarts}`, changesPerHour.toFixed(1)]
+}
+
+export function notesOf({ baseline, source }: Comparison): readonly string[] {
+  const own = Object.entries(source.parameters ?? {}).map(parameter => parameter.join('='))
+  return [
+    `Cost 1.00 is ${renderSeconds(baseline.instanceSeconds)}: the least instance time with which no request waits, if the future is known.`,
+    ...source.assumptions,
+    ...(own.length > 0 ? [`Unless an option changes them, the token's settings apply: ${own.join(', ')}.`] : []),
+  ]
+}
+
+/** The name and the seconds of a unit that suits this time. */
+export function unitFor(seconds: number): readonly [string, number] {
+  if (seconds < 1) return ['ms', 0.001]
+  if (seconds < 180) return ['s', 1]
+  return seconds < 10_800 ? ['min', 60] : ['h', 3_600]
+}
+
+export function renderSeconds(seconds: number): string {
+  const [unit, size] = unitFor(seconds)
+  return seconds === 0 ? '0' : `${Number((seconds / size).toPrecision(3))} ${unit}`
+}
+
+/** The result for programs. */
+export function toData({ source, slots, startSeconds, seed, baseline, outcomes }: Comparison): object {
+  return {
+    source: source.name,
+    requests: source.workload.requests,
+    services: source.workload.services.length,
+    seconds: round(source.workload.seconds),
+    slots,
+    'start-seconds': startSeconds,
+    seed,
+    assumptions: source.assumptions,
+    baseline: { 'instance-seconds': round(baseline.instanceSeconds) },
+    policies: outcomes.map(outcome => ({
+      policy: outcome.label,
+      parameters: outcome.parameters,
+      cost: round(outcome.cost),
+      'instance-seconds': round(outcome.instanceSeconds),
+      'wait-seconds': Object.fromEntries(Object.entries(outcome.waits).map(([name, wait]) => [name, round(wait)])),
+      'cold-starts': outcome.coldStarts,
+      'instance-starts': outcome.starts,
+      'changes-per-hour': round(outcome.changesPerHour),
+    })),
+  }
+}
+
+function round(value: number): number {
+  return Number(value.toPrecision(6))
+}

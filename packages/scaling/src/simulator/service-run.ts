@@ -1,0 +1,227 @@
+import type { Prng } from '@waiter/base'
+import type { ScaleDecision, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
+import type { Series } from './series.ts'
+import { TimeHeap } from './time-heap.ts'
+import { drawLogNormal, type Requests } from './workload.ts'
+
+export interface Setup {
+  readonly policy: ScalingPolicy
+  readonly spec: ScaleSpec
+  /** The mean start time, and the standard deviation of its logarithm. */
+  readonly startSeconds: number
+  readonly startSpread: number
+  /** A service that is unused for this long is deleted with its instances. It may be `Infinity`. */
+  readonly idleTimeoutSeconds: number
+  readonly seed: number
+  /** Gets each decision that starts or stops instances. */
+  readonly onChange?: (seconds: number, decision: ScaleDecision) => void
+}
+
+/** What the services of a workload add up to. */
+export interface Totals {
+  instanceSeconds: number
+  starts: number
+  coldStarts: number
+  changes: number
+  /** The instances that start or run. */
+  readonly supply: Series
+  /** The longest wait, by the time of arrival. */
+  readonly longestWait: Series
+}
+
+interface Instance {
+  readonly requestedAt: number
+  readonly readyAt: number
+  /** Its place in the list of instances, oldest first. */
+  index: number
+  state: 'starting' | 'ready' | 'stopped'
+  freeSlots: number
+}
+
+/** The leader's default: it decides at most this often. */
+const DECISION_FLOOR_SECONDS = 0.1
+const NEVER = Number.POSITIVE_INFINITY
+
+/** One service with one FIFO queue. A request takes a free slot of the oldest instance that has one. */
+export class ServiceRun {
+  readonly #requests: Requests
+  readonly #waits: Float64Array
+  readonly #setup: Setup
+  readonly #totals: Totals
+  readonly #prng: Prng
+  /** The end of a start or of a request, depending on the state of the instance. */
+  readonly #events = new TimeHeap<Instance>()
+  #instances: Instance[] = []
+  #healthy = 0
+  /** No instance before this index has a free slot. */
+  #firstFree = 0
+  #now = 0
+  /** Running totals of requests. Those between `#assigned` and `#arrived` are the queue. */
+  #arrived = 0
+  #assigned = 0
+  #answered = 0
+  #memory: unknown
+  #decidedAt = 0
+  #decideAt = NEVER
+  #deleteAt = NEVER
+  /** Since the last decision. */
+  #traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+  #startCount = 0
+  #startSecondsSum = 0
+
+  /** @param waits gets the wait of each request */
+  constructor(requests: Requests, waits: Float64Array, setup: Setup, totals: Totals, prng: Prng) {
+    this.#requests = requests
+    this.#waits = waits
+    this.#setup = setup
+    this.#totals = totals
+    this.#prng = prng
+  }
+
+  /** Runs until `end`, and beyond it until all requests are answered. */
+  run(end: number): void {
+    const { starts } = this.#requests
+    for (;;) {
+      const arrivalAt = this.#arrived < starts.length ? starts[this.#arrived]! : NEVER
+      const eventAt = this.#events.nextAt
+      const next = Math.min(arrivalAt, eventAt, this.#decideAt, this.#deleteAt)
+      if (next > end && this.#answered === starts.length) break
+      if (next === NEVER) throw new Error(`the policy ${this.#setup.policy.name} lets requests wait for ever`)
+      this.#traffic.requestSeconds += (this.#arrived - this.#answered) * (next - this.#now)
+      this.#now = next
+      if (next === eventAt) this.#finish(this.#events.pop())
+      else if (next === arrivalAt) this.#arrive()
+      else if (next === this.#decideAt) this.#decide()
+      else this.#delete()
+    }
+    this.#now = Math.max(this.#now, end)
+    this.#stopIdle(this.#instances.length)
+  }
+
+  #arrive(): void {
+    this.#arrived += 1
+    this.#traffic.arrivals += 1
+    this.#deleteAt = NEVER
+    this.#assign()
+    if (this.#instances.length > 0) return
+    // A new service is created with its minimum, before the policy is asked.
+    if (this.#memory === undefined) {
+      this.#start(Math.max(1, this.#setup.spec.minInstances))
+      this.#totals.changes += 1
+    }
+    this.#decideAt = this.#now
+  }
+
+  #finish(instance: Instance): void {
+    if (instance.state === 'stopped') return
+    if (instance.state === 'starting') {
+      instance.state = 'ready'
+      instance.freeSlots = this.#setup.spec.concurrencyLevel
+      this.#healthy += 1
+      this.#startCount += 1
+      this.#startSecondsSum += instance.readyAt - instance.requestedAt
+    } else {
+      instance.freeSlots += 1
+      this.#answered += 1
+      this.#traffic.answers += 1
+      if (this.#answered === this.#arrived) this.#deleteAt = this.#now + this.#setup.idleTimeoutSeconds
+    }
+    this.#firstFree = Math.min(this.#firstFree, instance.index)
+    this.#assign()
+  }
+
+  /** Gives free slots to queued requests, and makes a decision due. */
+  #assign(): void {
+    const capacity = this.#healthy * this.#setup.spec.concurrencyLevel
+    while (this.#assigned < this.#arrived && this.#assigned - this.#answered < capacity) {
+      while (this.#instances[this.#firstFree]!.freeSlots === 0) this.#firstFree += 1
+      const instance = this.#instances[this.#firstFree]!
+      const request = this.#assigned++
+      const arrivedAt = this.#requests.starts[request]!
+      instance.freeSlots -= 1
+      this.#events.push(this.#now + this.#requests.durations[request]!, instance)
+      if (arrivedAt === this.#now) continue
+      this.#waits[request] = this.#now - arrivedAt
+      this.#totals.longestWait.raise(arrivedAt, this.#now - arrivedAt)
+      if (instance.readyAt > arrivedAt) this.#totals.coldStarts += 1
+    }
+    this.#decideAt = Math.min(this.#decideAt, Math.max(this.#now, this.#decidedAt + DECISION_FLOOR_SECONDS))
+  }
+
+  #decide(): void {
+    const { policy, spec, onChange } = this.#setup
+    const requested = this.#instances.length
+    const outstanding = this.#arrived - this.#answered
+    const { decision, memory, nextSeconds } = policy.decide({
+      spec,
+      snapshot: {
+        outstanding,
+        healthy: this.#healthy,
+        requested,
+        scheduled: requested,
+        expiredHealthy: 0,
+        expiredUnhealthy: 0,
+      },
+      memory: this.#memory,
+      elapsedSeconds: this.#memory === undefined ? undefined : this.#now - this.#decidedAt,
+      traffic: this.#traffic,
+      startSeconds: this.#startCount > 0 ? this.#startSecondsSum / this.#startCount : undefined,
+    })
+    this.#memory = memory
+    this.#traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+    this.#startCount = 0
+    this.#startSecondsSum = 0
+    this.#decidedAt = this.#now
+    this.#decideAt = this.#now + Math.max(DECISION_FLOOR_SECONDS, nextSeconds)
+    if (decision.amount > 0) this.#start(decision.amount)
+    if (decision.amount < 0) this.#stopIdle(-decision.amount)
+    if (this.#instances.length === requested) return
+    this.#totals.changes += 1
+    onChange?.(this.#now, decision)
+  }
+
+  #delete(): void {
+    if (this.#instances.length > 0) this.#totals.changes += 1
+    this.#stopIdle(this.#instances.length)
+    this.#memory = undefined
+    this.#decideAt = NEVER
+    this.#deleteAt = NEVER
+  }
+
+  #start(count: number): void {
+    const { startSeconds, startSpread } = this.#setup
+    for (let started = 0; started < count; started++) {
+      const readyAt = this.#now + drawLogNormal(this.#prng, startSeconds, startSpread)
+      const instance: Instance = {
+        requestedAt: this.#now,
+        readyAt,
+        index: this.#instances.length,
+        state: 'starting',
+        freeSlots: 0,
+      }
+      this.#instances.push(instance)
+      this.#events.push(readyAt, instance)
+    }
+    this.#totals.starts += count
+  }
+
+  /** As the leader does, this stops the youngest instances first, and none that serves a request. */
+  #stopIdle(count: number): void {
+    let left = count
+    for (let index = this.#instances.length - 1; index >= 0 && left > 0; index--) {
+      const instance = this.#instances[index]!
+      if (instance.state === 'ready') {
+        if (instance.freeSlots < this.#setup.spec.concurrencyLevel) continue
+        this.#healthy -= 1
+      }
+      instance.state = 'stopped'
+      this.#totals.instanceSeconds += this.#now - instance.requestedAt
+      this.#totals.supply.addSpan(instance.requestedAt, this.#now)
+      left -= 1
+    }
+    if (left === count) return
+    this.#instances = this.#instances.filter(instance => instance.state !== 'stopped')
+    for (const [index, instance] of this.#instances.entries()) instance.index = index
+    this.#firstFree = 0
+  }
+}
