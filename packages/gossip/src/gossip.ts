@@ -29,7 +29,7 @@ export interface GossipOptions {
   readonly rules?: Rules
 }
 
-/** What can be read off for metrics. */
+/** Figures for metrics. */
 export interface GossipStatus {
   readonly localHealth: number
   readonly incarnation: number
@@ -46,13 +46,13 @@ export interface GossipStatus {
 
 /** Alone, seeds are tried so often. */
 const JOIN_RETRY_MS = 1_000
-/** D7: views that differ while nothing is on its way cause a full exchange at most so often. */
+/** D7: the minimum time between full exchanges that are caused by views that differ with no update in flight. */
 const MISMATCH_SYNC_GAP_MS = 2_000
 /** S3: a lost member that speaks again is asked once more after so long, when its side has refuted its death. */
 const HEAL_FOLLOW_UP_MS = 1_000
 /** S2: about so many members of the group try to reconnect in every period. */
 const HEALERS_WANTED = 3
-/** Many may be dead for good; those who are not must be found among them. */
+/** Several dead members are tried, because many of them may never return. */
 const HEAL_TARGETS = 3
 const REAP_CHECK_MS = 5_000
 /** M8: the most rounds of gossip before a member may leave. A small group needs fewer. */
@@ -140,7 +140,7 @@ export class Gossip {
       this.#nextSweepAtMs,
       this.#spreader.nextAtMs,
     )
-    // What became due while nothing was to do is due since the last input, not since long ago (H3).
+    // A deadline that passed while the member was idle counts from the last input (H3).
     return Math.max(at, this.#lastMs)
   }
 
@@ -197,7 +197,7 @@ export class Gossip {
     }
   }
 
-  /** D5: a stream broke; what was sent last may be lost. */
+  /** D5: a stream broke, so the last messages may be lost. */
   streamFailed(address: Address): void {
     const member = this.#membership.table.byAddress(address)
     if (member !== undefined) this.#spreader.forget(member.id)
@@ -212,7 +212,7 @@ export class Gossip {
     this.#health.noteLoopDelay(delayMs)
   }
 
-  /** Writes an entry of the own row; it reaches everybody within a few rounds. */
+  /** Writes an entry of this member's row. It reaches all members within a few rounds. */
   set(key: string, value: string, when: { readonly nowMs: number; readonly ttlMs?: number }): WriteOutcome {
     this.#noticeTime(when.nowMs)
     const outcome = this.#rows.set(key, value, when)
@@ -229,17 +229,17 @@ export class Gossip {
   leave(nowMs: number): void {
     this.#noticeTime(nowMs)
     const others = this.#membership.presentCount - 1
-    // Everybody once, and a round more for what is lost.
+    // Enough rounds to reach every member once, plus one round for lost packets.
     this.#leaveRoundsLeft = Math.min(LEAVE_ROUNDS_MAX, 1 + Math.ceil(others / this.settings.gossipFanOut))
     this.#membership.leave()
   }
 
-  /** Everybody else, the dead too until they are reaped. */
+  /** All other members, including dead ones until they are reaped. */
   members(): Member[] {
     return [...this.#membership.table.all()]
   }
 
-  /** R5: what one member says now; nothing of the dead. */
+  /** R5: the current row of a member. Dead members have none. */
   row(id: MemberId, nowMs: number): ReadonlyMap<string, string> | undefined {
     if (id !== this.id && !isPresent(this.#membership.table.get(id)?.state ?? 'dead')) return undefined
     return this.#rows.values(id, nowMs)
@@ -278,7 +278,7 @@ export class Gossip {
     }
   }
 
-  /** H3: this process was away (stopped, or its event loop blocked): nobody is accused for that time. */
+  /** H3: if this process was paused (stopped, or its event loop blocked), it suspects no member for that time. */
   #noticeTime(nowMs: number): void {
     const lateMs = nowMs - this.nextAtMs()
     this.#lastMs = nowMs
@@ -306,7 +306,7 @@ export class Gossip {
     return { kind: 'sync', from: this.id, isReply, claims, digest: this.#rows.digest() }
   }
 
-  /** D7: views that differ though nothing is on its way: something was lost for good. */
+  /** D7: if views differ and no update is in flight, an update was lost. */
   #compareViews(view: number, from: MemberId, nowMs: number): void {
     if (view === this.#membership.viewHash() || this.#queue.size > 0) return
     const member = this.#membership.table.get(from)

@@ -4,10 +4,10 @@ export type MemberId = string
 /** Where a member's packets and streams go: `host:port`, IPv6 hosts in brackets. */
 export type Address = string
 
-/** What is believed of a member. */
+/** The state of a member in the local view. */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 
-/** What one member says of another (or of itself): the unit that gossip spreads. */
+/** A statement of one member about another, or about itself. Gossip spreads claims. */
 export interface Claim {
   readonly id: MemberId
   readonly address: Address

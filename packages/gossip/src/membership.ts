@@ -7,7 +7,7 @@ import type { Rules } from './rules.ts'
 import { type GossipSettings, suspicionBounds } from './settings.ts'
 import { Suspicion } from './suspicion.ts'
 
-/** What the parts of one machine share. */
+/** The state that the parts of one state machine share. */
 export interface MembershipContext {
   readonly self: { readonly id: MemberId; readonly address: Address; readonly incarnation: number }
   readonly settings: GossipSettings
@@ -48,13 +48,13 @@ export class Membership {
     return this.#suspicions.size
   }
 
-  /** What one says of oneself. */
+  /** This member's claim about itself. */
   selfClaim(): Claim {
     const { id, address } = this.#context.self
     return { id, address, incarnation: this.#incarnation, state: this.#hasLeft ? 'left' : 'alive', from: id }
   }
 
-  /** What one would tell of a member. */
+  /** This member's claim about another member. */
   claimOf({ id, address, incarnation, state }: Member): Claim {
     return { id, address, incarnation, state, from: this.#context.self.id }
   }
@@ -103,7 +103,7 @@ export class Membership {
     this.apply({ ...this.claimOf(member), state: 'suspect' }, nowMs)
   }
 
-  /** F3: declares dead whose time is over. M7: forgets who is gone for long. */
+  /** F3: declares a member dead when its suspicion times out. M7: forgets members that have long been gone. */
   tick(nowMs: number): void {
     for (const [id, suspicion] of this.#suspicions) {
       if (suspicion.deadlineMs > nowMs) continue
@@ -142,7 +142,7 @@ export class Membership {
     return at
   }
 
-  /** M3, M4: only the subject raises its incarnation, and does so when something wrong is said of it. */
+  /** M3, M4: only a member itself raises its incarnation. It does so to refute a wrong claim. */
   #hearOfSelf(claim: Claim): void {
     if (this.#hasLeft || claim.incarnation < this.#incarnation) return
     const { rules, health, queue, self, emit } = this.#context

@@ -6,9 +6,9 @@ interface PacketBase {
   readonly claims: readonly Claim[]
 }
 
-/** What travels by UDP. Every packet carries claims in the room that is left. */
+/** A UDP message. Claims fill the remaining space of every packet. */
 export type Packet =
-  /** `to` names whom it is for: another process behind a reused address does not answer (P5). */
+  /** `to` names the recipient, so that another process at a reused address does not answer (P5). */
   | (PacketBase & { readonly kind: 'ping'; readonly sequence: number; readonly to: MemberId; readonly view: number })
   | (PacketBase & { readonly kind: 'ack'; readonly sequence: number; readonly view: number })
   | (PacketBase & { readonly kind: 'nack'; readonly sequence: number })
@@ -20,9 +20,9 @@ export type Packet =
     })
   | (PacketBase & { readonly kind: 'gossip' })
 
-/** What travels by stream. Replies go back on the stream that the message came by. */
+/** A stream message. The reply is sent on the same stream. */
 export type StreamMessage =
-  /** All one knows of the members, and how far one knows each row. */
+  /** The sender's whole member list, and its position in each row. */
   | {
       readonly kind: 'sync'
       readonly from: MemberId
@@ -36,7 +36,7 @@ export type StreamMessage =
   | { readonly kind: 'ping'; readonly from: MemberId; readonly to: MemberId; readonly sequence: number }
   | { readonly kind: 'pong'; readonly from: MemberId; readonly sequence: number }
 
-/** What the driver has to do, in this order. */
+/** An action for the driver. The driver performs effects in order. */
 export type Effect =
   | { readonly kind: 'packet'; readonly to: Address; readonly packet: Packet }
   | { readonly kind: 'stream'; readonly to: Address; readonly message: StreamMessage }

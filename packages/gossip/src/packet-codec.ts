@@ -32,7 +32,7 @@ export function encodePacket(packet: Packet): string {
 }
 
 /**
- * W2: strict; what does not follow the format is dropped whole.
+ * W2: parses strictly. A malformed packet is dropped whole.
  *
  * @throws {MalformedMessage}
  */

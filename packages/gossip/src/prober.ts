@@ -82,7 +82,7 @@ export class Prober {
     if (nowMs >= this.#nextAtMs) this.#start(nowMs)
   }
 
-  /** H3: what was not answered while this process was away says nothing. */
+  /** H3: ignores a probe that was not answered while this process was paused. */
   abandon(nowMs: number): void {
     this.#probe = undefined
     this.#relays.clear()
@@ -143,7 +143,7 @@ export class Prober {
     this.#send(target.address, { kind: 'ping', sequence, to: target.id, view: this.#membership.viewHash() }, first)
   }
 
-  /** P1: in random order, everybody once before anybody twice. */
+  /** P1: probes members in random order, each once per cycle. */
   #nextTarget(): Member | undefined {
     for (let tries = 0; tries < 2; tries++) {
       for (let id = this.#round.pop(); id !== undefined; id = this.#round.pop()) {

@@ -23,7 +23,7 @@ export interface Rules {
   connects(delta: { readonly base: number }, known: RowPosition): boolean
   /** R2: a later generation replaces the row, whatever the version. */
   isLater(a: RowPosition, b: RowPosition): boolean
-  /** R3: a row goes on above what others know of an earlier life. */
+  /** R3: after a restart, a row continues above the position that other members know. */
   goesAboveEarlierLife(): boolean
   /** B1 */
   sendsLimited(): boolean

@@ -30,14 +30,14 @@ export interface GossipSettings {
   readonly packetBytesMax: number
   readonly membersMax: number
   readonly rowIntervalMs: number
-  /** Up to so many members every row goes from its owner to everybody. */
+  /** Up to this many members, each owner sends its row directly to all others. */
   readonly fullMeshMax: number
   readonly rowFanOut: number
   readonly rowEntriesMax: number
   readonly rowBytesMax: number
   readonly keyBytesMax: number
   readonly valueBytesMax: number
-  /** What was deleted is remembered for so long: more than two full exchanges. */
+  /** How long deletions are remembered. This spans more than two full exchanges. */
   readonly tombstoneMs: number
 }
 

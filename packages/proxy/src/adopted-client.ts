@@ -1,6 +1,9 @@
-/** What a listener knows of a connection that it accepted and hands to the engine. */
+/** Describes a connection that a listener has accepted and hands to the engine. */
 export interface AdoptedClient {
-  /** What was agreed on by ALPN. `plain`: HTTP/1.1, or HTTP/2 by prior knowledge, as the first bytes say. */
+  /**
+   * The protocol that ALPN selected. With `plain`, the first bytes decide between HTTP/1.1 and HTTP/2 with prior
+   * knowledge.
+   */
   readonly protocol: 'plain' | 'http/1.1' | 'h2'
   /**
    * The socket is paused, of the kernel's own TCP (no TLS in between), and may read into the engine's shared memory. Of

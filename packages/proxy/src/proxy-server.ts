@@ -14,7 +14,7 @@ export type RenderError = (
   head: RequestHead | null,
 ) => { readonly headers: readonly (readonly [name: string, value: string])[]; readonly body: string }
 
-/** Bytes that were no acceptable request, and what they were answered. */
+/** An unacceptable request, and the response that it got. */
 export interface Refusal {
   readonly status: number
   readonly message: string
@@ -22,7 +22,7 @@ export interface Refusal {
   readonly localPort: number
 }
 
-/** What a proxy server is made of. */
+/** The options of a proxy server. */
 export interface ProxyServerOptions {
   readonly limits?: Partial<ProxyLimits>
   readonly headerPolicy: HeaderPolicy
@@ -52,7 +52,7 @@ export interface ProxyStats {
   readonly upstreamReusedTotal: number
   readonly staleRetriesTotal: number
   readonly droppedConnectionsTotal: number
-  /** Under way right now. */
+  /** The handshakes in progress. */
   readonly tlsHandshakes: number
   readonly tlsHandshakesFailedTotal: number
   /** Bytes held in user space right now: unread input plus unsent output, both sides. */

@@ -44,7 +44,7 @@ export function onVoteRequest(machine: Machine, message: MsgVote): void {
   machine.send({ type, to: message.from, term: machine.term, reject: true, ...knownCommit })
 }
 
-/** What the answer to a vote says besides (rule E9). */
+/** The commit position that a vote response also carries (rule E9). */
 export function tellCommit({ log, settings }: Machine): { readonly knownCommit?: EntryId } {
   return settings.votesTellCommit ? { knownCommit: log.committedId() } : {}
 }
@@ -70,7 +70,7 @@ export function learnCommit(machine: Machine, { knownCommit }: MsgVoteResp): voi
   const { log, role } = machine
   if (!machine.settings.votesTellCommit) return
   if (knownCommit === undefined || role === 'leader' || knownCommit.index <= log.committed) return
-  // What is committed is so for ever and for everybody: having the entry is all that is asked.
+  // A commit is permanent and holds on every node, so it is enough that this log has the entry.
   if (!log.matches(knownCommit) || !hasConfChange(machine, log.committed, knownCommit.index)) return
   log.commitTo(knownCommit.index)
   // It may campaign again once it has applied the change (rule E3).

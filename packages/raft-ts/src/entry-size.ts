@@ -1,10 +1,10 @@
 import type { Entry, ProposedEntry } from './types.ts'
 
-/** A single change, and what frames several of them, in etcd's protobuf encoding. */
+/** The size of one change, and of the framing of several, in etcd's protobuf encoding. */
 const CHANGE_BYTES = 6
 const CHANGES_FRAME_BYTES = 2
 
-/** Bytes of the user's payload: what flow control and the uncommitted budget count. */
+/** The size of the user's payload. Flow control and the uncommitted budget count it. */
 export function payloadBytes(entry: Entry | ProposedEntry): number {
   if (entry.kind === 'normal') return entry.data.length
   const { changes, context, isV1 } = entry.change

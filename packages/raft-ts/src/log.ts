@@ -17,7 +17,7 @@ export class RaftLog {
   readonly #appliesUnstable: boolean
   /** The commit index that no crash takes back: membership changes wait for it (rule D6). */
   #durableCommit: LogIndex = Number.POSITIVE_INFINITY
-  /** A membership change whose commit index is on its way to the disk. */
+  /** A membership change whose commit index is being written to disk. */
   #heldChange: LogIndex = Number.POSITIVE_INFINITY
   #applyingBytes = 0
   #isApplyPaused = false
@@ -176,7 +176,7 @@ export class RaftLog {
     if (this.#heldChange <= commit) this.#heldChange = Number.POSITIVE_INFINITY
   }
 
-  /** Committed entries to apply next, bounded by the apply batch. A snapshot on its way goes first. */
+  /** Committed entries to apply next, bounded by the apply batch. A pending snapshot is applied first. */
   nextCommitted(): readonly Entry[] {
     if (!this.hasNextCommitted()) return []
     const room = this.#maxApplyBytes - this.#applyingBytes

@@ -54,7 +54,7 @@ export class Machine {
   /** The voters of these. */
   electors: ReadonlySet<NodeId> = new Set()
 
-  /** To whom leadership is being handed; proposals wait meanwhile. */
+  /** The target of a leadership transfer. Proposals wait during the transfer. */
   transferee: NodeId = NONE
   /** No membership change may be proposed until this index is applied. */
   pendingConfIndex: LogIndex = 0

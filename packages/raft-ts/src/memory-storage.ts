@@ -12,7 +12,7 @@ import {
   type Snapshot,
 } from './types.ts'
 
-/** What a node may be started from. */
+/** The state that a node can start from. */
 export interface InitialLog {
   readonly hardState?: HardState
   readonly conf?: ConfState

@@ -102,7 +102,7 @@ export interface MsgTimeoutNow extends Envelope {
 export interface MsgForgetLeader extends Envelope {
   readonly type: 'MsgForgetLeader'
 }
-/** To the leader: what index makes a read linearizable? */
+/** Asks the leader for the index that makes a read linearizable. */
 export interface MsgReadIndex extends Envelope {
   readonly type: 'MsgReadIndex'
   readonly readId: string

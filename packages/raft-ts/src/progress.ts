@@ -4,7 +4,7 @@ import type { LogIndex } from './types.ts'
 /** How the leader feeds a follower: `probe` searches where the logs agree, `replicate` streams, `snapshot` waits. */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
-/** What a new Progress starts with. */
+/** The initial values of a Progress. */
 export interface ProgressOptions {
   readonly match: LogIndex
   readonly next: LogIndex

@@ -7,13 +7,13 @@ import type { MsgProp } from './message.ts'
 import { broadcastAppend } from './replication.ts'
 import { type Entry, type LogIndex, NO_DATA, NONE, type NodeId, type ProposedEntry } from './types.ts'
 
-/** What became of a proposal. Only `appended` says where it will stand, if this leadership lasts. */
+/** The outcome of a proposal. Only `appended` gives its position, which holds if this node stays the leader. */
 export type ProposeOutcome =
   /** In the leader's log at `index` (the last of them) in `term`; committed when an entry of that term is applied there. */
   | { readonly kind: 'appended'; readonly index: LogIndex; readonly term: Term }
   /** Sent to the leader; whether it arrives is unknown. */
   | { readonly kind: 'forwarded'; readonly to: NodeId }
-  /** A membership change that must wait, or that nobody can make; an empty entry stands in its place. */
+  /** A membership change that must wait or is impossible. An empty entry replaces it. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isImpossible?: true }
   /** Nothing happened and nothing will. */
   | { readonly kind: 'dropped'; readonly reason: DropReason; readonly leader: NodeId }
@@ -52,7 +52,7 @@ export function followerOnPropose(machine: Machine, message: MsgProp): ProposeOu
   return { kind: 'forwarded', to: machine.leader }
 }
 
-/** Nobody leads as far as this candidate knows. */
+/** A candidate knows no leader. */
 export function candidateOnPropose(machine: Machine): ProposeOutcome {
   return drop(machine, 'noLeader')
 }
@@ -102,7 +102,7 @@ function confChangeRefusal(machine: Machine, { change }: ProposedEntry & { kind:
     wantsLeave: isLeaveJoint(change) || change.changes.length === 0,
   })
   if (reason !== undefined) return { reason }
-  // No other change is under way: what can be applied to these members now can be applied when it is committed.
+  // No other change is pending. So a change that is valid now is still valid when it is committed.
   const next = applyConfChange(conf, change)
   return next.ok ? undefined : { reason: next.error, isImpossible: true }
 }

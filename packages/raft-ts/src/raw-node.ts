@@ -20,7 +20,7 @@ import {
   type NodeId,
 } from './types.ts'
 
-/** What became of a message from the network. */
+/** The outcome of a message from the network. */
 export type StepOutcome =
   | { readonly kind: 'stepped' }
   /** Not a message for this node; nothing happened. */
@@ -46,12 +46,12 @@ export type StepOutcome =
 export class RawNode {
   readonly #machine: Machine
   #baseline: ReadyBaseline
-  /** What this node tells itself when the Ready that is out has been carried out; undefined: none is out. */
+  /** The messages that this node sends itself when the pending Ready is done. Undefined if no Ready is pending. */
   #stepsOnAdvance: readonly Message[] | undefined
 
   constructor(options: RaftOptions, storage: LogReader) {
     this.#machine = new Machine(options, storage)
-    // What the disk has: a commit index that restart found to be higher counts as a change.
+    // Compare with the state on disk, so that a commit index raised by the restart counts as a change.
     const { hardState } = storage.initialState()
     this.#baseline = { softState: this.#machine.softState, hardState }
   }
@@ -129,7 +129,7 @@ export class RawNode {
     step(this.#machine, { type: 'MsgGone', from: peer, to: this.#machine.id, term: 0 })
   }
 
-  /** What became of a snapshot sent to a member. Must be called for every MsgSnap, or the member waits for ever. */
+  /** Reports the outcome of a snapshot transfer. Call it for every MsgSnap, or the member waits forever. */
   reportSnapshot(peer: NodeId, isDelivered: boolean): void {
     step(this.#machine, { type: 'MsgSnapStatus', from: peer, to: this.#machine.id, term: 0, reject: !isDelivered })
   }
@@ -139,7 +139,7 @@ export class RawNode {
     const isFromStorage = message.from === APPEND_THREAD || message.from === APPLY_THREAD
     if (isLocalMessage(message.type) && !isFromStorage) return { kind: 'ignored', reason: 'localMessage' }
     const { tracker, electors } = this.#machine
-    // A candidate asks also those whom its log makes members (rule E11).
+    // A candidate also asks the nodes that its log adds as members (rule E11).
     const isKnown = tracker.progressById.has(message.from) || electors.has(message.from)
     if (isResponseMessage(message.type) && !isKnown) {
       return { kind: 'ignored', reason: 'unknownPeer' }
@@ -152,7 +152,7 @@ export class RawNode {
     return this.#stepsOnAdvance === undefined && hasReady(this.#machine, this.#baseline)
   }
 
-  /** What to do now. Ends with `advance()`. */
+  /** Returns the pending work. Call `advance()` when it is done. */
   ready(): Ready {
     assert(this.#stepsOnAdvance === undefined, 'ready() before advance()')
     const ready = collectReady(this.#machine, this.#baseline)

@@ -10,7 +10,7 @@ export interface PendingRead {
 
 interface RoundRead extends PendingRead {
   readonly round: number
-  /** Committed when the read was asked for: what the reader must have applied. */
+  /** The commit index at the time of the request. The reader must have applied it. */
   readonly index: LogIndex
 }
 

@@ -4,7 +4,7 @@ import type { PendingRead } from './read-queue.ts'
 import { broadcastHeartbeat } from './replication.ts'
 import { type LogIndex, NONE } from './types.ts'
 
-/** What became of a read request: the answer comes in a later Ready, or never. */
+/** The outcome of a read request. The answer comes in a later Ready, or never. */
 export type ReadOutcome = 'pending' | 'dropped'
 
 /** A leader is asked for a read index (rules R1–R4). */
@@ -19,7 +19,7 @@ export function leaderOnReadIndex(machine: Machine, message: MsgReadIndex): Read
   return 'pending'
 }
 
-/** A follower passes the request on; without a leader there is nobody to ask. */
+/** A follower forwards the request to the leader. Without a leader it drops the request. */
 export function followerOnReadIndex(machine: Machine, message: MsgReadIndex): ReadOutcome {
   if (machine.leader === NONE) return 'dropped'
   machine.send({ ...message, to: machine.leader })

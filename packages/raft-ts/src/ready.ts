@@ -34,7 +34,7 @@ export interface Ready {
   readonly messagesAfterAppend: readonly Message[]
   readonly committed: readonly Entry[]
   readonly reads: readonly ReadState[]
-  /** Reads of this node that nobody will answer: ask again, under a new id. */
+  /** Reads of this node that will not be answered. Retry them with a new id. */
   readonly droppedReads: readonly string[]
   /**
    * False when only the commit index would be written, and no membership change is applied on the strength of it. It may
@@ -43,7 +43,7 @@ export interface Ready {
   readonly mustSync: boolean
 }
 
-/** What was handed out last: a Ready shows only changes. */
+/** The state that was last handed out. A Ready contains only changes. */
 export interface ReadyBaseline {
   readonly softState: SoftState
   readonly hardState: HardState
@@ -65,7 +65,7 @@ export function hasReady(machine: Machine, baseline: ReadyBaseline): boolean {
   )
 }
 
-/** Collects what is to be done, without marking it as handed out. */
+/** Collects the pending work without marking it as handed out. */
 export function collectReady(machine: Machine, baseline: ReadyBaseline): Ready {
   const { log } = machine
   const entries = log.unstable.nextEntries()
@@ -115,13 +115,13 @@ export function acceptReady(machine: Machine, ready: Ready): readonly Message[] 
   return steps
 }
 
-// With asynchronous storage: what is to be written and applied travels as messages that carry their own answers.
+// With asynchronous storage, data to write or apply is sent as messages that carry their own responses.
 function collectAsync(machine: Machine, baseline: ReadyBaseline): Ready {
   const { log, id, term, messagesAfterAppend } = machine
   const entries = log.unstable.nextEntries()
   const snapshot = log.unstable.nextSnapshot()
   const decided = log.nextCommitted()
-  // The change, and what follows it, is handed out when the answer says that its commit index is durable.
+  // The change and later entries are handed out once the response confirms that its commit index is durable.
   const waiting = log.findWaitingChange(decided)
   const committed = waiting < 0 ? decided : decided.slice(0, waiting)
   const hardState = isHardStateChanged(machine, baseline.hardState) || waiting >= 0 ? machine.hardState : undefined
@@ -165,7 +165,7 @@ function appendResponses(machine: Machine, written: Written): Message[] {
   return [commit === undefined ? answer : { ...answer, commit }]
 }
 
-/** What a write holds besides entries. */
+/** The content of a write, apart from its entries. */
 interface Written {
   readonly snapshot: Snapshot | undefined
   readonly term?: number

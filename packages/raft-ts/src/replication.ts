@@ -4,18 +4,18 @@ import type { Machine } from './machine.ts'
 import type { Progress } from './progress.ts'
 import type { NodeId } from './types.ts'
 
-/** Sends to everybody what they lack, or an empty append that carries the commit index. */
+/** Sends each follower its missing entries, or an empty append with the commit index. */
 export function broadcastAppend(machine: Machine): void {
   for (const id of machine.tracker.ids) if (id !== machine.id) sendAppend(machine, id, true)
 }
 
-/** Heartbeats to everybody, carrying the newest read round. */
+/** Sends heartbeats with the newest read round to all followers. */
 export function broadcastHeartbeat(machine: Machine): void {
   const readRound = machine.reads.pendingRound
   for (const to of machine.tracker.ids) {
     if (to === machine.id) continue
     const progress = machine.tracker.progressById.get(to)!
-    // Not more than the follower is known to hold: a heartbeat must not commit what may differ (rule M3).
+    // Limited to the follower's match index: a heartbeat must not commit entries that may differ (rule M3).
     const commit = Math.min(progress.match, machine.log.committed)
     machine.send({ type: 'MsgHeartbeat', to, commit, readRound })
     progress.sentCommit(commit)

@@ -12,7 +12,7 @@ import { NO_DATA } from './types.ts'
 export interface Rules {
   /** M1: a leader counts acknowledgements only for entries of its own term; older ones are committed with them. */
   mayCommit(log: RaftLog, index: LogIndex, term: Term): boolean
-  /** M2: what a new leader writes first. */
+  /** M2: the entries that a new leader appends first. */
   entriesAtTermStart(): readonly ProposedEntry[]
   /** Q3: how far the configuration agrees. */
   committedIndex(conf: ConfState, acked: (id: NodeId) => LogIndex | undefined): LogIndex
@@ -40,7 +40,7 @@ export interface Rules {
   countsOwnEntriesAtOnce(): boolean
 }
 
-/** What decides whether a membership change may be proposed. */
+/** The state that decides whether a membership change may be proposed. */
 export interface ConfChangeState {
   readonly pendingIndex: LogIndex
   readonly applied: LogIndex

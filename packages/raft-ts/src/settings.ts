@@ -48,11 +48,11 @@ export interface RaftOptions {
   readonly sharesReadRounds?: boolean
   /** Answers to votes tell how far the voter knows the log to be committed (rule E9). */
   readonly votesTellCommit?: boolean
-  /** A snapshot is not sent to whom it does not know: it would be ignored (rule S6). */
+  /** A snapshot is sent only to nodes in its configuration. Other nodes would ignore it (rule S6). */
   readonly snapshotsToMembersOnly?: boolean
   /** A membership change is applied only when the disk knows that it is committed (rule D6). */
   readonly syncsMembershipCommits?: boolean
-  /** What the state machine holds already; from its own durable storage. */
+  /** The index that the state machine has already applied, according to its own durable storage. */
   readonly applied?: LogIndex
   /** Gets internal events, for logs, metrics and invariant checkers. Must not throw and must not call the node. */
   readonly trace?: (event: TraceEvent) => void

@@ -2,7 +2,7 @@ import type { Machine } from './machine.ts'
 import type { ProgressState } from './progress.ts'
 import type { ConfState, HardState, LogIndex, NodeId, Role } from './types.ts'
 
-/** What a leader believes about a member. */
+/** The leader's view of a member. */
 export interface ProgressStatus {
   readonly id: NodeId
   readonly match: LogIndex

@@ -27,7 +27,7 @@ import { onSnapshot, onSnapshotStatus } from './snapshot.ts'
 import { followerOnTransfer, leaderOnTransfer } from './transfer.ts'
 import { NO_DATA, NONE } from './types.ts'
 
-/** What a step may answer at once; undefined for messages that are not requests. */
+/** The immediate answer of a step. Undefined for messages that are not requests. */
 export type StepAnswer = ProposeOutcome | ReadOutcome | undefined
 
 /** Feeds one message to the machine: first its term, then what it says. */
@@ -216,7 +216,7 @@ function stepFromLeader(
   else assertNever(message)
 }
 
-// What counts in whatever term it was asked for.
+// Handles the results of a write that stay valid after a change of term.
 function onStateStored({ log }: Machine, { snapshot, commit }: MsgStorageAppendResp): void {
   if (commit !== undefined) log.commitIsDurable(commit)
   if (snapshot === 0) return

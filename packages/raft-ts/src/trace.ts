@@ -1,7 +1,7 @@
 import type { Term } from '@waiter/base'
 import type { ConfState, LogIndex, NodeId, Role } from './types.ts'
 
-/** What happens inside a node, in order: for logs, metrics and invariant checkers. */
+/** The internal events of a node, in order, for logs, metrics and invariant checkers. */
 export type TraceEvent =
   | { readonly kind: 'roleChanged'; readonly role: Role; readonly term: Term; readonly leader: NodeId }
   | { readonly kind: 'campaigned'; readonly term: Term; readonly isPreVote: boolean; readonly isTransfer: boolean }

@@ -1,7 +1,7 @@
 import { Progress } from './progress.ts'
 import { type ConfState, EMPTY_CONF, type LogIndex, type NodeId } from './types.ts'
 
-/** Limits of what may be on its way to one follower. */
+/** Limits on the messages in flight to one follower. */
 export interface InflightLimits {
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
@@ -40,7 +40,7 @@ export class Tracker {
     this.#ids = [...members].sort((a, b) => a - b)
   }
 
-  /** A new term: nothing is known about anybody but oneself. */
+  /** Resets the progress of all other members for a new term. */
   reset(self: NodeId, lastIndex: LogIndex): void {
     for (const [id, { isLearner }] of this.progressById) {
       const match = id === self ? lastIndex : 0

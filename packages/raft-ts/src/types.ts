@@ -1,6 +1,9 @@
 import type { Brand, Term } from '@waiter/base'
 
-/** Names one member of a Raft group for ever: a node that lost its disk must come back under a new id. 0 is nobody. */
+/**
+ * Identifies a member of a Raft group permanently. A node that lost its disk must return with a new id. 0 means no
+ * node.
+ */
 export type NodeId = Brand<number, 'NodeId'>
 /** Position in the log, from 1. A safe integer; 0 stands before the first entry. */
 export type LogIndex = Brand<number, 'LogIndex'>
@@ -10,10 +13,10 @@ export const APPEND_THREAD: NodeId = Number.MAX_SAFE_INTEGER
 /** The target of `MsgStorageApply`. */
 export const APPLY_THREAD: NodeId = Number.MAX_SAFE_INTEGER - 1
 
-/** Nobody: no leader known, no vote given. */
+/** No node: no leader is known, or no vote was cast. */
 export const NONE: NodeId = 0
 
-/** What tells one entry from every other that may ever stand at its index: index and term together (rule L1). */
+/** Index and term together identify an entry uniquely (rule L1). */
 export interface EntryId {
   readonly index: LogIndex
   readonly term: Term
@@ -39,7 +42,7 @@ export type ProposedEntry =
   | { readonly kind: 'normal'; readonly data: Uint8Array }
   | { readonly kind: 'confChange'; readonly change: ConfChange }
 
-/** What must be durable before any promise made under it leaves the node. */
+/** The state that must be durable before the node sends a message that depends on it. */
 export interface HardState {
   readonly term: Term
   /** The candidate that this node voted for in `term`. 0 if none. */
@@ -51,13 +54,13 @@ export interface HardState {
   readonly commit: LogIndex
 }
 
-/** What changes quickly and is never persisted. */
+/** The volatile state. It is never persisted. */
 export interface SoftState {
   readonly leader: NodeId
   readonly role: Role
 }
 
-/** What a node is in its term. */
+/** The role of a node in its term. */
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 
 /**
@@ -109,7 +112,7 @@ export interface Snapshot extends EntryId {
   readonly data: Uint8Array
 }
 
-/** A configuration without members: what a node knows that waits for its first snapshot. */
+/** A configuration without members. A node has it while it waits for its first snapshot. */
 export const EMPTY_CONF: ConfState = {
   voters: [],
   votersOutgoing: [],

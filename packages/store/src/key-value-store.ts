@@ -14,7 +14,7 @@ export interface Versioned {
 
 export type Outcome =
   | { readonly kind: 'written'; readonly version: Version }
-  /** Somebody else wrote first: `current` is what is there now. Nothing was changed. */
+  /** Another write came first, and nothing was changed. `current` is the current value. */
   | { readonly kind: 'conflict'; readonly current: Versioned | undefined }
 
 export type Change =
@@ -54,7 +54,7 @@ export interface KeyValueStore {
   close(): Promise<void>
 }
 
-/** Names a write for ever, so that it can be tried again. */
+/** Identifies a write permanently, so that it can be retried. */
 export interface WriteId {
   readonly session: number
   /** Unique in its session; a retry repeats it. */
@@ -63,7 +63,7 @@ export interface WriteId {
   readonly firstPending: number
 }
 
-/** What a write is to do. */
+/** The content of one write. */
 export interface Write {
   readonly key: Key
   readonly expected: Version
@@ -86,6 +86,8 @@ export type OnceOutcome =
 
 /** A store outside the cluster, which several clusters may use at once. */
 export interface SharedStore extends KeyValueStore {
-  /** @param name unique among all writers; the same write under the same name is applied once, whoever repeats it */
+  /**
+   * @param name unique among all writers; a write with the same name is applied once, even if another caller repeats it
+   */
   compareAndSetAll(writes: readonly Write[], name?: string): Promise<Outcome>
 }

@@ -4,7 +4,7 @@ import type { Key } from './key-value-store.ts'
 export const SNAPSHOT_FORMAT = 1
 export const SNAPSHOT_KIND = 'waiter-snapshot'
 
-/** What a snapshot file says of itself. */
+/** The metadata of a snapshot file. */
 export interface SnapshotHeader {
   /** Name of the cluster it was taken of. */
   readonly cluster: string

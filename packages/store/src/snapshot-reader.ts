@@ -27,13 +27,13 @@ export class SnapshotReader {
   #checksum = 0
   #head: Record<string, unknown> | undefined
   readonly #keys = new Set<string>()
-  /** Of the content. A wrong checksum explains it, so that is looked at first. */
+  /** An error in the content. The checksum is checked first, because a wrong checksum would explain it. */
   #fault: unknown
 
   /**
-   * @param bytes stay untouched from now on
-   * @returns the entries that end in them
-   * @throws WaiterError WTR_SNAPSHOT_CORRUPT when it is none, and nobody need read further
+   * @param bytes must not be modified afterwards
+   * @returns the entries that these bytes complete
+   * @throws WaiterError WTR_SNAPSHOT_CORRUPT if the file is not a snapshot; the caller can stop reading
    */
   push(bytes: Buffer): readonly SnapshotEntry[] {
     const entries: SnapshotEntry[] = []
@@ -47,9 +47,9 @@ export class SnapshotReader {
   }
 
   /**
-   * What the file says of itself; all of it has come, and it is whole.
+   * Checks that the file is complete and intact, and returns its header.
    *
-   * @throws WaiterError WTR_SNAPSHOT_CORRUPT saying what is wrong
+   * @throws WaiterError WTR_SNAPSHOT_CORRUPT with the reason
    */
   finish(): SnapshotHeader {
     const checksum = this.#partsBytes > 0 ? undefined : TRAILER.exec(this.#last?.toString('latin1') ?? '')?.[1]

@@ -9,7 +9,7 @@ const WARN_FROM_MS = 1_600
 
 export interface StoreMirrorOptions<T> {
   readonly store: KeyValueStore
-  /** What is mirrored; names are keys without it. */
+  /** The prefix of the mirrored keys. A name is a key without this prefix. */
   readonly prefix: Key
   /** Makes a value of its stored text. May throw: that entry is then ignored, and the log says so. */
   readonly parse: (text: string, version: Version) => T
@@ -31,7 +31,7 @@ export class StoreMirror<T> {
   readonly #options: StoreMirrorOptions<T>
   readonly #entries = new Map<string, Mirrored<T>>()
   readonly #stopped = new AbortController()
-  /** Everything up to here the watch has told; what is older and not known here has been deleted since. */
+  /** The watch has delivered all changes up to this version. An older entry that is missing here has been deleted. */
   #watchedVersion: Version = 0
   /** Deleted by ourselves; the watch may still tell of earlier writes. */
   readonly #deleted = new Map<string, Version>()
@@ -57,7 +57,7 @@ export class StoreMirror<T> {
         })
       } catch (error) {
         const { log, prefix } = this.#options
-        // A change of leader ends every watch for some hundred milliseconds: no news for whoever reads warnings.
+        // A change of leader interrupts every watch for a few hundred milliseconds. That needs no warning.
         const level = retryMs < WARN_FROM_MS ? 'info' : 'warn'
         const cause = error instanceof Error ? error.message : String(error)
         log[level]({ cause, prefix, retryMs }, 'lost a watch of the store; what is known goes on being used')
@@ -141,7 +141,7 @@ export class StoreMirror<T> {
     }
   }
 
-  /** What a fresh listing does not contain has been deleted meanwhile. */
+  /** Entries that are missing from a fresh listing have been deleted. */
   #forgetUnseen(seen: ReadonlySet<string>, version: Version): void {
     for (const [name, entry] of this.#entries)
       if (!seen.has(name) && entry.version <= version) this.#take(name, undefined, version + 1)

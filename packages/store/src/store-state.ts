@@ -3,7 +3,7 @@ import { compareKeys } from './compare-keys.ts'
 import type { Change, Key, Version, Versioned } from './key-value-store.ts'
 import { createWatchHub, type WatchLimits } from './watch-hub.ts'
 
-/** A write as it is remembered: what a watcher is told, less `synced`. */
+/** A recorded write: any change that a watcher receives, except `synced`. */
 export type StateChange = Exclude<Change, { readonly kind: 'synced' }>
 
 /**
@@ -24,7 +24,7 @@ export interface StoreState {
   endWatches(): void
 }
 
-/** What a state begins with. */
+/** The initial values of a state. */
 export interface StoreStateOptions {
   readonly watchLimits?: Partial<WatchLimits>
   readonly entries?: Iterable<Versioned>

@@ -8,7 +8,7 @@ export interface WatchLimits {
   readonly queueBytesMax: number
 }
 
-/** What a watcher wants to see, and how it learns what is there when it begins. */
+/** The keys that a watcher wants, and the source of their initial values. */
 export interface WatchOrder {
   readonly prefix: Key
   readonly signal: AbortSignal
@@ -18,9 +18,9 @@ export interface WatchOrder {
 /** Hands changes to watchers, each through a bounded queue of its own. */
 export interface WatchHub {
   publish(change: Exclude<Change, { readonly kind: 'synced' }>): void
-  /** The present is looked at when the first element is asked for. */
+  /** The current entries are read when the first element is requested. */
   watch(order: WatchOrder): AsyncIterable<Change>
-  /** Ends all present watches with `WTR_WATCH_LAGGED`: what is there has been replaced as a whole. */
+  /** Ends all current watches with `WTR_WATCH_LAGGED`, because the whole content was replaced. */
   restart(why: string): void
   /** Ends all watches, now and in future. */
   end(): void

@@ -14,14 +14,14 @@ export class AddressBook {
   readonly #announced = new Map<number, MemberAddress>()
   #recorded: ReadonlyMap<number, MemberAddress> = new Map()
 
-  /** What the store says now. A member that it no longer lists is gone. */
+  /** Sets the members that the store lists. Members that it no longer lists are removed. */
   setRecorded(members: readonly MemberAddress[]): void {
     const before = this.#recorded
     this.#recorded = new Map(members.map(member => [member.id, member]))
     for (const id of before.keys()) if (!this.#recorded.has(id)) this.#announced.delete(id)
   }
 
-  /** What members tell of themselves, or of others. @returns whether that is news */
+  /** Records addresses that members report, their own or others'. @returns whether anything changed */
   learn(members: readonly MemberAddress[]): boolean {
     let isNews = false
     for (const member of members) {

@@ -1,6 +1,6 @@
 import type { NodeId } from 'raft-ts'
 
-/** Group sizes that survive something: an even one survives no more than the odd one below it. */
+/** Group sizes are odd: an even size tolerates no more failures than the odd size below it. */
 const SIZES = [1, 3, 5]
 
 /** A control node that may vote. */

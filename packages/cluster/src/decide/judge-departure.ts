@@ -1,11 +1,11 @@
 import type { HostState } from '@waiter/control'
 
-/** No leader says anything for so long: what runs is not going to be moved. Longer than an election takes. */
+/** If no leader answers for this long, the instances will not be moved. An election takes less time. */
 const LEADERLESS_MS_MAX = 5_000
 /** How long to wait for a host that can take instances. A new leader may not have reached the others yet. */
 const NOWHERE_MS_MAX = 1_000
 
-/** Why a host that is to stop need not wait any longer. */
+/** The reason why a stopping host need not wait any longer. */
 export type DepartureEnd =
   /** Nothing runs here any more. */
   | 'emptied'
@@ -14,10 +14,10 @@ export type DepartureEnd =
   /** There is no leader that could move instances. */
   | 'leaderless'
 
-/** What the leader said of the hosts; undefined: no leader answered. */
+/** The host states that the leader reported. Undefined if no leader answered. */
 export type HostStates = readonly Pick<HostState, 'hostId' | 'drains' | 'isEvacuating' | 'instances'>[]
 
-/** What is being watched, between one answer and the next. */
+/** The state that is kept between two answers of the leader. */
 export interface DepartureWatch {
   readonly leaderlessSinceMs: number | undefined
   readonly nowhereSinceMs: number | undefined
@@ -25,7 +25,7 @@ export interface DepartureWatch {
 
 export const BEFORE_FIRST_ANSWER: DepartureWatch = { leaderlessSinceMs: undefined, nowhereSinceMs: undefined }
 
-/** What an answer of the leader says about the departure of a host. */
+/** Decides from an answer of the leader whether a host may stop. */
 export function judgeDeparture(
   before: DepartureWatch,
   answer: HostStates | undefined,

@@ -4,7 +4,7 @@ import { type Candidate, chooseVoters } from './choose-voters.ts'
 /** A newcomer becomes a voter when it is this close: its catching up must not hold up the others. */
 const LAG_ENTRIES_MAX = 100
 
-/** A control node as it is to be. */
+/** The desired state of a control node. */
 export interface WantedMember {
   readonly id: NodeId
   readonly hostId: string
@@ -12,7 +12,7 @@ export interface WantedMember {
   readonly state: 'staying' | 'leaving' | 'gone'
 }
 
-/** What the leader knows of the others. */
+/** The leader's view of the other members. */
 export interface GroupStatus {
   readonly id: NodeId
   readonly commit: number
@@ -30,7 +30,7 @@ export interface MemberSilence {
 
 const NOBODY: ReadonlySet<NodeId> = new Set()
 
-/** What the leader would do next about the members. Undefined: nothing. */
+/** The leader's next membership change. Undefined if there is nothing to do. */
 export type MembersStep =
   | {
       readonly kind: 'change'
@@ -44,8 +44,8 @@ export type MembersStep =
   | { readonly kind: 'wait' }
 
 /**
- * Decides the next step from the members there are to those there should be: newcomers learn first, then all voters
- * change together, and who leaves does so in the same step, so that the majority never depends on newcomers.
+ * Decides the next step from the current members to the desired ones. New members catch up as learners first. Then all
+ * voters change in one step, which also removes leaving members. So the majority never depends on new members.
  */
 export function nextMembersStep(
   conf: ConfState,
@@ -138,12 +138,12 @@ function toCandidates(
     return learners.includes(id) && isCaughtUp && (row?.isRecentlyActive === true || id === leader) ? 'ready' : 'other'
   }
   const known = wanted.filter(({ state }) => state === 'staying')
-  // A voter of whom the store does not know yet stays.
+  // A voter stays if the store does not list it yet.
   const unknown = voters.filter(id => !wanted.some(one => one.id === id)).map(id => ({ id, hostId: `of member ${id}` }))
   return [...known, ...unknown].map(({ id, hostId }) => ({ id, hostId, rank: rankOf(id) }))
 }
 
-/** The successor of a leader that is to lose its vote, if there is one. */
+/** Chooses a successor, if there is one, for a leader that will lose its vote. */
 function heirOf(conf: ConfState, chosen: readonly NodeId[], status: GroupStatus): NodeId | undefined {
   if (chosen.includes(status.id)) return undefined
   const able = status.progress.filter(

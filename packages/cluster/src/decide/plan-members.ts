@@ -1,4 +1,4 @@
-/** A member of the group of control nodes, for ever: an id is never given to another one. */
+/** A member of the group of control nodes. Its id is never reused. */
 export interface StoredMember {
   readonly id: number
   readonly node: string
@@ -6,7 +6,7 @@ export interface StoredMember {
   readonly 'has-started': boolean
 }
 
-/** What a data directory knows of its control nodes. */
+/** The record of a data directory's control nodes. */
 export interface MembersFile {
   readonly format: 1
   /** Names the group; members of another one are refused. */
@@ -22,7 +22,7 @@ export interface MembersFile {
   readonly members: readonly StoredMember[]
 }
 
-/** What a first start founds. */
+/** The group that the first start creates. */
 export interface Founding {
   readonly group: string
   readonly term: number
@@ -35,7 +35,7 @@ export interface Newcomer {
   readonly replaces: number
 }
 
-/** Which members are to run on this host. */
+/** The members that should run on this host. */
 export interface MembersPlan {
   /** To be written before any of them starts. */
   readonly file: MembersFile
@@ -49,7 +49,10 @@ export interface MembersLost {
   readonly lost: readonly number[]
 }
 
-/** How many control nodes `nodes` nodes have: what keeps its majority longest. More would only make writes slower. */
+/**
+ * How many of `nodes` nodes are control nodes: the count that tolerates most failures. More would only slow down
+ * writes.
+ */
 export function countControlNodes(nodes: number): number {
   return nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1
 }

@@ -4,7 +4,7 @@ import { nextMembersStep, type WantedMember } from '../decide/next-members-step.
 import { keyOfMember, type MemberRecord, NEXT_ID_KEY } from './member-records.ts'
 import type { RaftMember } from './raft-member.ts'
 
-/** While something is to be changed, it is looked at this often; else when something has changed, or after this. */
+/** The check intervals: the first while a change is pending, the second otherwise. Every change also causes a check. */
 const LOOK_MS = 100
 const IDLE_LOOK_MS = 1_000
 const TRANSFER_MS = 2_000
@@ -21,7 +21,7 @@ export function toWanted({ records, book }: RaftMember): readonly WantedMember[]
 
 export interface KeepOptions {
   readonly signal: AbortSignal
-  /** Whether nothing is left on a host that is to leave. */
+  /** Whether a leaving host is empty. */
   readonly mayLeave: (hostId: string) => boolean
   /** A voter that is unreachable for this long is demoted, if a learner can replace it. 0: never. */
   readonly replaceAfterMs: number
@@ -54,7 +54,7 @@ export async function keepMembers(member: RaftMember, nextId: number, options: K
   }
 }
 
-/** One look, one step. @returns whether nothing is to be done */
+/** Checks the members and takes one step. @returns whether there is nothing to do */
 async function look(member: RaftMember, options: KeepOptions): Promise<boolean> {
   const { signal, mayLeave, replaceAfterMs, log } = options
   const { node } = member.store

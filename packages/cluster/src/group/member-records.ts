@@ -20,7 +20,7 @@ export interface MemberRecord {
   readonly raft: string
   readonly 'since-ms': number
   readonly release: string
-  /** `joining`: has an id, and is to be taken in; `member`: belongs to the group; `leaving`: is to be let go. */
+  /** `joining`: has an id and waits to be added. `member`: belongs to the group. `leaving`: waits to be removed. */
   readonly state: (typeof STATES)[number]
   /** It is removed without waiting for it or for a replacement. */
   readonly 'is-forced': boolean
@@ -43,8 +43,8 @@ export function toAddress({ id, record }: StoredRecord): MemberAddress {
 }
 
 /**
- * What this control node's copy of the store says of the members, a moment behind. Kept over the time without a leader;
- * `version` tells which of two copies is the later one.
+ * The members according to this node's copy of the store, which may lag. They are kept while there is no leader.
+ * `version` shows which of two copies is newer.
  */
 export class MemberRecords {
   readonly #store: KeyValueStore

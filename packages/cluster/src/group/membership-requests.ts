@@ -25,7 +25,7 @@ const ATTEMPTS_MAX = 20
 export interface MembershipRequestsOptions {
   readonly member: RaftMember
   readonly group: string
-  /** What this node says of itself; only who agrees is taken in. */
+  /** This node's identity. Only callers that match it are admitted. */
   readonly self: Caller
   readonly calls: ClusterCalls
   readonly log: Logger

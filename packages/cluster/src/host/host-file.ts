@@ -8,7 +8,7 @@ import { writeDurably } from './write-durably.ts'
 const ID_BYTES = 8
 const MODE = 0o600
 
-/** What names of hosts, and so of nodes, look like. */
+/** The syntax of host names, and therefore of node names. */
 export const HOST_NAME: RegExp = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
 /** Nodes of the host that founds a cluster, unless it has a name. */
 const FOUNDER_NAME = 'node'
@@ -16,7 +16,7 @@ const FOUNDER_NAME = 'node'
 const hostFile = z.strictObject({
   format: z.literal(1),
   'host-id': z.string().regex(/^[0-9a-f]{16}$/),
-  /** What the names of its nodes begin with. Absent: that of a founder. */
+  /** The prefix of its nodes' names. If absent, the founder's prefix is used. */
   name: z.string().regex(HOST_NAME).optional(),
   /** Whether another host founded the cluster, and whether its nodes have all left. */
   'has-joined': z.boolean().optional(),

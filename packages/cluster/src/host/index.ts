@@ -1,6 +1,6 @@
 /**
- * What a host's launcher needs to know of its cluster: its identity, which control nodes run here, and how to join.
- * Small: nothing here loads gRPC or Raft before it is used.
+ * The cluster data that a launcher needs: the host's identity, its control nodes, and how to join. This module loads
+ * gRPC and Raft only at first use.
  */
 export { countControlNodes, type Newcomer } from '../decide/plan-members.ts'
 export { HOST_NAME, type HostIdentity, nameHost, noteLeft, openHost } from './host-file.ts'

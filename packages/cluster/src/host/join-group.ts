@@ -109,7 +109,7 @@ function throwIfFinal(seed: string, error: unknown): void {
   if (FINAL.has(error.code)) throw new WaiterError(`${seed}: ${error.message}`, { code: error.code, cause: error })
 }
 
-/** What gRPC says of a seed that is none, and what that means. Each once, of whatever seeds. */
+/** Explains the gRPC errors of unusable seeds. Each reason is reported once, however many seeds have it. */
 const REASONS: readonly (readonly [pattern: RegExp, reason: string, advice: string])[] = [
   [
     /ECONNREFUSED/,
@@ -134,7 +134,7 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: string, advice: stri
   ],
 ]
 
-/** gRPC says what the system said; a node says more. */
+/** gRPC only passes on the system's error. An error from a node has more detail. */
 function reasonOf(error: unknown): { readonly reason: string; readonly advice?: string } {
   if (!(error instanceof WaiterError)) return { reason: String(error) }
   const details = (error.cause as { details?: unknown } | undefined)?.details

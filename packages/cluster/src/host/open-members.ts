@@ -8,7 +8,7 @@ import { readMembersFile, writeMembersFile } from './members-file.ts'
 
 const GROUP_BYTES = 16
 
-/** What of the data directory is about members. */
+/** The paths in the data directory that concern members. */
 export interface MembersPaths {
   /** The directory itself. */
   readonly path: string
@@ -20,9 +20,9 @@ export interface MembersPaths {
 /** The members of this host, as its data directory has them. */
 export interface Members {
   readonly file: MembersFile
-  /** Nodes to which the group is to give ids. */
+  /** Nodes that need an id from the group. */
   readonly newcomers: readonly Newcomer[]
-  /** Nodes that are to leave the group. */
+  /** Nodes that must leave the group. */
   readonly unwanted: readonly string[]
   /** Where a member keeps its log. */
   directoryOf(id: number): string
@@ -36,7 +36,7 @@ export interface Members {
 
 export interface OpenMembersOptions {
   readonly data: MembersPaths
-  /** Those that are to have a control process. */
+  /** The nodes that get a control process. */
   readonly nodes: readonly string[]
   /** The group to belong to; absent: the one that the directory knows, else a new one. */
   readonly group?: string | undefined
@@ -45,8 +45,8 @@ export interface OpenMembersOptions {
 }
 
 /**
- * Finds out which members are to run, and founds the group on the first start. What an interrupted start left half done is
- * done again or finished.
+ * Determines which members should run, and creates the group on the first start. It repeats or finishes the work of an
+ * interrupted start.
  *
  * @throws WaiterError WTR_DATA_DIR when too much is missing
  */
@@ -93,7 +93,7 @@ export function membersFileOf({ path }: Pick<MembersPaths, 'path'>): string {
   return join(path, 'members.json')
 }
 
-/** What the directory knows must be of the group that this host is to belong to. */
+/** Checks that the stored members belong to the group that this host should be in. */
 function fitting(stored: MembersFile | undefined, group: string | undefined): MembersFile | undefined {
   if (group === undefined || stored?.group === group) return stored
   if (stored === undefined || stored.members.length === 0) return emptyFile(group)

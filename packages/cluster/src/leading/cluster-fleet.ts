@@ -13,7 +13,7 @@ export interface MembersSource {
   /** Empty texts: not known yet. */
   places(): readonly MemberPlace[]
   onMembersChange(listener: () => void): () => void
-  /** Hosts that are to leave, with all their control nodes. */
+  /** Hosts whose control nodes are all leaving. */
   leavingHosts(): readonly string[]
 }
 
@@ -26,7 +26,7 @@ export interface ClusterFleetOptions {
   readonly limits: ContactLimits
   /** Whether this host is about to stop; `review` when that changes. */
   readonly drains: () => boolean
-  /** A host that is to leave is let go after this, whatever it still runs. */
+  /** A leaving host is removed after this time, even if it still runs instances. */
   readonly moveMsMax: number
   readonly log: Logger
 }
@@ -36,7 +36,7 @@ export class ClusterFleet {
   readonly scheduler: FleetScheduler
   readonly #options: ClusterFleetOptions
   readonly #remotes = new Map<string, RemoteHost>()
-  /** Since when hosts have been asked for that are to leave and still run something. */
+  /** For each leaving host that still runs instances, the time of the first check. */
   readonly #leavingSinceMs = new Map<string, number>()
   readonly #unsubscribe: () => void
 
@@ -64,7 +64,7 @@ export class ClusterFleet {
     this.scheduler.setDraining(draining)
   }
 
-  /** Whether a host that is to leave runs nothing any more that could be moved, or has had its time. */
+  /** Whether a leaving host has no movable instances left, or its time has run out. */
   mayLeave(hostId: string, nowMs: number): boolean {
     const host = this.scheduler.describeHosts().find(one => one.hostId === hostId)
     const isBusy = host?.isEvacuating === true && host.contact === 'up' && host.instances > 0
@@ -85,7 +85,7 @@ export class ClusterFleet {
     const { local, source, term, auth, log } = this.#options
     const members = source.places()
     const addresses = addressesByHost(members.filter(({ hostId }) => hostId !== local.hostId))
-    // A member of whom only the id is known may be of any host.
+    // If only a member's id is known, it may be on any host.
     const isComplete = members.every(({ hostId }) => hostId !== '')
     const gone = [...this.#remotes.values()].filter(({ hostId }) => isComplete && !addresses.has(hostId))
     for (const { hostId } of gone) this.#remotes.delete(hostId)

@@ -6,7 +6,7 @@ const ASK_EVERY_MS = 200
 
 export interface HostDepartureOptions {
   readonly hostId: string
-  /** What the leader says of the hosts. */
+  /** Asks the leader for the states of the hosts. */
   readonly ask: () => Promise<HostStates>
   /** The host drains, or does not any more. */
   readonly onChange: () => void

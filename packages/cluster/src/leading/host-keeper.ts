@@ -4,7 +4,7 @@ import type { Fence, HostCapacity, HostScheduler } from '@waiter/schedulers'
 
 export interface HostKeeperOptions {
   readonly hostId: string
-  /** What this machine can carry. */
+  /** The capacity of this machine. */
   readonly capacity: HostCapacity
   readonly open: (fence?: Fence) => Promise<HostScheduler>
   /** Whether the host is about to stop. */
@@ -47,7 +47,7 @@ export class HostKeeper implements HostSeat {
     return { capacity, scheduler: this.#kept, drains }
   }
 
-  /** This process leads, or ends: it keeps nothing any more. What runs goes on. */
+  /** Ends the keeper role, because this process becomes the leader or exits. Instances keep running. */
   release(): Promise<void> {
     return this.#inTurn(async () => {
       await this.#kept?.stop()

@@ -3,7 +3,7 @@ import type { Logger, Term } from '@waiter/base'
 /** A failed start of what a leader runs is tried again after this, while this node still leads. */
 const RETRY_MS = 500
 
-/** What a leader runs. */
+/** The components that run while this node leads. */
 export interface Reign {
   /** At once: from here on it decides nothing more. Nothing that runs is touched. */
   halt(): void

@@ -21,7 +21,7 @@ export const ENVELOPE_BYTES: number = BODY_AT + MAC_BYTES
  * least that IPv6 allows, and what some VPNs have.
  */
 export const SENT_BYTES_MAX = 1_232
-/** What earlier releases send. */
+/** Earlier releases send packets of up to this size. */
 const TAKEN_BYTES_MAX = 1_400
 /** A packet counts so long before and after the receiver's clock. */
 const AGE_MS_MAX = 60_000
@@ -42,7 +42,7 @@ export class Envelope {
   /** The latest clock among the packets in each set. */
   #latestMs = 0
   #latestBeforeMs = 0
-  /** What is not later may have been seen and forgotten. */
+  /** Packets up to this time may have been seen and then forgotten. */
   #floorMs = 0
   readonly #noncesMax: number
 
@@ -69,7 +69,7 @@ export class Envelope {
     return packet
   }
 
-  /** The body, or why there is none. */
+  /** Returns the body, or the reason why the packet is refused. */
   open(packet: Buffer): { readonly body: string } | { readonly refusal: Refusal } {
     if (packet.length < ENVELOPE_BYTES || packet.length > TAKEN_BYTES_MAX) return { refusal: 'size' }
     if (packet[0] !== VERSION) return { refusal: 'version' }
@@ -85,7 +85,9 @@ export class Envelope {
     return { body: packet.toString('latin1', BODY_AT, macAt) }
   }
 
-  /** Packets tell the time by the wall clock, the only one that hosts share. When it is set, what is remembered of it is, too. */
+  /**
+   * Packets carry wall-clock time, the only time that hosts share. If that clock is set, the stored times are adjusted.
+   */
   #followWallClock(): void {
     const jumpMs = this.#setClock.takeJumpMs()
     if (jumpMs === 0) return

@@ -32,7 +32,7 @@ export interface GossipNodeOptions {
   readonly bind: { readonly host: string; readonly port: number }
   /** The host that others reach this one by, when it is not `bind.host`. */
   readonly advertisedHost?: string
-  /** What all members share. The first seals, all open. */
+  /** The secrets that all members share. The first seals packets, and any of them opens packets. */
   readonly secrets: readonly [string, ...string[]]
   /** Members of differently named clusters ignore each other, even with one secret. */
   readonly cluster: string
@@ -41,7 +41,7 @@ export interface GossipNodeOptions {
   readonly log: Logger
   /** Another member's row says something new. */
   readonly onRow?: (id: MemberId) => void
-  /** This member has ended by itself: a bug, which the log tells of. */
+  /** Called if a bug has stopped this member. The log has the details. */
   readonly onFailed?: () => void
   readonly onMember?: (change: {
     readonly id: MemberId
@@ -169,7 +169,7 @@ export class GossipNode implements AsyncDisposable {
     return this.#gossip.members()
   }
 
-  /** What a member says now; nothing of who is not there. */
+  /** The current row of a member. Undefined if the member is unknown or gone. */
   row(id: MemberId): ReadonlyMap<string, string> | undefined {
     return this.#gossip.row(id, performance.now())
   }
@@ -179,7 +179,7 @@ export class GossipNode implements AsyncDisposable {
     return this.#gossip.entries(id, prefix, performance.now())
   }
 
-  /** Says something to everybody. False: it exceeds a limit, and was not said. */
+  /** Publishes an entry to all members. Returns false, and publishes nothing, if it exceeds a limit. */
   set(key: string, value: string, ttlMs?: number): boolean {
     let isTaken = false
     this.#input((gossip, nowMs) => {

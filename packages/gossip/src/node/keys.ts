@@ -1,6 +1,6 @@
 import { hkdfSync } from 'node:crypto'
 
-/** What one cluster secret gives: a name for itself, a key for packets and one for streams. */
+/** The values derived from one cluster secret: an id, a key for packets and a key for streams. */
 export interface ClusterKey {
   /** Eight hexadecimal digits that tell which secret it is, and nothing about it. */
   readonly name: string

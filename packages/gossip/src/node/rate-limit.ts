@@ -1,7 +1,7 @@
 /** Sources with a count of their own; the rest shares one. */
 const SOURCES_MAX = 1_024
 
-/** Packets per second and source address, counted before anything else is looked at. */
+/** Limits the packets per second from each source address. It applies before all other checks. */
 export class RateLimit {
   readonly #perSecondMax: number
   #second = 0

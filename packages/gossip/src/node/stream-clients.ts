@@ -8,7 +8,7 @@ import { type AnswerFrame, BUFFERED_BYTES_MAX, PSK_CIPHERS, serveFrames, type Tr
 const CONNECT_MS_MAX = 2_000
 /** An unreachable peer is not retried at once. */
 const RETRY_AFTER_MS = 500
-/** Streams at a time; with more, what would open another one fails. */
+/** The limit on open streams. Beyond it, a message that needs a new stream fails. */
 const STREAMS_MAX = 1_024
 
 /** Streams to peers, opened when there is something to say. */

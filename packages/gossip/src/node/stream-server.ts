@@ -14,7 +14,7 @@ export const IDLE_MS_MAX = 60_000
 /** Bytes that wait for a peer that does not read; with more it is cut off. */
 export const BUFFERED_BYTES_MAX = 16_777_216
 
-/** What all packets and streams of a member carried. */
+/** Traffic counters for all packets and streams of a member. */
 export interface Traffic {
   bytesSent: number
   bytesReceived: number

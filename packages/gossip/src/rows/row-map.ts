@@ -24,7 +24,7 @@ export interface RowMapOptions {
 /** Why a value was not taken. */
 export type WriteOutcome = 'written' | 'unchanged' | 'key-too-long' | 'value-too-long' | 'row-full'
 
-/** R1–R8: everybody's rows. One writer each, so that merging is keeping the later of two. */
+/** R1–R8: the rows of all members. Each row has one writer, so a merge keeps the newer version. */
 export class RowMap {
   readonly #options: RowMapOptions
   readonly #rules: Rules
@@ -121,7 +121,7 @@ export class RowMap {
     if (owner !== this.#options.self) this.#rows.delete(owner)
   }
 
-  /** What holds now in one row. */
+  /** The current values of one row. */
   values(owner: MemberId, nowMs: number): Map<string, string> | undefined {
     return this.#rows.get(owner)?.values(nowMs)
   }

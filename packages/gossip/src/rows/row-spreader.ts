@@ -13,7 +13,7 @@ const ROW_OVERHEAD_BYTES = 128
 /** Strangers whose rows came before they did, in a burst of newcomers. */
 const STRANGERS_MAX = 1_024
 
-/** D1–D5, D8: sends rows to those who lack them, and asks for what does not connect. */
+/** D1–D5, D8: sends rows to peers that lack them, and requests missing versions after a gap. */
 export class RowSpreader {
   readonly #self: MemberId
   readonly #rows: RowMap
@@ -22,7 +22,7 @@ export class RowSpreader {
   readonly #onRow: (id: MemberId) => void
   /** How far each peer knows each row, as far as we know. */
   readonly #knownBy = new Map<MemberId, Map<MemberId, RowPosition>>()
-  /** Owners of rows that were refused because nobody knew them. */
+  /** Unknown members whose rows were refused. */
   readonly #strangers = new Set<MemberId>()
   isDirty = false
   #nextAtMs = 0
@@ -50,7 +50,7 @@ export class RowSpreader {
     return this.isDirty ? this.#nextAtMs : Number.POSITIVE_INFINITY
   }
 
-  /** D1: the own row to everybody in a small group, all rows to a few in a large one. */
+  /** D1: in a small group, sends this member's row to all peers. In a large one, sends all rows to a few peers. */
   spread(peers: readonly Member[], nowMs: number): Effect[] {
     this.#nextAtMs = nowMs + this.#settings.rowIntervalMs
     const isMesh = peers.length < this.#settings.fullMeshMax
@@ -60,7 +60,7 @@ export class RowSpreader {
     for (const { id, address } of targets) {
       for (const message of this.#messagesFor(id, owners, nowMs)) effects.push({ kind: 'stream', to: address, message })
     }
-    // A large group goes on until a round finds nobody who lacks anything; the full exchange finds the rest.
+    // A large group continues until a round finds no peer that is behind. The full exchange covers the rest.
     this.isDirty = !isMesh && effects.length > 0
     return effects
   }
@@ -110,7 +110,7 @@ export class RowSpreader {
     return { kind: 'want', from: this.#self, digest: new Map([[owner, { generation: 0, version: 0 }]]) }
   }
 
-  /** What was sent to this peer may be lost. It gets everything again with the next change. */
+  /** Messages to this peer may have been lost. It gets everything again with the next change. */
   forget(peer: MemberId): void {
     this.#knownBy.delete(peer)
   }

@@ -17,7 +17,7 @@ export interface RowEntry {
   readonly ttlMs: number
 }
 
-/** R4: what changed in a row between two versions. `base` 0: the whole row, which replaces what was there. */
+/** R4: the changes of a row between two versions. With `base` 0 it is the whole row, and replaces the old one. */
 export interface RowDelta {
   readonly owner: MemberId
   readonly generation: number
@@ -37,5 +37,5 @@ export interface RowPosition {
 /** How far all rows are known. */
 export type Digest = ReadonlyMap<MemberId, RowPosition>
 
-/** What became of a delta. */
+/** The result of merging a delta. */
 export type MergeOutcome = 'applied' | 'stale' | 'gap' | 'refused'

@@ -10,7 +10,7 @@ interface Entry {
   readonly absentSinceMs: number | undefined
 }
 
-/** What is counted for an entry beside its key and value. */
+/** The bytes counted for an entry in addition to its key and value. */
 const ENTRY_OVERHEAD_BYTES = 24
 
 /** One row as this process knows it: always exactly what its owner wrote up to `version`. */
@@ -18,7 +18,7 @@ export class Row {
   readonly owner: MemberId
   generation: number
   version = 0
-  /** Versions up to here can no longer be distinguished: what was deleted before has been forgotten. */
+  /** Versions up to this one cannot be distinguished, because their deletions have been forgotten. */
   #floor = 0
   #entries = new Map<string, Entry>()
   #bytes = 0
@@ -72,7 +72,7 @@ export class Row {
     return values
   }
 
-  /** What holds now under keys that begin so. */
+  /** The current entries whose keys start with `prefix`. */
   entries(prefix: string, nowMs: number): RowEntry[] {
     const found: RowEntry[] = []
     for (const [key, { value, expiresAtMs }] of this.#entries) {
@@ -82,7 +82,7 @@ export class Row {
     return found
   }
 
-  /** R4: what a peer lacks that knows the row up to `known`. */
+  /** R4: the changes for a peer that has the row up to `known`. */
   deltaSince(known: RowPosition | undefined, nowMs: number): RowDelta | undefined {
     const isSame = known?.generation === this.generation
     if (known !== undefined && known.generation > this.generation) return undefined
@@ -119,7 +119,7 @@ export class Row {
     this.version = delta.version
   }
 
-  /** R6: the owner turns what is over into a deletion; everybody forgets old deletions. */
+  /** R6: the owner turns expired entries into deletions. Every member forgets old deletions. */
   sweep(nowMs: number, terms: { readonly isOwn: boolean; readonly tombstoneMs: number }): void {
     for (const [key, entry] of this.#entries) {
       if (entry.value !== undefined && entry.expiresAtMs <= nowMs) {
@@ -155,7 +155,7 @@ function sizeOf(key: string, { value }: Entry): number {
   return ENTRY_OVERHEAD_BYTES + key.length + (value?.length ?? 0)
 }
 
-/** What a delta adds at most. */
+/** The maximum number of bytes that a delta adds. */
 export function deltaBytes(delta: RowDelta): number {
   return delta.entries.reduce(
     (sum, { key, value }) => sum + ENTRY_OVERHEAD_BYTES + key.length + (value?.length ?? 0),

@@ -4,7 +4,7 @@ import type { SimGroup } from './sim-group.ts'
 /** How exactly the moment of agreement is known. */
 const STEP_MS = 25
 
-/** Runs until everybody agrees; how long that took, or nothing when it took too long. */
+/** Runs until all members agree. Returns the time taken, or undefined after the limit. */
 export function runUntilAgreed(group: SimGroup, limitMs: number): number | undefined {
   const startedAtMs = group.nowMs
   while (disagreement(group) !== undefined) {
@@ -14,7 +14,7 @@ export function runUntilAgreed(group: SimGroup, limitMs: number): number | undef
   return group.nowMs - startedAtMs
 }
 
-/** Why the group does not agree yet; nothing: everybody knows exactly who is up, and everybody's latest row. */
+/** Describes how the members disagree. Undefined if all have the exact list of live members and their latest rows. */
 export function disagreement(group: SimGroup): string | undefined {
   const up = group.upNodes()
   for (const node of up) {

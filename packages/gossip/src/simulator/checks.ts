@@ -18,11 +18,11 @@ const EXPIRY_SLACK_MS = 15_000
 /** Until a death that was declared at the last moment is no longer spread. */
 const SETTLING_MS = 3_000
 
-/** What must hold after every input of every node. */
+/** The invariants that are checked after every input of every node. */
 export class Checks implements GroupWatcher {
   group!: SimGroup
   readonly #profile: Profile
-  /** What an owner wrote, up to every version that left its process. */
+  /** The content of each owner's row at every version that it has sent. */
   readonly #history = new Map<string, ReadonlyMap<string, WrittenEntry>>()
   readonly #written = new Map<MemberId, Map<string, WrittenEntry>>()
   readonly #incarnations = new Map<MemberId, number>()
@@ -67,7 +67,7 @@ export class Checks implements GroupWatcher {
     this.#checkReplicas(node)
   }
 
-  /** A single cut link, or a neighbour that was stopped, is no reason to suspect anybody healthy. */
+  /** One cut link or one paused neighbour must not make a healthy member suspect. */
   #checkAccusation(node: SimNode, subject: SimNode): void {
     const { enabled } = this.#profile
     const isMild = [...enabled].every(kind => kind === 'oneWay' || kind === 'pause')
@@ -84,7 +84,7 @@ export class Checks implements GroupWatcher {
       throw new Violation('false-death', `${node.id} declares ${subject.id} dead, which is well`)
     }
     const { maxMs } = suspicionBounds(this.group.settings, this.#profile.size)
-    // Suspicions from before are over by then; new ones have no reason.
+    // Earlier suspicions have ended by then, and there is no cause for new ones.
     if (this.group.nowMs > this.healedAtMs + maxMs + SETTLING_MS) {
       throw new Violation('false-death', `${node.id} declares ${subject.id} dead long after everything was repaired`)
     }

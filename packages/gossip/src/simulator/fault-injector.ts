@@ -31,7 +31,7 @@ export class FaultInjector {
     this.#write()
   }
 
-  /** Everything is repaired: the network is whole, and who is down stays down. */
+  /** Repairs all faults and reconnects the network. Nodes that are down stay down. */
   heal(): void {
     this.#isOver = true
     this.#group.cutLinks.clear()

@@ -7,11 +7,11 @@ import { SimGroup, type SimNode } from './sim-group.ts'
 export interface Measurement {
   readonly size: number
   readonly runs: number
-  /** All start at once with three seeds: until everybody knows everybody. */
+  /** The time until all members know each other, if they start at once with three seeds. */
   readonly joinMs: Spread
-  /** One more member: rounds of gossip until everybody knows it. */
+  /** The gossip rounds until all members know a new member. */
   readonly newcomerRounds: Spread
-  /** One entry is written: rounds of rows until everybody reads it. */
+  /** The row rounds until all members can read a new entry. */
   readonly rowRounds: Spread
   /** A process dies: until the first, and until the last, calls it dead. */
   readonly detectFirstMs: Spread
@@ -30,7 +30,7 @@ export interface Spread {
   readonly max: number
 }
 
-/** What is done to the group for a minute. */
+/** A fault that lasts one minute. */
 export type Trouble = 'loss5' | 'loss20' | 'oneWayLink' | 'pausedNode'
 
 const TROUBLES: readonly Trouble[] = ['loss5', 'loss20', 'oneWayLink', 'pausedNode']

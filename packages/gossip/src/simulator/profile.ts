@@ -6,7 +6,7 @@ export const FAULT_KINDS = ['loss', 'oneWay', 'pause', 'partition', 'crash', 're
 /** One thing that can be done to a group. */
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
-/** What a seed draws before its run. */
+/** The random settings that a seed selects before its run. */
 export interface Profile {
   readonly seed: number
   readonly size: number
@@ -44,7 +44,7 @@ export function drawProfile(seed: number, size?: number): Profile {
   }
 }
 
-/** A generator of its own for each part, so that a draw more in one does not shift the others. */
+/** Each part gets its own generator, so that an extra draw in one part does not affect the others. */
 export function forkPrng(seed: number, label: string): Prng {
   let hash = 2166136261 ^ seed
   for (let at = 0; at < label.length; at++) hash = Math.imul(hash ^ label.charCodeAt(at), 16777619)

@@ -21,7 +21,7 @@ export interface SimNode {
   pausedUntilMs: number
   /** When it last was away, cut off or started: it is not called healthy until a while after. */
   disturbedAtMs: number
-  /** What came while it was paused: a socket's buffer. */
+  /** Input that arrived while the node was paused, as in a socket buffer. */
   inbox: (() => void)[]
   wakeAtMs: number
   life: number
@@ -67,7 +67,7 @@ export class SimGroup {
   packets = 0
   events = 0
   traceHash = 0
-  /** What the node that acts now was given. */
+  /** The kind of input that the current node is handling. */
   input: 'tick' | 'packet' | 'stream' = 'tick'
 
   constructor(options: GroupOptions) {

@@ -6,14 +6,14 @@ import { drawProfile, type FaultKind } from './profile.ts'
 import { SimGroup } from './sim-group.ts'
 import { Violation } from './violation.ts'
 
-/** What to run. */
+/** The options of a simulation. */
 export interface SimulationOptions {
   readonly seed: number
   readonly size?: number
   readonly mutant?: Mutant
 }
 
-/** What came of it. */
+/** The result of a simulation. */
 export interface SimulationResult {
   readonly seed: number
   readonly size: number
@@ -22,7 +22,7 @@ export interface SimulationResult {
   readonly traceHash: number
   readonly falseDeaths: number
   readonly virtualMs: number
-  /** From the repair of everything until everybody agreed. */
+  /** The time from the repair of all faults until all members agreed. */
   readonly healingMs: number | undefined
   readonly violation: { readonly check: string; readonly message: string; readonly atMs: number } | undefined
 }
@@ -32,7 +32,7 @@ const JOIN_MS_MAX = 30_000
 const HEALING_PERIODS = 3
 const QUIET_MS = 10_000
 
-/** Runs one seed: everybody joins, a phase of faults, then everything is repaired and the group must come to agree. */
+/** Runs one seed: all members join, faults are injected and then repaired, and the group must converge. */
 export function simulate({ seed, size, mutant }: SimulationOptions): SimulationResult {
   const profile = drawProfile(seed, size)
   const checks = new Checks(profile)
@@ -66,7 +66,7 @@ function requireAgreement(group: SimGroup, checks: Checks): number {
   throw new Violation('agreement', `${limitMs} ms after everything was repaired ${disagreement(group)}`)
 }
 
-/** L2: when there is no news, nothing is sent; and what was agreed on stays. */
+/** L2: without changes no updates are sent, and the members still agree. */
 function requireQuiet(group: SimGroup): void {
   group.runUntil(group.nowMs + QUIET_MS)
   const dispute = disagreement(group)

@@ -1,4 +1,4 @@
-/** Who reads a request's body. */
+/** The consumer of a request body. */
 export interface BodySink {
   /** True for payload ranges, false for the bytes as framed. */
   readonly wantsPayload: boolean

@@ -114,7 +114,7 @@ export class ClientConnection implements SocketListener {
     this.#socket.writePair(this.#probe === null ? text : this.#withoutLetters(text), bytes, onSent)
   }
 
-  /** Of the first text of a response, what probes have left to say. */
+  /** Removes from the start of a response the letters that half-close probes have already sent. */
   #withoutLetters(text: string): string {
     const { letters } = this.#probe!
     if (letters === 0) return text
@@ -185,8 +185,8 @@ export class ClientConnection implements SocketListener {
   }
 
   /**
-   * Whether this connection can go on after a response that begins now. Decides `keepAlive` for good: the head that is
-   * about to be written says it.
+   * Whether this connection can be reused after the response that begins now. The decision on `keepAlive` is final,
+   * because the response head announces it.
    */
   settleKeepAlive(isFramed: boolean): boolean {
     if (!isFramed || this.context.refusesKeepAlive || !this.body.canBeSkipped()) this.keepAlive = false
@@ -211,7 +211,7 @@ export class ClientConnection implements SocketListener {
       this.#timer.arm(this.context.limits.headTimeoutMs)
     }
     this.#pump()
-    // What came before its FIN is all there is: half a head or half a body will never be whole.
+    // No bytes follow the client's FIN, so a partial head or body can never be completed.
     if (this.#hasHalfClosed && this.#side === null) this.#linger()
     else this.#updateFlow()
   }
@@ -322,11 +322,11 @@ export class ClientConnection implements SocketListener {
     }
     if (this.body.isDiscarding) return this.#discard()
     if (this.#side !== null) return this.#showFirstOctet() || this.body.feed(this.#input)
-    // Who pipelines without reading gets no further answer until it has taken those that it has.
+    // A client that pipelines gets no further response until it has read the earlier ones.
     return this.#socket.writableLength <= this.context.limits.writeBufferBytesMax && this.#readHead()
   }
 
-  /** False: nobody wants to see it, or it has not come. */
+  /** Returns false if the first octet was not requested or has not arrived. */
   #showFirstOctet(): boolean {
     const peek = this.#peek
     const octet = peek === null ? null : this.body.firstOctet(this.#input)
@@ -337,7 +337,7 @@ export class ClientConnection implements SocketListener {
     return true
   }
 
-  /** Pauses the socket when unread input is over its bound, resumes it when it is not. */
+  /** Pauses the socket while unread input exceeds its limit, and resumes it afterwards. */
   #updateFlow(): void {
     if (this.#isClosed || this.#isTunnel) return
     if (this.#input.length > this.context.limits.clientInputBytesMax) this.#socket.pause()
@@ -417,7 +417,7 @@ export class ClientConnection implements SocketListener {
     if (this.#hasHalfClosed && this.#side === side) this.#onNothingMore()
   }
 
-  /** Goes on with the rest of a body nobody wants. */
+  /** Continues to discard an unwanted body. */
   #discard(): boolean {
     const discarded = this.body.discard(this.#input)
     if (discarded === 'done') this.#awaitHead()
@@ -440,7 +440,7 @@ export class ClientConnection implements SocketListener {
     this.#onNothingMore()
   }
 
-  /** A request is under way, and no byte will come any more. */
+  /** The input has ended while a request is in progress. */
   #onNothingMore(): void {
     const { wheel, limits } = this.context
     // Nothing can be put into a body with a length, or that ends with the connection.
@@ -468,7 +468,7 @@ export class ClientConnection implements SocketListener {
     const isTaking = this.#side === null && pending > 0 && pending !== this.#lastWritableLength
     this.#lastWritableLength = pending
     if (this.#isLingering) {
-      // Who is still sending has not read the answer yet: most clients look at it only then.
+      // Most clients read the response only after they have finished sending.
       const isSending = this.#hasSwallowed && this.#lingerRounds < LINGER_ROUNDS_MAX
       this.#lingerRounds += 1
       this.#hasSwallowed = false

@@ -8,14 +8,14 @@ import type { ExchangeSide } from './exchange-side.ts'
 export interface ClientPeer {
   /** Bytes held in user space. */
   readonly bufferedBytes: number
-  /** No request of it is under way. */
+  /** No request is in progress on this connection. */
   readonly isIdle: boolean
   /** Ends a resting connection, lets a busy one finish. */
   drain(): void
   destroy(): void
 }
 
-/** What becomes of the set of connections. */
+/** Tracks the set of client connections. */
 export interface ConnectionOwner {
   readonly context: EngineContext
   createExchange(connection: ClientConnection, head: H1RequestHead): ExchangeSide

@@ -1,4 +1,4 @@
-/** What a connection tells the exchange it carries. */
+/** Callbacks from a connection to its current exchange. */
 export interface ExchangeSide {
   /** The client vanished. Called at most once, and nothing after it. */
   onGone(): void

@@ -1,4 +1,4 @@
-/** What every client must skip (RFC 9110 §15.2). */
+/** Every client must skip this interim response (RFC 9110 §15.2). */
 export const CONTINUE = 'HTTP/1.1 100 Continue\r\n\r\n'
 
 /** How every response begins. */
@@ -41,7 +41,7 @@ export class HalfCloseProbe {
 
   beforeResponse(minorVersion: number): string {
     if (minorVersion > 0) return CONTINUE
-    // The blank stays: what is left is never empty.
+    // The space is never sent as a probe, so the remaining text is never empty.
     return this.#letters < RESPONSE_START.length - 1 ? RESPONSE_START[this.#letters++]! : ''
   }
 

@@ -5,10 +5,10 @@ import type { InputBuffer } from '../sockets/input-buffer.ts'
 import type { WheelTimer } from '../time/timer-wheel.ts'
 import type { BodySink } from './body-sink.ts'
 
-/** What became of input that nobody wants. */
+/** The result of discarding unwanted input. */
 export type Discarded = 'more' | 'done' | 'too-much'
 
-/** The body of the present request of an HTTP/1.1 client: how much of it has come, and who gets it. */
+/** The body of an HTTP/1.1 client's current request: how much has arrived, and its consumer. */
 export class RequestBody {
   readonly decoder: BodyDecoder
   readonly #limits: ProxyLimits
@@ -50,7 +50,7 @@ export class RequestBody {
     return this.#discardedBytes >= 0
   }
 
-  /** The client waits for leave to send; some send at once all the same. */
+  /** The client waits for `100 Continue`. Some clients send the body at once anyway. */
   get awaitsContinue(): boolean {
     return this.expectsContinue && !this.hasSentContinue && !this.hasBeenTaken
   }
@@ -92,7 +92,7 @@ export class RequestBody {
     return wasHeld
   }
 
-  /** The first octet of a body that nobody has read yet; undefined: it is empty; null: nothing has come so far. */
+  /** The first octet of an unread body. Undefined if the body is empty, null if nothing has arrived yet. */
   firstOctet({ bytes, start, end }: InputBuffer): number | undefined | null {
     if (this.isComplete) return undefined
     if (this.decoder.framing === Framing.LENGTH) return start === end ? null : bytes[start]!
@@ -143,7 +143,7 @@ export class RequestBody {
     this.#discardedBytes = 0
   }
 
-  /** Swallows the rest of a body nobody wants, within bounds, to save the connection. */
+  /** Discards the rest of an unwanted body, up to a limit, so that the connection can be reused. */
   discard(input: InputBuffer): Discarded {
     const { decoder } = this
     const { start, end } = input
@@ -161,11 +161,11 @@ export class RequestBody {
   /** The connection can be saved behind an answer that begins now, whatever is left of this body. */
   canBeSkipped(): boolean {
     if (this.isComplete) return true
-    // The client may or may not send the body it announced: nobody could tell it from the next request.
+    // The client may or may not send the announced body, so it could be confused with the next request.
     return !this.awaitsContinue && this.decoder.remaining <= this.#limits.discardBytesMax
   }
 
-  /** Behind the client's FIN, with `unreadBytes` left to read: the body ends before its end, as far as can be told yet. */
+  /** After the client's FIN, with `unreadBytes` left to read: whether the body is already known to be truncated. */
   isCutShort(unreadBytes: number): boolean {
     if (this.isComplete) return false
     if (this.decoder.framing === Framing.LENGTH) return this.decoder.remaining > unreadBytes

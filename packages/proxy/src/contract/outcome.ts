@@ -15,10 +15,10 @@ export type FailureReason =
   | 'reset' // the connection broke with an error
   | 'gone-away' // HTTP/2: dropped before it was processed (GOAWAY), and more of its body was sent than is kept
   | 'malformed-response' // the head breaks a rule of the README's list
-  | 'unexpected-upgrade' // 101 that nobody asked for
+  | 'unexpected-upgrade' // 101 without an upgrade request
   | 'request-stalled' // the backend stopped reading the request body (streamIdleTimeoutMs)
 
-/** Nobody wants the response any more, though the backend may still work on it. */
+/** The response is no longer needed, but the backend may still be working on it. */
 interface Abandoned {
   /** It does: `onBackendFree` follows, once. Only for targets that have it. */
   readonly isBackendBusy?: true
@@ -40,7 +40,7 @@ export type Outcome =
       readonly status: number
       readonly requestBytes: number
       readonly responseBytes: number
-      /** Who ended a tunnel; absent for ordinary responses. */
+      /** The cause of a tunnel's end. Absent for ordinary responses. */
       readonly tunnelEnd?: 'client' | 'upstream' | 'idle' | 'drain' | 'age'
     }
   /** No byte reached a backend: safe to forward anew, whatever the method. `code` is the system's, e.g. ECONNREFUSED. */
@@ -67,7 +67,7 @@ export type Outcome =
   /** The owner called `abort()`, or the server was closed. */
   | ({ readonly kind: 'aborted' } & Abandoned)
 
-/** Outcomes that leave a backend with a request that nobody wants any more. */
+/** Outcomes that leave a backend with an abandoned request. */
 export type AbandonedOutcome = Extract<
   Outcome,
   { readonly kind: 'client-gone' | 'client-stalled' | 'client-malformed' | 'aborted' }

@@ -35,7 +35,7 @@ export class ClientRoom {
     this.#clientsMax = Math.min(clientsMax, Math.floor(openFilesMax * CLIENTS_PART))
   }
 
-  /** Is there room for another client, maybe in place of one that rests? */
+  /** Whether another client can be admitted, possibly in place of an idle one. */
   admits(pending = 0): boolean {
     const isFull = (): boolean => this.#options.clients.size + pending >= this.#clientsMax
     if (isFull()) this.#make('clients')

@@ -41,7 +41,7 @@ export class EngineContext {
   http2Pool!: Http2UpstreamPool
   clientRoom!: ClientRoom
   readonly upstreamTls: UpstreamTls
-  /** Lets HTTP/2 connections say in one write what they have to say in a turn. */
+  /** Lets each HTTP/2 connection send its output of one event loop turn in one write. */
   readonly turns: TurnScheduler = new TurnScheduler()
   readonly http2Clock: Http2Clock
   readonly http2ClientLimits: Http2Limits

@@ -4,7 +4,7 @@ import type { BodySink } from '../client/body-sink.ts'
 /** Takes a body piece by piece. No other one comes before its promise is kept. */
 export type TakePiece = (piece: Uint8Array) => Promise<void>
 
-/** What the client's side does with the body meanwhile. */
+/** Controls the flow of the body on the client's side. */
 export interface BodyFlow {
   holdBody(): void
   releaseBody(): void
@@ -27,8 +27,8 @@ export class BodyReader implements BodySink {
   #isWhole = false
 
   /**
-   * @param onOver told when reading ends; `isUnusable` when the engine must refuse by itself and close
-   * @param handOn who takes the pieces, instead of the promise
+   * @param onOver called when reading ends; `isUnusable` if the engine must refuse the request and close
+   * @param handOn receives the pieces instead of the promise
    */
   constructor(
     limitBytes: number,

@@ -9,7 +9,7 @@ export interface PieceSink {
   endPieces(): void
 }
 
-/** What a piece writer needs. */
+/** The options of a piece writer. */
 export interface PieceWriterOptions {
   readonly sink: PieceSink
   /** HEAD, 204, 304: nothing is sent. */

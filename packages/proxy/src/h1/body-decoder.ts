@@ -38,7 +38,7 @@ const EMPTY_TABLE: FieldTable = new Table([], [])
 type RangeSink = (bytes: Buffer, start: number, end: number) => void
 const NOBODY: RangeSink = () => undefined
 
-/** What a decoder depends on besides its limits. */
+/** The options of a decoder, apart from its limits. */
 export interface BodyDecoderOptions {
   /** Takes the raw ranges before the last one, when something between them stays here. */
   readonly relay?: RangeSink
@@ -96,7 +96,7 @@ export class BodyDecoder {
     return this.#framing === Framing.CHUNKED && this.#phase === SIZE_FIRST && !this.isComplete
   }
 
-  /** Bytes still to come of a body of known length. */
+  /** The remaining bytes of a body of known length. */
   get remaining(): number {
     return this.#remaining
   }
@@ -181,7 +181,7 @@ export class BodyDecoder {
     return pos
   }
 
-  /** What comes now stays here. */
+  /** Whether the current bytes are omitted from the relayed body. */
   get #isOmitting(): boolean {
     return this.#phase === BLANKS || this.#phase === EXTENSION
   }
@@ -289,7 +289,7 @@ export class BodyDecoder {
     if (this.#isRaw) this.#relay(CR_ALONE, 0, 1)
   }
 
-  /** The raw range ends here, unless it is over; the next one begins here, until something says otherwise. */
+  /** Ends the raw range here if it is still open. By default the next range begins here. */
   #relayUpTo(bytes: Buffer, pos: number): void {
     if (this.#isRaw && !this.#isOmitting && pos > this.rawStart) this.#relay(bytes, this.rawStart, pos)
     this.rawStart = pos

@@ -1,6 +1,6 @@
 import { FOLDED_NAME, TO_LOWER } from './char-tables.ts'
 
-/** What the engine must know of a field; everything from `REWRITE` up is an index into the policy's rewriters. */
+/** Codes of the fields that the engine handles. Codes from `REWRITE` up index the policy's rewriters. */
 export const FieldCode = {
   OTHER: 0,
   HOST: 1,

@@ -53,7 +53,7 @@ export function listMembers(value: string): string[] {
   return members
 }
 
-/** What Expect asks for; `unknown` can be met by nobody. */
+/** The value of Expect. An `unknown` expectation cannot be met. */
 export type Expectation = 'nothing' | 'continue' | 'unknown'
 
 /** An empty list asks for nothing. */

@@ -19,7 +19,7 @@ function joinFields(text: string, scanner: HeadScanner, lowerName: string): stri
   return value
 }
 
-/** What the Connection fields of a head ask for. */
+/** The options in the Connection fields of a head. */
 export interface ConnectionOptions {
   close: boolean
   keepAlive: boolean

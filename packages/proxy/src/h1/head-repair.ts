@@ -1,7 +1,7 @@
 import { listMembers, trimBlanks } from './field-values.ts'
 import { Scan } from './head-scanner.ts'
 
-/** Empty lines before a status line that are skipped: what a sloppy server writes behind the body before. */
+/** This many empty lines before a status line are skipped. Some servers write them after the previous body. */
 const EMPTY_LINES_MAX = 4
 const LF = 0x0a
 const PROTOCOL = 'HTTP/'
@@ -59,7 +59,7 @@ export class HeadRepair {
     return Buffer.from(`${text}\r\n`, 'latin1')
   }
 
-  /** What does not speak HTTP is not waited for. */
+  /** Fails early if the first bytes are not HTTP. */
   #judgeBeginning(text: string): number {
     const mayBeOurs = !this.#isStatusLineDue || PROTOCOL.startsWith(text) || text === '\r'
     return mayBeOurs ? Scan.MORE : this.#bad('no HTTP status line')
@@ -101,7 +101,7 @@ export class HeadRepair {
     return Scan.MORE
   }
 
-  /** All lines are there: how long the body is must be said in one way. */
+  /** Checks, once all lines have arrived, that the length of the body is unambiguous. */
   #settle(): number {
     const lengths = this.#takeOut('content-length')
     const codings = this.#takeOut('transfer-encoding')

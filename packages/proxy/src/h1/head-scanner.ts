@@ -1,10 +1,10 @@
 import { HEX_VALUE, IS_TARGET, IS_TOKEN, IS_VALUE } from './char-tables.ts'
 import type { FieldTable } from './field-table.ts'
 
-/** What a scan came to. */
+/** The result of a scan. */
 export const Scan = { MORE: 0, DONE: 1, BAD: 2 } as const
 
-/** What a scanner expects before the fields. */
+/** The kind of line that a scanner expects before the fields. */
 export type StartLine = 'request' | 'response' | 'none'
 
 /** Bounds of one head. */

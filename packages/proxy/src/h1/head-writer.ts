@@ -101,7 +101,7 @@ export function renderResponseHead(head: ResponseHead, policy: CompiledPolicy, e
     }
   }
   if (runStart >= 0) out += text.slice(runStart, headEnd - 2)
-  // RFC 9110 §6.6.1: who passes a response on dates it, if its sender has not.
+  // RFC 9110 §6.6.1: a proxy adds Date to a response that has none.
   if (!head.hasDate && status >= 200) out += `date: ${head.receivedDate}\r\n`
   return out + extra
 }

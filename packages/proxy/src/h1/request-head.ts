@@ -21,8 +21,8 @@ export interface HeadRefusal {
 }
 
 /**
- * A request head over the scanner's offsets. When the scanner has moved on to the next head, look-ups go on from a copy
- * made of the text, so a head may be kept for ever.
+ * A request head that uses the scanner's offsets. After the scanner has moved to the next head, look-ups use a copy of
+ * the text. So a head may be kept indefinitely.
  */
 export class H1RequestHead implements RequestHead {
   text: string
@@ -121,7 +121,7 @@ export class H1RequestHead implements RequestHead {
   }
 }
 
-/** Interprets a scanned head by the rules of RFC 9112 §3 and §6, strictly: what is ambiguous is refused. */
+/** Interprets a scanned head strictly by RFC 9112 §3 and §6. Ambiguous heads are refused. */
 export function readRequestHead(bytes: Buffer, base: number, scanner: HeadScanner): H1RequestHead | HeadRefusal {
   const head = new H1RequestHead(bytes.toString('latin1', base, base + scanner.headEnd), scanner)
   const connection: ConnectionOptions = { close: false, keepAlive: false, upgrade: false, nominated: null }

@@ -91,13 +91,13 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     this.#connection.receive(bytes, start, end)
   }
 
-  // What the socket tells.
+  // Callbacks from the socket.
 
   onBytes(bytes: Buffer, length: number): void {
     this.#connection.receive(bytes, 0, length)
   }
 
-  /** HTTP/2 has END_STREAM for "finished sending": who closes the connection is gone. */
+  /** HTTP/2 signals "finished sending" with END_STREAM, so a client that closes the connection is gone. */
   onEndOfInput(): void {
     if (!this.#connection.isOver) this.#connection.transportClosed('connection closed')
   }
@@ -114,7 +114,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     this.#owner.forget(this)
   }
 
-  // What the connection tells.
+  // Callbacks from the connection.
 
   onRequest(stream: Http2Stream, isEnd: boolean): Http2StreamHandler {
     const exchange = new Http2Exchange(this.#owner.context, this, stream, isEnd)

@@ -29,7 +29,7 @@ export function renderOwnFields(
   return fields
 }
 
-/** What the engine says when it refuses a request by itself. */
+/** Renders the response for a request that the engine itself refuses. */
 export function renderRefusalPage(
   context: EngineContext,
   { status, message, head }: { status: number; message: string; head: RequestHead | null },

@@ -4,7 +4,7 @@ export const Ended = {
   UNKNOWN: 0,
   /** Both sides ended it, or the peer reset it: it may say nothing more on it. */
   BY_PEER: 1,
-  /** We reset it: what was under way is to be ignored. */
+  /** We reset the stream. Frames that were in flight are ignored. */
   BY_US: 2,
 } as const
 

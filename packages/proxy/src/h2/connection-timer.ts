@@ -1,7 +1,7 @@
 import type { Http2Clock, Http2Timer } from './io.ts'
 import type { Http2Limits } from './limits.ts'
 
-/** What a connection does when its time is over. */
+/** The timeout callbacks of a connection. */
 export interface ConnectionTimerOwner {
   onHandshakeTimeout(): void
   onBlockTimeout(): void
@@ -34,7 +34,7 @@ export class ConnectionTimer {
     if (this.#phase === Phase.HANDSHAKE) this.#rest(streamCount)
   }
 
-  /** Requests may come before the handshake is over; its time goes on. */
+  /** Requests may arrive before the handshake ends. The handshake timer keeps running. */
   onStreamsChanged(streamCount: number): void {
     if (this.#phase === Phase.IDLE ? streamCount > 0 : this.#phase === Phase.BUSY && streamCount === 0) {
       this.#rest(streamCount)

@@ -29,15 +29,15 @@ export interface Http2ConnectionEnd {
   readonly detail: string
 }
 
-/** Who owns a connection. */
+/** Callbacks from a connection to its owner. */
 export interface Http2ConnectionOwner {
   /** A valid request (server role); answers who listens to its stream. Called synchronously, in order. */
   onRequest(stream: Http2Stream, isEnd: boolean): Http2StreamHandler
   /** A request that the engine refused itself: `status` 0 is a reset, else an answer (server role). */
   onRefused(status: number, detail: string): void
-  /** What such an answer says; without it there is only the status. */
+  /** Renders the content of a refusal. Without this method only the status is sent. */
   renderRefusal?(status: number, detail: string, head: Http2RequestHead): RefusalPage
-  /** More streams may be opened than before, or no more at all: look at `canRequest` (client role). */
+  /** The capacity for new streams has grown or has ended. Check `canRequest` (client role). */
   onCapacity(): void
   /** Called once; after it nothing happens on the connection. */
   onClosed(end: Http2ConnectionEnd): void
@@ -49,7 +49,7 @@ export interface RefusalPage {
   readonly body: Buffer
 }
 
-/** What a connection is made of. */
+/** The options of a connection. */
 export interface Http2ConnectionOptions {
   readonly role: 'server' | 'client'
   readonly io: Http2Io
@@ -158,7 +158,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     return this.#peer.allowsConnectProtocol
   }
 
-  /** The peer's first SETTINGS came: what it allows is known. */
+  /** Whether the peer's first SETTINGS frame has arrived, so that its limits are known. */
   get hasPeerSettings(): boolean {
     return this.#inbound.hasSettings
   }
@@ -261,7 +261,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#finish({ by: 'us', code: ErrorCode.CANCEL, detail })
   }
 
-  // Told by the timer.
+  // Callbacks from the timer.
 
   onHandshakeTimeout(): void {
     this.fail(ErrorCode.SETTINGS_TIMEOUT, 'no SETTINGS or no acknowledgement in time')
@@ -300,7 +300,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#io.destroy()
   }
 
-  // Told by the receiving half.
+  // Callbacks from the receiving half.
 
   streamOf(streamId: number): Http2Stream | undefined {
     return this.#streams.get(streamId)
@@ -449,7 +449,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#sayFarewell({ by: 'us', code, detail })
   }
 
-  // Told by streams.
+  // Callbacks from streams.
 
   creditConnection(bytes: number): void {
     this.#inbound.credit(bytes)

@@ -1,6 +1,6 @@
 import { STATIC_ENTRIES } from './hpack/static-entries.ts'
 
-/** What a field name means to the message rules. */
+/** The kinds of field name that the message rules distinguish. */
 export const FieldKind = {
   REGULAR: 0,
   METHOD: 1,
@@ -93,7 +93,7 @@ const KNOWN: ReadonlyMap<string, FieldName> = buildKnown()
 const OTHER: FieldName = makeName(FieldKind.REGULAR, Indexing.INCREMENTAL)
 const OTHER_PSEUDO: FieldName = makeName(FieldKind.UNKNOWN_PSEUDO, Indexing.WITHOUT)
 
-/** What is known of a name; the name itself is not checked. */
+/** Classifies a field name without validating it. */
 export function fieldNameOf(name: string): FieldName {
   const known = KNOWN.get(name)
   if (known !== undefined) return known

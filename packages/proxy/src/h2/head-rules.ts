@@ -18,11 +18,11 @@ export interface Http2ResponseHead {
 export interface HeadFault {
   readonly status: number
   readonly detail: string
-  /** What is known of a request that is answered. */
+  /** The known part of a request that gets a response. */
   readonly head?: Http2RequestHead
 }
 
-/** What the rules depend on besides the fields. */
+/** The inputs of the request rules, apart from the fields. */
 export interface RequestRules {
   readonly targetBytesMax: number
   /** Whether we announced RFC 8441. */
@@ -102,7 +102,9 @@ export function readResponseHead(fields: readonly HeaderField[], isEnd: boolean)
   return { status, contentLength, fields, isEnd }
 }
 
-/** What makes trailers malformed, or empty. Framing fields say nothing there any more, so they may not appear. */
+/**
+ * Returns why the trailers are malformed, or an empty string. Framing fields have no meaning there and are forbidden.
+ */
 export function findTrailersFault(fields: readonly HeaderField[]): string {
   for (const field of fields) {
     if (field.fault !== '') return field.fault

@@ -2,7 +2,7 @@ import { IS_HOST, IS_IPV6, IS_TARGET, IS_TOKEN, IS_VALUE } from '../h1/char-tabl
 import { encodeTarget, trimBlanks } from '../h1/field-values.ts'
 import { FieldKind, type FieldName, fieldNameOf, Indexing } from './field-name.ts'
 
-/** What each field costs beyond its octets (RFC 7541 §4.1). */
+/** The overhead of each field in addition to its octets (RFC 7541 §4.1). */
 export const FIELD_OVERHEAD_BYTES = 32
 /** More digits could not be counted exactly. */
 const CONTENT_LENGTH_DIGITS_MAX = 15
@@ -21,9 +21,9 @@ export class HeaderField {
   readonly isSensitive: boolean
   /** Octets with the overhead that tables and list limits count. */
   readonly size: number
-  /** What is wrong with it, or empty. */
+  /** Why the field is invalid. Empty if it is valid. */
   readonly fault: string
-  /** What a peer probably meant by a field with a fault. */
+  /** For an invalid field, the field that the peer probably meant. */
   readonly repaired: HeaderField | null
 
   constructor(name: string, value: string, isSensitive = false) {

@@ -11,7 +11,7 @@ import type { Http2Limits } from './limits.ts'
 import { ReceiveWindow } from './receive-window.ts'
 import type { Http2Stream } from './stream.ts'
 
-/** What the receiving half tells its connection. */
+/** Callbacks from the receiving half to its connection. */
 export interface InboundOwner {
   readonly role: 'server' | 'client'
   readonly limits: Http2Limits
@@ -52,7 +52,7 @@ export class Inbound implements FrameHandler {
   #continuations = 0
   /** Stream of the DATA frame being read, or null when its bytes go nowhere. */
   #dataStream: Http2Stream | null = null
-  /** Octets of that frame told so far; the rest is padding. */
+  /** The octets of that frame that have been delivered. The rest is padding. */
   #dataBytes = 0
 
   constructor(owner: InboundOwner) {
@@ -70,7 +70,7 @@ export class Inbound implements FrameHandler {
     return this.#hasSettings
   }
 
-  /** Octets that nobody has to keep any more. */
+  /** Returns flow-control credit for octets that are no longer buffered. */
   credit(bytes: number): void {
     const increment = this.#window.credit(bytes)
     if (increment > 0) this.#owner.writeConnectionWindow(increment)
@@ -127,7 +127,7 @@ export class Inbound implements FrameHandler {
         this.#refuse(ErrorCode.PROTOCOL_ERROR, 'PUSH_PROMISE though push is off')
         return
       default:
-        // PRIORITY and what we do not know (RFC 9113 §5.3.2 and §5.5).
+        // PRIORITY and unknown frame types (RFC 9113 §5.3.2 and §5.5).
         this.#allows('ignored')
     }
   }
@@ -178,7 +178,7 @@ export class Inbound implements FrameHandler {
     if (this.#owner.isIdle(streamId)) return this.#refuse(ErrorCode.PROTOCOL_ERROR, 'DATA on an idle stream')
     const how = this.#owner.closedStreams.howEnded(streamId)
     if (how === Ended.BY_PEER) return this.#refuse(ErrorCode.STREAM_CLOSED, 'DATA on a closed stream')
-    // What was under way when we reset the stream is no flood: windows bound it.
+    // Frames that were in flight when we reset the stream are not a flood: flow control limits them.
     return how === Ended.BY_US || this.#allows('ignored')
   }
 

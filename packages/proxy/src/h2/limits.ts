@@ -18,7 +18,7 @@ export interface Http2Limits {
   readonly decoderTableBytes: number
   /** HPACK table we fill, if the peer allows as much. */
   readonly encoderTableBytesMax: number
-  /** What the peer may send on a stream before we ask for more; bounds what a paused stream buffers. */
+  /** The receive window of a stream. It limits how much a paused stream buffers. */
   readonly streamWindowBytes: number
   /** The same for the whole connection. */
   readonly connectionWindowBytes: number

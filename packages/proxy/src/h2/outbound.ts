@@ -9,7 +9,7 @@ import type { SendSide } from './send-side.ts'
 import type { Flushable, TurnScheduler } from './turn-scheduler.ts'
 import { UnsentAnswers } from './unsent-answers.ts'
 
-/** What the sending half of a connection works with. */
+/** The options of the sending half of a connection. */
 export interface OutboundOptions {
   readonly io: Http2Io
   readonly scheduler: TurnScheduler
@@ -87,7 +87,7 @@ export class Outbound implements Flushable {
     this.pump()
   }
 
-  /** The connection is over: nothing more is written. */
+  /** Stops all writing, because the connection has ended. */
   close(): void {
     this.#isClosed = true
     this.output.clear()

@@ -1,6 +1,6 @@
 import { PREFACE } from './frames/frame-type.ts'
 
-/** What the first bytes of a plain-text connection turn out to be. */
+/** The protocol that the first bytes of a plain-text connection indicate. */
 export type PrefaceGuess = 'h2' | 'not-h2' | 'more'
 
 /**

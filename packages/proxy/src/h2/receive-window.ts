@@ -1,4 +1,4 @@
-/** What the peer may still send, for one stream or the whole connection (RFC 9113 §5.2). */
+/** How much the peer may still send, for one stream or the whole connection (RFC 9113 §5.2). */
 export class ReceiveWindow {
   readonly #bytesMax: number
   #available: number

@@ -1,14 +1,14 @@
 import type { HeaderField } from './header-field.ts'
 
-/** Who owns a sending side: the stream. */
+/** Callbacks from a sending side to its stream. */
 export interface SendSideOwner {
-  /** END_STREAM is on its way. */
+  /** END_STREAM has been queued for sending. */
   onSendEnded(): void
   /** All that waited has been sent. */
   onSendDrained(): void
 }
 
-/** The sending half of one stream: its window and what waits for it. */
+/** The sending half of one stream: its window and its queued data. */
 export class SendSide {
   readonly streamId: number
   readonly owner: SendSideOwner
@@ -22,7 +22,7 @@ export class SendSide {
   isOver = false
   /** In the connection's list of streams that may send. */
   isListed = false
-  /** The source was told to wait. */
+  /** The source was asked to pause. */
   owesDrain = false
   /** Octets ever sent, and how many when the stall watch last looked; -1 while nothing waits. */
   sentBytes = 0

@@ -47,7 +47,7 @@ export function attachSocket(socket: Socket, connection: Http2Connection): void 
   socket.on('data', (bytes: Buffer) => connection.receive(bytes, 0, bytes.length))
   socket.on('drain', () => connection.drained())
   socket.on('end', () => {
-    // After our farewell the linger time goes on until all is sent.
+    // After we have ended the connection, the linger timer runs until everything is sent.
     if (!connection.isOver) connection.transportClosed('connection closed')
   })
   socket.on('error', error => connection.transportClosed((error as NodeJS.ErrnoException).code ?? error.message))

@@ -32,7 +32,7 @@ export interface Http2StreamHandler {
   onDrain(): void
 }
 
-/** What a stream needs of its connection. */
+/** The part of a connection that its streams use. */
 export interface StreamHost {
   readonly role: 'server' | 'client'
   readonly outbound: Outbound
@@ -51,8 +51,8 @@ export interface StreamHost {
 }
 
 /**
- * One stream, in either role: what the peer sends arrives at `handler`, what we send goes through the `send*` methods.
- * Calls on a stream that is over are ignored, so that races with the peer need no care.
+ * One stream, in either role. `handler` receives the peer's messages, and the `send*` methods send ours. Calls on a
+ * closed stream are ignored, so callers need not handle races with the peer.
  */
 export class Http2Stream implements SendSideOwner {
   readonly id: number
@@ -158,7 +158,7 @@ export class Http2Stream implements SendSideOwner {
     this.#endSending(null)
   }
 
-  /** Cuts the stream; the handler gets no more calls. */
+  /** Resets the stream. The handler gets no more calls. */
   reset(code: number): void {
     if (this.isOver) return
     this.#host.writeReset(this.id, code)
@@ -170,7 +170,7 @@ export class Http2Stream implements SendSideOwner {
     this.#isPaused = true
   }
 
-  /** Delivers what was held and lets the peer go on. */
+  /** Delivers the buffered data and lets the peer send again. */
   resume(): void {
     if (!this.#isPaused) return
     this.#isPaused = false
@@ -184,7 +184,7 @@ export class Http2Stream implements SendSideOwner {
     if (!this.#isPaused && this.#owesEnd) this.#deliverEnd()
   }
 
-  // Receiving: told by the connection.
+  // Receiving: callbacks from the connection.
 
   /** The response head came (client role). */
   receiveResponse(head: Http2ResponseHead): void {
@@ -246,7 +246,10 @@ export class Http2Stream implements SendSideOwner {
     this.handler.onReset(reset)
   }
 
-  /** The peer answered in full and wants no more of the request; what is held of the answer stays (RFC 9113 §8.1). */
+  /**
+   * The peer has sent its whole response and declines the rest of the request. Buffered response data is kept (RFC 9113
+   * §8.1).
+   */
   stopSending(): void {
     if (this.isOver) return
     this.sending.close()
@@ -293,7 +296,7 @@ export class Http2Stream implements SendSideOwner {
     this.#host.resetStream(this.id, ErrorCode.PROTOCOL_ERROR, detail)
   }
 
-  /** Both sides ended well; what is held may still be delivered. */
+  /** Both sides ended normally. Buffered data may still be delivered. */
   #leaveTable(): void {
     this.isOver = true
     this.#host.onStreamOver(this, false)

@@ -35,7 +35,7 @@ export class TurnScheduler {
     return this.#spareSlabs.pop() ?? Buffer.allocUnsafeSlow(SLAB_BYTES)
   }
 
-  /** For slabs that nobody reads any more. */
+  /** Takes back slabs that are no longer read. */
   giveSlabs(slabs: readonly Buffer[]): void {
     for (const slab of slabs) if (this.#spareSlabs.length < SPARE_SLABS_MAX) this.#spareSlabs.push(slab)
   }

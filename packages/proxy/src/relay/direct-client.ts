@@ -6,17 +6,17 @@ import type { UpstreamConnection } from '../upstream/upstream-connection.ts'
 import { Http1ClientSide, TEXT_WRITE_BYTES_MAX } from './http1-client-side.ts'
 import type { RelayBodySink } from './sides.ts'
 
-/** What the client's half needs of the other one. */
+/** The part of the backend half that the client half uses. */
 export interface DirectBackend {
-  /** What the response comes on; null when it is gone. */
+  /** The connection that carries the response. Null once it is gone. */
   readonly connection: UpstreamConnection | null
   /** Writes what was gathered. */
   flush(): void
 }
 
 /**
- * An HTTP/1.x client of an HTTP/1.1 backend: heads come as text, and bodies go on as they are framed. `DirectUpstream` is
- * its other half.
+ * An HTTP/1.x client of an HTTP/1.1 backend: heads are passed as text, and bodies keep their framing. `DirectUpstream`
+ * is its other half.
  */
 export class DirectClient extends Http1ClientSide<string> implements ChunkWriter {
   readonly wantsPayload = false
@@ -26,7 +26,7 @@ export class DirectClient extends Http1ClientSide<string> implements ChunkWriter
 
   override openBody(sink: RelayBodySink): void {
     super.openBody(sink)
-    // What has come of the body has gone with the head; the rest may take its time.
+    // The part of the body that has arrived is sent with the head. The rest may arrive much later.
     this.backend.flush()
   }
 
@@ -93,7 +93,7 @@ export class DirectClient extends Http1ClientSide<string> implements ChunkWriter
     this.client.enterTunnel()
   }
 
-  /** Without a copy: what the kernel does not take at once keeps the memory until it does. */
+  /** Writes without a copy. If the kernel does not accept all data at once, the buffer stays in use until it does. */
   #writeBulk(
     connection: UpstreamConnection,
     text: string,

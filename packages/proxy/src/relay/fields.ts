@@ -29,7 +29,7 @@ export function fieldOfLine(line: string, colon: number): HeaderField {
   const field = makeField(line, colon)
   if (field.about.indexing === Indexing.WITHOUT) return field
   if (lines.size >= LINES_MAX) lines.clear()
-  // A copy of its own: a slice would keep the whole head alive.
+  // Copy the line, because a slice would keep the whole head alive.
   const ownLine = Buffer.from(line, 'latin1').toString('latin1')
   const kept = makeField(ownLine, colon)
   lines.set(ownLine, kept)
@@ -99,7 +99,7 @@ function parseLine(text: string, start: number, end: number): HeaderField {
   return new HeaderField(text.slice(start, colon).toLowerCase(), text.slice(colon + 2, end))
 }
 
-/** RFC 9110 §6.6.1: who passes a response on dates it, if its sender has not. */
+/** RFC 9110 §6.6.1: a proxy adds Date to a response that has none. */
 export function hasDate(fields: readonly HeaderField[]): boolean {
   for (let i = 0; i < fields.length; i++) if (fields[i]!.name === 'date') return true
   return false

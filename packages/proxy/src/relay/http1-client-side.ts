@@ -7,13 +7,13 @@ import type { RelayBodySink, RelayClient, RelayResponse } from './sides.ts'
 /** Up to here strings beat buffers: one Latin-1 write for head and body, which Node makes from its stack up to 16 KiB. */
 export const TEXT_WRITE_BYTES_MAX: number = 15 * 1024
 
-/** What HTTP/1.x clients have in common, whatever their backend speaks. */
+/** The base class for HTTP/1.x clients, with any backend protocol. */
 export abstract class Http1ClientSide<Response = RelayResponse> implements RelayClient<Response>, BodySink {
   abstract readonly wantsPayload: boolean
   readonly client: ClientConnection
   readonly head: H1RequestHead
   protected sink: RelayBodySink | null = null
-  /** Text not yet written: what comes together shares a write. */
+  /** Pending text. Pieces that arrive together share one write. */
   protected text = ''
   /** The response ends with the connection, so that only a reset shows that it broke off. */
   protected isCloseDelimited = false

@@ -7,7 +7,10 @@ import type { UpstreamPool } from '../upstream/upstream-pool.ts'
 import { AbandonedRequest } from './abandoned-request.ts'
 import type { RelayFailure, RelayHead, RelayResponse, RelayUpstream, RelayUpstreamHandler } from './sides.ts'
 
-/** What HTTP/1.1 backends have in common, whatever their client speaks: a connection, and another if that was dead. */
+/**
+ * The base class for HTTP/1.1 backends, with any client protocol. It takes a connection, and another if the first was
+ * dead.
+ */
 export abstract class Http1UpstreamSide<Response = RelayResponse>
   implements RelayUpstream, UpstreamHandler, RelayHead<Response>
 {
@@ -15,7 +18,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   protected readonly target: ForwardTarget
   protected readonly handler: RelayUpstreamHandler<Response>
   readonly #pool: UpstreamPool
-  /** What the response comes on; null when there is none. */
+  /** The connection that carries the response, or null. */
   connection: UpstreamConnection | null = null
   /** Text not yet written: head and the first body bytes share a write. */
   protected text = ''
@@ -31,7 +34,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     this.#pool = target.protocol === 'https' ? context.securePool : context.pool
   }
 
-  // What the relay asks.
+  // Called by the relay.
 
   get responseBytes(): number {
     return this.connection?.responseBytes ?? this.#responseBytes
@@ -136,7 +139,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     this.#detach()?.finishTunnel()
   }
 
-  // What the relay looks at during `onHead`.
+  // Read by the relay during `onHead`.
 
   get status(): number {
     return this.connection!.head.status
@@ -152,7 +155,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
 
   abstract render(target: ForwardTarget | null): Response
 
-  // What the connection tells.
+  // Callbacks from the connection.
 
   onConnected(): void {
     this.handler.onConnected()

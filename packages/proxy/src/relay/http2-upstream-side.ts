@@ -56,7 +56,7 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     this.#timer = new WheelTimer(context.wheel, () => handler.onTimeout())
   }
 
-  // What the relay asks.
+  // Called by the relay.
 
   get pendingBytes(): number {
     return this.#stream?.writableLength ?? 0
@@ -165,7 +165,7 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     if (!isClean) stream?.reset(ErrorCode.CANCEL)
   }
 
-  // What the pool tells.
+  // Callbacks from the pool.
 
   onUpstream(upstream: Http2Upstream): void {
     this.#isWaiting = false
@@ -179,7 +179,7 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     this.#fail({ kind: code === 'ECONNREFUSED' ? 'refused' : 'connect', detail: code })
   }
 
-  // What the relay looks at during `onHead`.
+  // Read by the relay during `onHead`.
 
   get status(): number {
     return this.#head.status
@@ -199,7 +199,7 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     return { status, contentLength, isEnd, mayEndInTrailers: !isEnd, fields: kept }
   }
 
-  // What the stream tells.
+  // Callbacks from the stream.
 
   onInterim(head: Http2ResponseHead): void {
     this.#head = head
@@ -259,7 +259,10 @@ function kindOf({ cause, code, isUnprocessed }: StreamReset): RelayFailure['kind
   return cause === 'connection' ? 'closed' : 'reset'
 }
 
-/** Nothing follows the head. An HTTP/1.1 body of no octets is over with it, while HTTP/2 ends it by a frame of its own. */
+/**
+ * Whether nothing follows the head. An empty HTTP/1.1 body ends with the head, but HTTP/2 ends it with a separate
+ * frame.
+ */
 function isOver(head: OutgoingRequest['head']): boolean {
   if (head.bodyKind === 'none') return true
   return head.bodyKind === 'length' && head.contentLength === 0 && head.httpVersion !== '2.0'

@@ -9,7 +9,7 @@ import { FieldKind } from '../h2/field-name.ts'
 import { HeaderField, Http2RequestHead } from '../h2/index.ts'
 import { collectTrailers, pushLines } from './fields.ts'
 
-/** What a request looks like on its way to a backend besides its head. */
+/** A request for a backend: its head and the data needed to forward it. */
 export interface OutgoingRequest {
   readonly head: H1RequestHead | Http2RequestHead
   /** Of an HTTP/1.1 head: where its fields are. */
@@ -19,7 +19,7 @@ export interface OutgoingRequest {
   readonly extraRequestHead: string
   /** Path and query instead of the client's. */
   readonly target?: string | undefined
-  /** Of a head that came over HTTP/2. */
+  /** Applies to a head that arrived over HTTP/2. */
   readonly changedField?: ForwardTarget['changedRequestField']
   /** For a request that names no host (HTTP/1.0). */
   readonly defaultAuthority: string
@@ -116,7 +116,7 @@ function pushHttp2Fields(
       }
     }
   }
-  // A gRPC server wants to hear that trailers arrive; others need not know.
+  // A gRPC server requires `te: trailers`. Other servers do not need it.
   if (hasTe && isGrpcContentType(head.get('content-type'))) fields.push(TE_TRAILERS)
 }
 

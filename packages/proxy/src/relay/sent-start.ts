@@ -6,7 +6,10 @@ import type { HeaderField } from '../h2/index.ts'
  */
 const KEPT_BYTES_MAX = 65_536
 
-/** The start of a request as it was sent, for the case that the backend says that it has not looked at it. */
+/**
+ * The start of a request as it was sent. It is kept for a retry, in case the backend reports that it did not process
+ * it.
+ */
 export class SentStart {
   #pieces: Buffer[] = []
   #bytes = 0

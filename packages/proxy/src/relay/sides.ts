@@ -1,17 +1,17 @@
 import type { ForwardTarget, HeaderGetter } from '../contract/exchange.ts'
 import type { HeaderField } from '../h2/index.ts'
 
-/** A response head as it came in. It is looked at and rendered during `onHead` only. */
+/** A response head as received. It may be read and rendered only during `onHead`. */
 export interface RelayHead<Response = RelayResponse> {
   readonly status: number
   /** Fields of the head, repeated ones counted one by one. */
   readonly fieldCount: number
   readonly get: HeaderGetter
-  /** What the client gets: the fields that go on, and the target's lines. Of a 1xx response: without a target. */
+  /** Renders the forwarded fields and the target's lines for the client. A 1xx response has no target. */
   render(target: ForwardTarget | null): Response
 }
 
-/** A response head on its way to a client, for every pairing with HTTP/2 in it. */
+/** A response head for a client, used if either side speaks HTTP/2. */
 export interface RelayResponse {
   readonly status: number
   /** Octets of body announced, or -1. */
@@ -36,7 +36,7 @@ export interface RelayFailure {
   readonly isUnsent: boolean
 }
 
-/** Who takes a request's body. Ranges are valid during the call only. */
+/** The consumer of a request body. Ranges are valid only during the call. */
 export interface RelayBodySink {
   onRequestBody(bytes: Buffer, start: number, end: number): void
   onRequestEnd(trailers: readonly HeaderField[] | null): void
@@ -44,7 +44,7 @@ export interface RelayBodySink {
   onRequestStalled(): void
 }
 
-/** The client's side of one exchange: what a relay reads of the request and writes of the response. */
+/** The client's side of one exchange. A relay reads the request from it and writes the response to it. */
 export interface RelayClient<Response = RelayResponse> {
   readonly isRequestComplete: boolean
   readonly hasBodyBeenTaken: boolean
@@ -69,9 +69,12 @@ export interface RelayClient<Response = RelayResponse> {
   writeEnd(trailers: readonly HeaderField[] | null): void
   /** The response is complete. */
   finish(): void
-  /** Makes a broken response visible. @param isStalled the client takes nothing: what waits for it is dropped */
+  /**
+   * Shows the client that the response is broken.
+   * @param isStalled the client is not reading, so its pending data is dropped
+   */
   breakOff(code: number, isStalled?: boolean): void
-  /** Ends a gRPC response by a status that its client understands. False, or absent: it is none. */
+  /** Ends a gRPC response with a gRPC status. For other responses it returns false or is absent. */
   endAsUnavailable?(message: string): boolean
   /** An answer of the engine's own, for a client that breaks the rules. */
   refuse(status: number, message: string): void
@@ -83,7 +86,7 @@ export interface RelayClient<Response = RelayResponse> {
   finishTunnel(isClean: boolean): void
 }
 
-/** What an upstream side tells its relay. */
+/** Callbacks from an upstream side to its relay. */
 export interface RelayUpstreamHandler<Response = RelayResponse> {
   onConnected(): void
   onInterim(head: RelayHead<Response>): void
@@ -123,7 +126,7 @@ export interface RelayUpstream {
   replay(): boolean
   /** The response is complete. */
   release(isRequestComplete: boolean): void
-  /** Cuts it; the handler gets no more calls. */
+  /** Aborts the request. The handler gets no more calls. */
   destroy(): void
   /**
    * The response is not wanted any more: says so to the backend and waits until it has noticed. False: it cannot tell, or

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 /** RFC 6455 §1.3. */
 const WEBSOCKET_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 
-/** What `Sec-WebSocket-Accept` answers to a key. */
+/** Computes `Sec-WebSocket-Accept` for a key. */
 export function webSocketAccept(key: string): string {
   return createHash('sha1')
     .update(key + WEBSOCKET_GUID)

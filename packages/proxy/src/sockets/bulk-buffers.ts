@@ -13,7 +13,7 @@ export class BulkBuffers {
     return this.#spares.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
   }
 
-  /** Nobody reads or writes it any more. */
+  /** Takes back a buffer that is no longer read or written. */
   giveBack(buffer: Buffer): void {
     if (this.#spares.length < SPARES_MAX) this.#spares.push(buffer)
   }

@@ -3,7 +3,7 @@ import { TLSSocket } from 'node:tls'
 import type { WriteRequestConstructor } from './direct-writes.ts'
 import { TextWriter } from './text-writer.ts'
 
-/** What a client's socket tells its connection. */
+/** Callbacks from a client's socket to its connection. */
 export interface SocketListener {
   /** The first `length` bytes of memory that the next read overwrites. */
   onBytes(bytes: Buffer, length: number): void
@@ -31,7 +31,7 @@ export class ClientSocket {
   readonly isSecure: boolean
   readonly #socket: Socket
   readonly #writer: TextWriter
-  /** Who listens; another one after `handOver`. */
+  /** The current listener. `handOver` replaces it. */
   #listener: SocketListener
   #isPaused = false
 

@@ -2,7 +2,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { getSystemErrorName } from 'node:util'
 import { crc32 } from 'node:zlib'
 
-/** What Node keeps of a write that the kernel did not take at once. */
+/** Node's record of a write that the kernel did not accept at once. */
 export interface WriteRequest {
   handle?: object
   oncomplete?: (status: number) => void
@@ -104,7 +104,7 @@ function tryWrites(
     const waiting = i === 0 ? spare : new WriteRequest()
     waiting.handle = handle
     waiting.oncomplete = status => {
-      // What was written after it may still wait. The peer says at the end whether everything came.
+      // Later writes may still be pending. At the end, the peer reports whether everything arrived.
       if (status !== 0) resolve(null)
     }
     if (handle.writeLatin1String(waiting, text) !== 0) resolve(null)

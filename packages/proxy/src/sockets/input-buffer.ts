@@ -2,8 +2,8 @@ const NO_BYTES = Buffer.alloc(0)
 const GROWTH_BYTES_MIN = 1024
 
 /**
- * Bytes read and not yet consumed. What arrives while it is empty is looked at where it lies; what is left of it, and
- * what arrives later, is copied into a doubling buffer, so that a peer that sends single bytes costs linear time.
+ * Bytes that have been read but not consumed. While the buffer is empty, new input is parsed in place. Its remainder
+ * and later input are copied into a doubling buffer, so a peer that sends single bytes costs linear time.
  */
 export class InputBuffer {
   bytes: Buffer = NO_BYTES

@@ -17,7 +17,7 @@ export interface UpstreamTls {
   readonly key?: string | Buffer
 }
 
-/** What to connect to, and how. */
+/** The address and options of a connection to a backend. */
 export interface UpstreamSocketOptions {
   readonly host: string
   readonly port: number

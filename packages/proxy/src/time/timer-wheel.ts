@@ -79,7 +79,7 @@ export class TimerWheel {
     return (this.currentTick - tick + 1) * TICK_MS
   }
 
-  /** Stops ticking for good. */
+  /** Stops the wheel permanently. */
   stop(): void {
     this.#isStopped = true
     this.#rest?.()

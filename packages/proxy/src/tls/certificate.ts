@@ -19,7 +19,7 @@ export interface CertificatePem {
   readonly names?: readonly string[] | undefined
 }
 
-/** A certificate ready for use. What prints it, whatever way, sees nothing of the key. */
+/** A certificate that is ready for use. Printing it never reveals the key. */
 export class Certificate {
   readonly names: readonly string[]
   /** Epoch milliseconds. */
@@ -44,7 +44,7 @@ export class Certificate {
     return this.#context
   }
 
-  /** Makes it the one of clients that name nobody, which Node keeps elsewhere. */
+  /** Makes this the certificate for clients without SNI. Node stores that one separately. */
   makeFallbackOf(server: Server, ticketKeys: Buffer): void {
     // Sessions of one process must count in all.
     server.setSecureContext({ ...this.#secrets, ticketKeys, sessionIdContext: 'waiter' })

@@ -16,7 +16,7 @@ export function normalizeServerName(name: string): string | undefined {
 export class SniTable<T> {
   readonly #fallback: T
   readonly #exact = new Map<string, T>()
-  /** By what follows `*.`. */
+  /** Keyed by the name after `*.`. */
   readonly #wildcards = new Map<string, T>()
 
   constructor(entries: readonly [SniEntry<T>, ...SniEntry<T>[]]) {

@@ -1,8 +1,11 @@
 import { hkdfSync } from 'node:crypto'
 
-/** What Node wants: name, HMAC key and AES key of 16 bytes each. */
+/** Node expects a name, an HMAC key and an AES key of 16 bytes each. */
 const TICKET_KEYS_BYTES = 48
-/** A stolen key opens what was resumed with it in this time, of TLS 1.2; 1.3 agrees on fresh keys all the same. */
+/**
+ * A stolen key decrypts the TLS 1.2 sessions that were resumed with it in this time. TLS 1.3 negotiates fresh keys
+ * anyway.
+ */
 export const TICKET_ROTATION_MS: number = 12 * 60 * 60 * 1000
 
 /**

@@ -5,19 +5,19 @@ import type { Certificate } from './certificate.ts'
 import { type SniEntry, SniTable } from './sni-table.ts'
 import { deriveTicketKeys, TICKET_ROTATION_MS } from './ticket-keys.ts'
 
-/** The first is for clients that name nobody, or a name that no other is for. */
+/** The first is for clients without SNI, and for names that no other certificate matches. */
 export type Certificates = readonly [Certificate, ...Certificate[]]
 
 /** How a TLS listener shows who it is. */
 export interface TlsTerms {
   readonly certificates: Certificates
-  /** What session tickets are sealed with; processes that share it resume each other's sessions. */
+  /** Encrypts session tickets. Processes that share it resume each other's sessions. */
   readonly ticketSecret: Uint8Array
 }
 
 export interface TlsListenerOptions {
   readonly terms: TlsTerms
-  /** What is offered, the best first. */
+  /** The offered protocols, in order of preference. */
   readonly protocols: readonly string[]
   readonly handshakeTimeoutMs: number
   readonly handshakesMax: number
@@ -29,15 +29,14 @@ export interface TlsListenerOptions {
   readonly onSecure: (socket: TLSSocket) => void
 }
 
-/** To a browser or curl that was told `http://` by mistake; the port is right. */
+/** The response for a client that uses `http://` on the TLS port. */
 const SPEAK_TLS =
   'HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: 41\r\nconnection: close\r\n\r\n' +
   '400: this port speaks HTTPS: use https://\n'
 
 /**
- * Shakes hands with clients and hands them on. What is spent on a client before its handshake is bounded:
- * in time, and in number, where the oldest unfinished one goes first, so that honest clients, who need milliseconds, get
- * through a crowd that only holds connections open.
+ * Performs TLS handshakes and hands the connections on. Unfinished handshakes are limited in time and in number. The
+ * oldest is dropped first, so normal clients, which need milliseconds, get through a flood of idle connections.
  */
 export class TlsListener {
   readonly #acceptors: Server[] = []
@@ -71,17 +70,17 @@ export class TlsListener {
     return acceptor
   }
 
-  /** Handshakes under way. */
+  /** The number of handshakes in progress. */
   get pending(): number {
     return this.#pending.size
   }
 
-  /** For handshakes from now on; connections that are there stay as they are. */
+  /** Applies to new handshakes. Existing connections are not affected. */
   setCertificates(certificates: Certificates): void {
     this.#certificates = this.#use(certificates)
   }
 
-  /** Accepts no more and drops who has not finished a handshake: nobody of them has sent a request. */
+  /** Stops accepting, and drops unfinished handshakes. Those clients have not sent a request. */
   close(): void {
     clearInterval(this.#rotation)
     for (const acceptor of this.#acceptors) acceptor.close()

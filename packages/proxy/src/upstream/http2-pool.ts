@@ -2,9 +2,9 @@ import type { EngineContext } from '../engine/engine-context.ts'
 import type { UpstreamTls } from '../sockets/upstream-socket.ts'
 import { Http2Upstream, type Http2UpstreamOwner, type UpstreamSocketFailure } from './http2-upstream.ts'
 
-/** Who wants to send a request. */
+/** A request that needs a stream. */
 export interface StreamTaker {
-  /** It needs a connection whose server told its settings. */
+  /** It needs a connection whose server has sent its SETTINGS. */
   readonly needsSettings: boolean
   /** Called with a connection that takes a request now; it must be sent before this returns. */
   onUpstream(upstream: Http2Upstream): void
@@ -87,7 +87,7 @@ export class Http2UpstreamPool {
   }
 }
 
-/** One backend: its connections and who waits for one. */
+/** The connections to one backend, and the requests that wait for one. */
 class Backend implements Http2UpstreamOwner {
   readonly host: string
   readonly port: number

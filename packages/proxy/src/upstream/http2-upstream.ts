@@ -4,7 +4,7 @@ import type { EngineContext } from '../engine/engine-context.ts'
 import { Http2Connection, type Http2ConnectionEnd, type Http2StreamHandler, SocketIo } from '../h2/index.ts'
 import { connectEventOf, openUpstreamSocket, type UpstreamTls } from '../sockets/upstream-socket.ts'
 
-/** Who owns an upstream connection: the pool's entry for its backend. */
+/** The owner of an upstream connection: the pool's entry for its backend. */
 export interface Http2UpstreamOwner {
   /** Streams may be opened that could not be before. */
   onCapacity(): void
@@ -85,7 +85,7 @@ export class Http2Upstream {
     return this.connection.heldBytes + this.#socket.writableLength
   }
 
-  /** Finishes what is under way and closes. */
+  /** Lets running requests finish, then closes. */
   shutdown(): void {
     if (this.isConnected) this.connection.shutdown()
     else this.destroy()

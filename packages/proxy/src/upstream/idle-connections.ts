@@ -5,12 +5,14 @@ const KEPT_MS_GUESS = 2_000
 /** How much earlier than the backend closes them we stop to use them: its FIN may be on its way, and we may be busy. */
 const MARGIN_MS_MAX = 1_000
 
-/** Connections at rest to one host and port, last used last, and what is known of how long the backend keeps them. */
+/**
+ * The idle connections to one host and port, most recently used last. Also estimates the backend's keep-alive timeout.
+ */
 export class IdleConnections {
   readonly #resting: UpstreamConnection[] = []
-  /** What it said: `Keep-Alive: timeout=5`. */
+  /** The timeout that the backend announced, as in `Keep-Alive: timeout=5`. */
   #promisedMs = Number.POSITIVE_INFINITY
-  /** What it did last. */
+  /** The timeout that was last observed. */
   #keptMs = Number.NaN
 
   get count(): number {

@@ -21,7 +21,7 @@ export interface UpstreamHandler {
   onTunnelBytes(bytes: Buffer, start: number, end: number): void
   /** The response is complete. The connection is the handler's until `release` or `destroy`. */
   onEnd(): void
-  /** All of one read has been told: time to flush. */
+  /** All data of one read has been delivered, so the handler can flush. */
   onReadDone(): void
   /** The connection is gone or unusable before the response was complete. Called at most once, and nothing after it. */
   onBroken(cause: UpstreamFailure): void
@@ -62,7 +62,7 @@ export class UpstreamConnection {
   isReused = false
   /** Bytes of the present response, heads included. */
   responseBytes = 0
-  /** Nobody waits for the response any more. */
+  /** The response is no longer needed. */
   isAbandoned = false
   /** Retired instances' connections must not return to the pool. */
   isRetired = false
@@ -79,7 +79,7 @@ export class UpstreamConnection {
   #isPaused = false
   #bulkBuffer: Buffer | null = null
   #restedAtTick = 0
-  /** The backend takes nothing more of the request. What it has said is still to be read. */
+  /** The backend accepts no more of the request. Its response must still be read. */
   #writeFailure: UpstreamFailure | null = null
   #hasRequestBody = false
   /** Of the present request. */
@@ -182,7 +182,7 @@ export class UpstreamConnection {
     this.#writer.writePair(text, bytes)
   }
 
-  /** A deferred first write goes out by itself: if it fails, the request is known to be unsent. */
+  /** A deferred first write is sent separately: if it fails, the request is known to be unsent. */
   #countWrite(): void {
     this.#writer.flush()
     this.#writeCount += 1
@@ -214,7 +214,7 @@ export class UpstreamConnection {
     return bytes === this.#bulkBuffer
   }
 
-  /** The write of a bulk range stayed pending: read on into other memory. Who wrote returns the old. */
+  /** The write of a bulk range is pending, so reading continues in another buffer. The writer returns the old one. */
   giveBulkAway(): void {
     this.#bulkBuffer = this.#context.bulkBuffers.take()
   }
@@ -224,7 +224,7 @@ export class UpstreamConnection {
     this.#state = State.TUNNEL
   }
 
-  /** The tunnel is over: sends what is queued, then closes. */
+  /** Ends the tunnel: sends the queued data, then closes. */
   finishTunnel(): void {
     this.handler = null
     this.#writer.destroySoon()
@@ -270,7 +270,7 @@ export class UpstreamConnection {
 
   #onRead(bytes: Buffer, length: number): void {
     if (this.#state === State.IDLE || this.#writer.hasDeferred) {
-      // Nobody asked for this: whatever it is, it must not become the answer to the next request.
+      // Unsolicited data must not become the response to the next request.
       this.#context.log.debug({ host: this.host, port: this.port, length }, 'bytes on an idle upstream connection')
       this.#break({ kind: 'malformed', detail: 'bytes on an idle connection', syscall: '' })
       return
@@ -360,7 +360,7 @@ export class UpstreamConnection {
 
   #onWriteFailed(error: NodeJS.ErrnoException): boolean {
     if (this.#state !== State.HEAD && this.#state !== State.BODY) return false
-    // Nothing of this request has arrived: what is there to read is no answer to it.
+    // No byte of this request reached the backend, so any readable data is not its response.
     if (this.isReused && this.#writeCount === 1) return false
     this.#writeFailure ??= failureOf(error)
     this.arm(this.#context.limits.lingerTimeoutMs)
@@ -393,7 +393,7 @@ export class UpstreamConnection {
     this.#owner.forget(this, byBackend)
   }
 
-  /** Reading has ended, or goes on in the shared memory. */
+  /** Reading has ended, or continues in the shared buffer. */
   #returnBulkBuffer(): void {
     if (this.#bulkBuffer === null) return
     this.#context.bulkBuffers.giveBack(this.#bulkBuffer)

@@ -6,7 +6,7 @@ import { UpstreamConnection, type UpstreamConnectionOwner, type UpstreamHandler 
 /** Backends remembered; beyond it those without a connection at rest are forgotten. */
 const TARGETS_MAX = 4096
 
-/** An instance that is to stop is not held up for longer by requests that nobody waits for. */
+/** Abandoned requests delay the stop of an instance by at most this time. */
 const RETIRED_ABANDONED_MS = 30_000
 
 /** All HTTP/1.1 connections of a server to backends, with TLS or without: resting ones by host and port, and every open one for closing and counting. */

@@ -24,7 +24,7 @@ export class FrameTracker {
   /** A close frame has begun: nothing may follow it. */
   hasClosed = false
 
-  /** Between two frames, as far as anybody can know: a frame may be put in here. */
+  /** Whether the stream appears to be between two frames, so that a frame may be inserted. */
   get isAtBoundary(): boolean {
     return this.#headerBytes === 0 && this.#remaining === 0 && !this.#isLost
   }
@@ -72,7 +72,7 @@ export class FrameTracker {
     this.#headerBytes = 0
     this.#remaining = this.#payload
     if (this.#opcode === CLOSE) this.hasClosed = true
-    // No such frame can be: this is no WebSocket stream, or one that nobody can follow.
+    // This length is impossible. The stream is not a WebSocket stream, or cannot be tracked.
     if (!Number.isSafeInteger(this.#payload)) this.#isLost = true
   }
 }

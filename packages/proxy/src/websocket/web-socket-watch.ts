@@ -17,7 +17,7 @@ const REASONS: Readonly<Record<WebSocketEnd, readonly [code: number, reason: str
 class Direction {
   readonly #write: Write
   readonly #tracker = new FrameTracker()
-  /** Waits for the end of the frame under way. */
+  /** This frame waits for the end of the current one. */
   #closeFrame: Buffer | null = null
   /** Our close frame has been sent: whatever comes after it goes nowhere. */
   #isCut = false

@@ -57,7 +57,7 @@ export class ByteWriter {
     return this.bytes(encoder.encode(text))
   }
 
-  /** What has been written so far. */
+  /** Returns the bytes written so far. */
   finish(): Uint8Array {
     // Whatever is written after a full buffer goes to another one.
     return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.slice(0, this.#length)

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts'
 /** Names a client session: the log index of the command that opened it, so it never repeats. 0: no session. */
 export type SessionId = LogIndex
 
-/** What clients may ask of the replicated map. */
+/** The commands of the replicated map. */
 export type KeyValueCommand =
   /** Opens a session. May be retried; a session opened twice and used once is evicted like any unused one. */
   | { readonly kind: 'openSession' }
@@ -25,7 +25,7 @@ export interface WriteAllCommand extends SessionCommand {
   readonly writes: readonly KeyWrite[]
 }
 
-/** What makes a command safe to be sent again. */
+/** The session data that makes a command safe to retry. */
 interface SessionCommand {
   /** 0: not protected against being applied twice; never retry it then. */
   readonly session: SessionId

@@ -13,7 +13,7 @@ export interface KeyValueEntry {
   readonly version: number
 }
 
-/** What a command came to; equal on every node. */
+/** The result of a command. It is the same on every node. */
 export type KeyValueResult =
   | { readonly kind: 'opened'; readonly session: SessionId }
   | { readonly kind: 'closed' }
@@ -40,7 +40,7 @@ export interface KeyValueLimits {
   readonly maxRecentChanges: number
 }
 
-/** What production uses. */
+/** The limits for production. */
 export const DEFAULT_KEY_VALUE_LIMITS: KeyValueLimits = {
   maxSessions: 4096,
   maxResultsPerSession: 1024,
@@ -117,7 +117,7 @@ export class KeyValueMachine {
     return found
   }
 
-  /** What changed below a prefix after `version`, for a watcher; at most `limit` changes at a time. */
+  /** Returns at most `limit` changes below a prefix after `version`, for a watcher. */
   changesSince(version: number, options: { readonly prefix: string; readonly limit: number }): ChangesSince {
     return this.#changes.since(version, { ...options, now: this.#version })
   }

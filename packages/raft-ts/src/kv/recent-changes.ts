@@ -3,13 +3,13 @@ export type KeyValueChange =
   | { readonly kind: 'put'; readonly key: string; readonly value: string; readonly version: number }
   | { readonly kind: 'delete'; readonly key: string; readonly version: number }
 
-/** What happened since a version. */
+/** The changes since a version. */
 export type ChangesSince =
   | { readonly kind: 'changes'; readonly changes: readonly KeyValueChange[]; readonly version: number }
   /** Too long ago: list everything and watch from there. */
   | { readonly kind: 'lagged' }
 
-/** The newest changes, bounded by count: what watchers read from (rule K7). Not part of the replicated state. */
+/** A bounded list of the newest changes, for watchers (rule K7). It is not part of the replicated state. */
 export class RecentChanges {
   readonly #maxChanges: number
   #changes: KeyValueChange[] = []

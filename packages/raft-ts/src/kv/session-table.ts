@@ -2,7 +2,7 @@ import type { LogIndex } from '../types.ts'
 import type { ByteReader, ByteWriter } from './bytes.ts'
 import type { SessionId } from './command.ts'
 
-/** What is remembered of a write: enough to answer its retry. */
+/** The part of a write's result that is needed to answer a retry. */
 export type RememberedResult =
   | { readonly kind: 'written'; readonly version: number }
   /** The value in the way is read again at the retry. */
@@ -14,7 +14,7 @@ interface Session {
   readonly results: Map<number, RememberedResult>
 }
 
-/** What a session says to a command: go on, or the answer it had before, or that it is no longer known. */
+/** A session's decision on a command: apply it, repeat the earlier result, or report that the result is forgotten. */
 export type Admission =
   | { readonly kind: 'apply' }
   | RememberedResult
@@ -26,7 +26,7 @@ export type SessionFault =
   | 'unknownSession'
   /** The client had promised not to retry it. */
   | 'alreadyForgotten'
-  /** Too many results that the client has not let go. */
+  /** The client has too many unacknowledged results. */
   | 'tooManyPending'
 
 /**

@@ -1,6 +1,6 @@
 import { crc32c, err, ok, type Result } from '@waiter/base'
 
-/** One piece of a snapshot on its way. */
+/** One chunk of a snapshot transfer. */
 export interface SnapshotChunk {
   /** Where these bytes belong. */
   readonly offset: number

@@ -8,12 +8,12 @@ import type { SessionTable } from './session-table.ts'
  * The replicated map as bytes: format, applied index, version, digest, number of entries, the entries, the sessions.
  */
 
-/** What an encoded state begins with. */
+/** The format number at the start of an encoded state. */
 export const SNAPSHOT_FORMAT = 1
 
 /** A piece is handed out when it is as long. */
 const PIECE_BYTES = 256 * 1024
-/** A longer value is a piece of its own: it is copied once less. */
+/** A longer value becomes a separate piece, which saves one copy. */
 const OWN_PIECE_BYTES = 64 * 1024
 
 /** The head as written, then entries and sessions, encoded as they are asked for. */
@@ -39,7 +39,7 @@ export function* encodeEntries(
   yield writer.raw(sessions).finish()
 }
 
-/** What an encoded state says. */
+/** The content of an encoded state. */
 export interface DecodedState {
   readonly applied: LogIndex
   readonly version: number

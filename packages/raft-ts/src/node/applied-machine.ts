@@ -18,7 +18,7 @@ import type { LogStorage } from './log-storage.ts'
 import type { RaftNodeLimits } from './raft-node-options.ts'
 import type { StateMachine } from './state-machine.ts'
 
-/** What it is made of. */
+/** The options of an applied machine. */
 export interface AppliedMachineOptions<R> {
   readonly storage: LogStorage
   readonly machine: StateMachine<R>
@@ -38,7 +38,7 @@ export class AppliedMachine<R> {
   #applied: LogIndex = 0
   #conf: ConfState = EMPTY_CONF
   #sinceSnapshot = { entries: 0, bytes: 0 }
-  /** How large the last one was; 0: nobody has seen one. */
+  /** The size of the last snapshot, or 0 if none is known. */
   #snapshotBytes = 0
   #isSnapshotRunning = false
   #isSnapshotWanted = false
@@ -86,7 +86,7 @@ export class AppliedMachine<R> {
     await storage.write({ hardState: first, snapshot: undefined, entries: [] })
   }
 
-  /** What it holds after a start. */
+  /** Restores the state after a start. */
   async recover(): Promise<void> {
     const { storage, machine } = this.#options
     const { snapshot } = storage
@@ -125,10 +125,10 @@ export class AppliedMachine<R> {
   get isSnapshotDue(): boolean {
     const { limits, storage, spread } = this.#options
     const { entries, bytes } = this.#sinceSnapshot
-    // Not before as much has been written as the snapshot will have: what it costs per write does not grow with the state.
+    // Wait until the log has grown by the size of a snapshot, so that the cost per write does not grow with the state.
     const bytesMax = Math.max(limits.snapshotEveryBytes, this.#snapshotBytes * (1 + spread))
     const isLong = entries >= limits.snapshotEveryEntries || bytes >= bytesMax
-    // A newcomer can only be sent a snapshot that knows of it (rule S6).
+    // A new member can only be sent a snapshot whose configuration includes it (rule S6).
     const newest = storage.snapshot
     const hasNewcomer = newest !== undefined && memberIds(this.#conf).some(id => !isMember(newest.conf, id))
     if (!isLong && !hasNewcomer && !this.#isSnapshotWanted) return false
@@ -193,7 +193,7 @@ export class AppliedMachine<R> {
   }
 }
 
-/** Of a large state's size, what is kept of the log before its snapshot. */
+/** How much log is kept before the snapshot of a large state, as a share of the state's size. */
 const TRAILING_SHARE = 0.25
 
 /** The same pieces, counting their bytes as they are taken. */

@@ -1,13 +1,13 @@
 import { WaiterError } from '@waiter/base'
 import type { LogIndex, NodeId } from '../index.ts'
 
-/** What can go wrong around the core. */
+/** The error codes of the driver, the storage and the transport. */
 export type RaftNodeErrorCode =
   /** The log's files do not hold what was durable once. The node must not vote again with them. */
   | 'RAFT_LOG_CORRUPT'
   /** Another process has the directory. */
   | 'RAFT_LOG_IN_USE'
-  /** The disk refused a call. What it holds is unknown until the log is opened again. */
+  /** A disk call failed. The content of the disk is unknown until the log is opened again. */
   | 'RAFT_LOG_FAILED'
   /** This node does not lead; nothing happened. */
   | 'RAFT_NOT_LEADER'
@@ -21,7 +21,7 @@ export type RaftNodeErrorCode =
   | 'RAFT_OUTCOME_UNKNOWN'
   /** The node is stopping or has ended. */
   | 'RAFT_STOPPED'
-  /** What was asked for cannot work; the message says what. */
+  /** The options are invalid. The message has the details. */
   | 'RAFT_BAD_OPTIONS'
   /** The proposal is larger than any may be, nothing the state machine knows, or a membership change that nobody can make. */
   | 'RAFT_BAD_PROPOSAL'
@@ -33,7 +33,7 @@ export type RaftNodeErrorCode =
 /** Whether a proposal that failed may have happened nevertheless. */
 export type Outcome = 'notHappened' | 'unknown'
 
-/** What a `RaftNodeError` says besides its message. */
+/** The details of a `RaftNodeError`, apart from its message. */
 export interface RaftNodeErrorOptions {
   readonly code: RaftNodeErrorCode
   readonly outcome?: Outcome
@@ -58,7 +58,7 @@ export class RaftNodeError extends WaiterError {
   }
 }
 
-/** Damage in what was durable. Says where, and what an operator can do. */
+/** The error for corrupt durable data. It names the place and the operator's options. */
 export function logCorrupt(where: { readonly file: string; readonly offset: number }, what: string): RaftNodeError {
   return new RaftNodeError(
     `${where.file} is damaged at byte ${where.offset}: ${what} This node has stopped, since it could break promises ` +
@@ -92,7 +92,7 @@ export function tooManyRequests(count: number): RaftNodeError {
   return new RaftNodeError(message, { code: 'RAFT_DROPPED' })
 }
 
-/** A proposal that nobody may make. */
+/** The error for a proposal that is never valid. */
 export function badProposal(what: string): RaftNodeError {
   return new RaftNodeError(`The proposal was refused: ${what}`, { code: 'RAFT_BAD_PROPOSAL' })
 }

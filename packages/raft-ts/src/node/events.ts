@@ -1,11 +1,11 @@
 import type { ConfState, LogIndex, NodeId, Role, TraceEvent } from '../index.ts'
 import type { RaftNodeError } from './errors.ts'
 
-/** What happens on a node, in order: for logs, metrics and checkers. */
+/** The events of a node, in order, for logs, metrics and checkers. */
 export type RaftNodeEvent =
   /** Something inside the protocol. */
   | { readonly kind: 'core'; readonly event: TraceEvent }
-  /** Who leads as far as this node knows; 0: nobody. */
+  /** `leader` is the leader that this node knows, or 0. */
   | { readonly kind: 'leaderChanged'; readonly leader: NodeId; readonly role: Role; readonly term: number }
   | { readonly kind: 'confApplied'; readonly index: LogIndex; readonly conf: ConfState }
   /** A write has not come back within an election time-out: this node cannot lead until it does. */

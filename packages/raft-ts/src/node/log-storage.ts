@@ -6,7 +6,7 @@ export interface SnapshotId extends EntryId {
   readonly conf: ConfState
 }
 
-/** What one `Ready` wants durable, together or not at all from the outside's point of view. */
+/** The data that one `Ready` needs on disk. To the caller, the write is atomic. */
 export interface LogBatch {
   readonly hardState: HardState | undefined
   /** A snapshot that was received and finished: it takes the log's place (rule D4). Its content is here already. */
@@ -23,7 +23,7 @@ export interface LogBatch {
  * must survive.
  */
 export interface LogStorage {
-  /** What is durable, readable at once. Changes exactly when a call resolves. */
+  /** Reads the durable state synchronously. That state changes exactly when a call resolves. */
   readonly reader: LogReader
   /** The newest snapshot; undefined when there has never been one. */
   readonly snapshot: SnapshotId | undefined
@@ -42,7 +42,7 @@ export interface LogStorage {
   openSnapshot(id: EntryId): Promise<SnapshotSource | undefined>
   /** Forgets entries up to and including `through`, which the newest snapshot must cover. */
   compact(through: LogIndex): Promise<void>
-  /** Ends it. What was resolved stays; nothing may be called afterwards. */
+  /** Closes the storage. Completed writes are kept. No call may follow. */
   close(): Promise<void>
 }
 
@@ -51,7 +51,7 @@ export interface SnapshotSink {
   write(bytes: Uint8Array): Promise<void>
   /** Resolves when everything written is durable. */
   finish(): Promise<void>
-  /** Drops what has been written; also after `finish`, for a snapshot nobody wanted. */
+  /** Discards the written data. It may be called after `finish`, for an unwanted snapshot. */
   abort(): Promise<void>
 }
 

@@ -2,7 +2,7 @@ import type { HardState, Ready } from '../index.ts'
 import type { RaftNodeEvent, RaftNodeMetrics } from './events.ts'
 import type { LogStorage } from './log-storage.ts'
 
-/** What it is made of. */
+/** The options of a log writer. */
 export interface LogWriterOptions {
   readonly storage: LogStorage
   readonly metrics: RaftNodeMetrics

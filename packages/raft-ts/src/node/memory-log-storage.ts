@@ -14,7 +14,7 @@ export class MemoryDisk {
   #entries: Entry[] = []
   #snapshotBytes: Uint8Array = new Uint8Array(0)
   #pending: LogBatch[] = []
-  /** Grows with every crash: what was opened before is cut off. */
+  /** Increases with every crash. A storage that was opened before the crash stops working. */
   epoch = 0
 
   get content(): MirrorContent {
@@ -58,7 +58,7 @@ export class MemoryDisk {
     const torn = pending[whole]
     if (torn === undefined || torn.snapshot !== undefined || random.next() < 0.5) return
     const entries = torn.entries.slice(0, random.below(torn.entries.length + 1))
-    // What stands before the last entry that survived may be known to be committed (rule D6).
+    // Entries before the last surviving entry may be known to be committed (rule D6).
     const last = entries.at(-1) ?? torn.entries[0]
     const commit = Math.min(torn.hardState?.commit ?? 0, (last?.index ?? Number.POSITIVE_INFINITY) - 1)
     const hardState = torn.hardState && { ...torn.hardState, commit: Math.max(commit, this.#hardState.commit) }

@@ -11,7 +11,7 @@ import {
 } from '../index.ts'
 import type { LogBatch, SnapshotId } from './log-storage.ts'
 
-/** What a storage holds when it is opened. */
+/** The content of a storage when it is opened. */
 export interface MirrorContent {
   readonly hardState: HardState
   readonly snapshot: SnapshotId | undefined

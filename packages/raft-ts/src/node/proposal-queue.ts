@@ -2,7 +2,7 @@ import type { Entry, LogIndex, ProposedEntry, ProposeOutcome, RawNode, StepOutco
 import { badProposal, RaftNodeError } from './errors.ts'
 import type { Request } from './requests.ts'
 
-/** What a proposal came to. */
+/** The result of a committed proposal. */
 export interface Committed<R> {
   readonly index: LogIndex
   readonly term: number
@@ -76,7 +76,7 @@ export class ProposalQueue<R> {
     }
   }
 
-  /** A snapshot jumped over these places: what stood there is not known here. */
+  /** A snapshot skipped these indexes, so their entries are unknown here. */
   onSnapshot(through: LogIndex): void {
     for (const [index, waiting] of this.#waiting) {
       if (index > through) continue

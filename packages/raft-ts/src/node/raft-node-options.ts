@@ -28,7 +28,7 @@ export interface RaftNodeOptions<R> {
   /** How the protocol behaves; see `RaftOptions`. */
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'applied' | 'trace' | 'rules'>>
   readonly ticker?: Ticker
-  /** Unique for each start of this node, for ever; a random one unless given. */
+  /** Identifies this start of the node, and must never be reused. Default: a random value. */
   readonly incarnation?: string
   readonly limits?: Partial<RaftNodeLimits>
   /** Gets all events from the first moment on; `subscribe` comes too late for what happens while starting. */
@@ -60,7 +60,7 @@ export interface RaftNodeLimits {
   readonly trailingEntries: number
   /** Larger snapshots are refused. */
   readonly maxSnapshotBytes: number
-  /** A snapshot on its way is aborted after this time. */
+  /** A snapshot transfer is aborted after this time. */
   readonly snapshotTimeoutMs: number
   /** It is also aborted when no piece has moved for this long, because the peer may be gone. */
   readonly snapshotStallTimeoutMs: number
@@ -70,7 +70,7 @@ export interface RaftNodeLimits {
 
 const MEBIBYTE = 1024 * 1024
 
-/** What production uses. */
+/** The limits for production. */
 export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   maxOpenRequests: 65_536,
   maxQueuedProposals: 16_384,
@@ -91,12 +91,12 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   stopTimeoutMs: 5000,
 }
 
-/** Append messages on their way to one follower: what a slow one may cost in memory. */
+/** Limits the append messages in flight to one follower, and so the memory that a slow follower costs. */
 const MAX_INFLIGHT_BYTES = 16 * MEBIBYTE
 
 /**
- * Heartbeat 40 ms, election 400–800 ms: the next leader is there within a second, and an event loop may still pause for a
- * third of a second without losing its leadership. Processes that pause longer want longer ticks.
+ * Heartbeat 40 ms, election 400–800 ms. A new leader is elected within a second, and a leader survives an event loop
+ * pause of a third of a second. Processes with longer pauses need longer ticks.
  */
 const TICK_MS = 40
 

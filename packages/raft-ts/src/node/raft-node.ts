@@ -112,7 +112,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return this.#role
   }
 
-  /** Who leads, as far as this node knows; 0: nobody. */
+  /** The leader that this node knows, or 0. */
   get leader(): NodeId {
     return this.#leader
   }
@@ -200,7 +200,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return this.#storage.snapshot?.index ?? 0
   }
 
-  /** Ends the node in order: what is being written is finished, waiting calls fail, files and sockets close. */
+  /** Stops the node gracefully: running writes finish, pending calls fail, and files and sockets close. */
   stop(): Promise<void> {
     this.#stopping ??= this.#end(undefined)
     return this.#stopping
@@ -249,7 +249,7 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#send(ready.messages)
     const writing = ready.mustSync ? this.#writer.write(ready) : undefined
     if (writing === undefined && ready.hardState !== undefined) this.#writer.noteLater(ready.hardState)
-    // What is durable here already need not wait for what is being written.
+    // Entries that are already durable here need not wait for the current write.
     const early = ready.snapshot === undefined ? this.#applyDurable(ready.committed) : 0
     await writing
     this.#send(ready.messagesAfterAppend)

@@ -47,7 +47,7 @@ export class Request<T> {
   }
 }
 
-/** What is needed to end a request, whatever it is for. */
+/** The part of any request that is needed to end it. */
 export type OpenRequest = Pick<Request<never>, 'deadlineTick' | 'isUnderWay' | 'reject'>
 
 /** All requests of a node that are not settled: every one of them ends by its result, its deadline, or the node's end. */

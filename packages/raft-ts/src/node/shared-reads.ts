@@ -13,7 +13,7 @@ export class SharedReads {
   #confirmed: { readonly index: LogIndex; readonly requests: readonly Request<LogIndex>[] }[] = []
   rounds = 0
 
-  /** @param idPrefix unique for ever: two lives of a node must not share it (rule R2) */
+  /** @param idPrefix must never be reused, not even after a restart of the node (rule R2) */
   constructor(idPrefix: string) {
     this.#idPrefix = idPrefix
   }

@@ -4,7 +4,7 @@ import { RaftNodeError } from './errors.ts'
 import type { LogStorage, SnapshotId, SnapshotSource } from './log-storage.ts'
 import type { Transport } from './transport.ts'
 
-/** What a transfer needs of its node. */
+/** The part of a node that a transfer uses. */
 export interface TransferContext {
   readonly storage: LogStorage
   readonly transport: Transport
@@ -121,7 +121,7 @@ export class SnapshotTransfers {
       }
     } finally {
       signal.removeEventListener('abort', onAbort)
-      // Not waited for: what hangs would hang here too.
+      // Not awaited, because a stuck iterator would block here too.
       iterator.return?.().catch(() => undefined)
     }
   }

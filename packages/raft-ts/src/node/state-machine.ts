@@ -20,8 +20,8 @@ export interface StateMachine<R> {
    */
   readonly recovered: { readonly applied: LogIndex; readonly conf: ConfState } | undefined
   /**
-   * Says what is wrong with data before it is proposed; undefined: nothing. What has entered the log must be applied by
-   * everybody, so that data nobody can read would end every node.
+   * Validates data before it is proposed, and returns the problem or undefined. Every node must apply each log entry,
+   * so unreadable data would stop all nodes.
    */
   faultOf?(data: Uint8Array): string | undefined
   /** Applies an entry. Entries come in order and without gaps; empty data is a new leader's entry and changes nothing. */

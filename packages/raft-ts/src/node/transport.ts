@@ -25,8 +25,8 @@ export interface TransportHandler {
   /** Something sent to this peer was lost for certain. May be called many times. */
   onUnreachable(peer: NodeId): void
   /**
-   * The peer's process is gone for certain: it lost its connections, and its host, which is there, says that nobody listens.
-   * A peer that is merely silent, or whose connections break, is not gone.
+   * The peer's process has certainly ended: its connections closed, and its host refuses new ones. A peer that is only
+   * silent, or whose connections break, is not gone.
    */
   onGone(peer: NodeId): void
   /** Resolves when the snapshot has been taken; rejects when it is not wanted or damaged. */

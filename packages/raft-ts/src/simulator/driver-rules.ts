@@ -5,7 +5,7 @@ import type { HardState } from '../types.ts'
  * bugs that live outside of the core.
  */
 export interface DriverRules {
-  /** D2: what is written of the hard state. */
+  /** D2: the part of the hard state that is written. */
   persistedHardState(hardState: HardState): HardState
   /** D2: promises wait for the disk. */
   sendsPromisesBeforeSync: boolean

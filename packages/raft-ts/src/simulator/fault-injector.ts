@@ -79,7 +79,7 @@ export class FaultInjector {
     compact: ({ node }) => node.compact(this.#world.profile.trailingEntries),
     campaign: ({ node }) => node.request(raw => raw.campaign()),
     outage: ({ random, durationMs }) => this.#outage(random, durationMs),
-    // A rumour: nobody has gone. After a crash it is the truth, see `World.crashNode`.
+    // A false report that a node is gone. `World.crashNode` makes the true reports.
     gone: ({ node, random }) => {
       for (const other of this.#world.upNodes()) if (random.next() < 0.5) other.request(raw => raw.reportGone(node.id))
     },

@@ -1,11 +1,11 @@
-/** What a register of one key holds: the version of its last write; 0: nothing. */
+/** The state of one key's register: the version of its last write, or 0 if it is empty. */
 export type RegisterState = number
 
 /** One operation on one key, from a client's view. Times are positions in the run; equal times overlap. */
 export interface Operation {
   readonly client: number
   readonly invoke: number
-  /** Infinity: nobody knows when, or whether before the end. */
+  /** Infinity if it is unknown when, or whether, the operation ended. */
   readonly return: number
   readonly action:
     | { readonly kind: 'read'; readonly version: RegisterState }
@@ -88,7 +88,7 @@ function buildList(history: readonly Operation[]): Node {
     call.match = end
     events.push({ time: operation.invoke, order: 0, node: call }, { time: operation.return, order: 1, node: end })
   })
-  // Calls before returns at equal times: what touches overlaps.
+  // At equal times calls come before returns, so operations that touch count as concurrent.
   events.sort((a, b) => (a.time === b.time ? a.order - b.order : a.time < b.time ? -1 : 1))
   const head: Node = {
     operation: history[0]!,

@@ -51,7 +51,7 @@ export class Operator {
     }
   }
 
-  /** True when a node may lose its disk for good: nothing else is missing and nothing is changing. */
+  /** Whether a node may lose its disk permanently: nothing else is missing, and no change is pending. */
   canWipe(node: SimNode): boolean {
     const { conf } = node
     if (isJoint(conf) || conf.voters.length < MIN_VOTERS || !conf.voters.includes(node.id)) return false

@@ -31,7 +31,7 @@ export type FaultKind = (typeof FAULT_KINDS)[number]
 
 const LATER_KINDS: ReadonlySet<FaultKind> = new Set(['gone', 'outage'])
 
-/** What one seed draws before its run: which faults, how often, and how the cluster is set up. */
+/** The random settings that a seed selects before its run: the faults, their rates, and the cluster's setup. */
 export interface Profile {
   readonly seed: number
   readonly enabled: ReadonlySet<FaultKind>
@@ -71,7 +71,7 @@ export function exponentialMs(random: Prng, meanMs: number): number {
 export function drawProfile(seed: number, without: ReadonlySet<FaultKind> = new Set()): Profile {
   const random = forkPrng(seed, 'profile')
   const share = 0.25 + random.next() * 0.6
-  // A kind that came later draws from a source of its own: what the seeds of old runs found stays where it is.
+  // Fault kinds that were added later use a separate generator, so that old seeds still reproduce their results.
   const drawOf = (kind: FaultKind): number =>
     (LATER_KINDS.has(kind) ? forkPrng(seed, `profile ${kind}`) : random).next()
   const drawn = FAULT_KINDS.filter(kind => drawOf(kind) < share)

@@ -7,7 +7,7 @@ import { nameOf } from './oracle.ts'
 import { exponentialMs } from './profile.ts'
 import type { World } from './world.ts'
 
-/** One operation of a client with what it knows of it. */
+/** The state of a client's running operation. */
 interface Running {
   readonly key: string
   readonly invoke: number
@@ -185,7 +185,7 @@ export class SimClient {
     this.#end()
   }
 
-  /** Nobody will ever tell what became of it: it may have happened at any time since. */
+  /** The outcome will never be known. The operation may have taken effect at any time since its call. */
   #giveUp(): void {
     const { key, invoke, write } = this.#running!
     if (write !== undefined) {

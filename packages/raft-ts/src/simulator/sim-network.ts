@@ -54,7 +54,7 @@ export class SimNetwork {
     this.isHealed = true
     this.#cutUntilMs.clear()
     this.#slowUntilMs.clear()
-    // Streams are reset: what was on its way is lost.
+    // Streams are reset, and messages in flight are lost.
     this.#lastArrivalMs.clear()
     this.#epoch++
   }

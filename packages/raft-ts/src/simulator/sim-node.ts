@@ -20,7 +20,7 @@ interface Waiter {
 interface WaitingRead {
   readonly key: string
   readonly reply: (reply: ClientReply) => void
-  /** Committed anywhere when the read was asked for: what it must at least see. */
+  /** The highest commit index of any node when the read began. The read must see at least this index. */
   readonly floor: LogIndex
   index: LogIndex | undefined
 }

@@ -8,7 +8,7 @@ import { type KeyedOperation, SimClient } from './sim-client.ts'
 import { Violation } from './violation.ts'
 import { World } from './world.ts'
 
-/** What to run. */
+/** The options of a simulation. */
 export interface SimulationOptions {
   readonly seed: number
   readonly mutant?: Mutant
@@ -16,7 +16,7 @@ export interface SimulationOptions {
   readonly onTrace?: (line: string) => void
 }
 
-/** What came of it. */
+/** The result of a simulation. */
 export interface SimulationResult {
   readonly seed: number
   readonly events: number

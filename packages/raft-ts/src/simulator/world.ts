@@ -9,7 +9,7 @@ import { exponentialMs, forkPrng, type Profile } from './profile.ts'
 import { SimNetwork } from './sim-network.ts'
 import { SimNode } from './sim-node.ts'
 
-/** How a world differs from what production would do: planted bugs, and who listens. */
+/** How a simulated world differs from production: planted bugs and listeners. */
 export interface WorldOptions {
   readonly rules?: Partial<Rules>
   readonly driverRules?: Partial<DriverRules>

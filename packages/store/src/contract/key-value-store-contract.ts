@@ -19,7 +19,7 @@ export interface ContractCase {
   run(): Promise<void>
 }
 
-/** What a case is written with. */
+/** The helpers that a test case gets. */
 export interface CaseBody {
   readonly name: string
   readonly needsReopen?: boolean

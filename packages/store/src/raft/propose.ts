@@ -1,14 +1,14 @@
 import type { KeyValueResult, NodeId } from 'raft-ts'
 import { type RaftNode, RaftNodeError } from 'raft-ts/node'
 
-/** What came of a command that was put to the leader. */
+/** The outcome of a command that was sent to the leader. */
 export type ProposeOutcome =
   | { readonly kind: 'applied'; readonly result: KeyValueResult }
   | {
       readonly kind: 'failed'
       /** Whether it may have happened nevertheless. */
       readonly mayHaveHappened: boolean
-      /** Whom to ask instead; 0: nobody known. */
+      /** The node to ask instead, or 0 if no leader is known. */
       readonly leader: NodeId
       readonly why: string
     }

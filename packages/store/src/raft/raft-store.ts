@@ -226,7 +226,7 @@ class Member implements RaftStore {
     }
   }
 
-  /** Puts a command to whoever leads, until it is applied. Sessions see to it that it is applied once. */
+  /** Sends a command to the current leader until it is applied. Sessions ensure that it is applied once. */
   async #submit(
     command: Uint8Array,
     { isLarge = false, term }: Submission = {},
@@ -277,7 +277,7 @@ class Member implements RaftStore {
     this.#checkOpen()
     const giveUpAtMs = performance.now() + patienceMs
     for (;;) {
-      // What was asked of a leader that is gone is asked of the next one at once.
+      // If the leader changes, the command is sent to the new leader at once.
       const isOutdated = new AbortController()
       const stopListening = this.#leaders.onChange(() => isOutdated.abort())
       try {

@@ -4,14 +4,14 @@ import { createStoreState, type StateChange, type StoreState } from '../store-st
 import type { WatchLimits } from '../watch-hub.ts'
 
 /**
- * The replicated map as the store sees it: beside the deterministic machine, its entries in the store's order, and the
- * watchers, who hear of a change when it is applied here.
+ * The store's view of the replicated map. It adds to the deterministic machine the entries in the store's order, and
+ * the watchers. Watchers are notified when a change is applied on this node.
  */
 export class ReplicatedMap extends KeyValueStateMachine {
   readonly state: StoreState
 
   constructor(options: { readonly watchLimits?: Partial<WatchLimits> } = {}) {
-    // Watchers are told by `state`: the machine need not remember changes, and the values in them, for anybody.
+    // `state` notifies the watchers, so the machine need not keep recent changes and their values.
     super({ limits: { maxRecentChanges: 1 } })
     this.state = createStoreState({ watchLimits: options.watchLimits ?? {} })
   }

@@ -17,7 +17,7 @@ const USAGE = `Simulates gossip groups of 3, 10 and 50 members under faults, one
 const MEASURED_SIZES = [3, 10, 50]
 /** A planted bug that is not found within so many seeds means that the simulator is blind. */
 const MUTANT_SEEDS_MAX = 500
-/** Sizes in which bugs are looked for: what breaks in small groups is found sooner there. */
+/** Group sizes for the search for planted bugs. Small groups show a bug sooner. */
 const MUTANT_SIZES = [3, 10]
 /** Every so many seeds one is run twice, to prove that equal seeds give equal runs. */
 const REPEAT_EVERY = 20

@@ -1,7 +1,7 @@
 import { SLAB_BYTES, type TurnScheduler } from '../turn-scheduler.ts'
 import { Flag, FRAME_HEADER_BYTES, FrameType } from './frame-type.ts'
 
-/** GOAWAY's debug data is for people; longer texts help nobody. */
+/** GOAWAY's debug data is read by people, so a short text is enough. */
 const DEBUG_BYTES_MAX = 256
 
 /**

@@ -4,7 +4,7 @@ import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE } from './frame-type.ts'
 
 /** Receives frames. Ranges are valid only during the call. */
 export interface FrameHandler {
-  /** A frame begins; false ends the reading for good. Comes before all other calls for the frame. */
+  /** Called first for each frame. Returning false stops the reader permanently. */
   onFrameHeader(header: FrameHeader): boolean
   /** Whole payload of any frame but DATA. */
   onFrame(header: FrameHeader, bytes: Buffer, start: number, end: number): void

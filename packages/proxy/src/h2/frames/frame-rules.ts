@@ -1,7 +1,7 @@
 import { ErrorCode } from '../error-code.ts'
 import { Flag, FrameType } from './frame-type.ts'
 
-/** A broken rule: what it costs and whom. */
+/** A protocol violation, with its error code and its scope. */
 export interface FrameFault {
   readonly scope: 'connection' | 'stream'
   readonly code: number

@@ -30,5 +30,5 @@ export const FRAME_BYTES_MAX = 16_777_215
 export const INITIAL_WINDOW_BYTES = 65_535
 /** Largest legal window. */
 export const WINDOW_BYTES_MAX = 0x7fff_ffff
-/** What a client says first (RFC 9113 §3.4). */
+/** The client's connection preface (RFC 9113 §3.4). */
 export const PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1')

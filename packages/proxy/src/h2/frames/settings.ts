@@ -13,7 +13,7 @@ export const SettingId = {
   ENABLE_CONNECT_PROTOCOL: 0x8,
 } as const
 
-/** What the peer told of itself; begins with the values every peer has before its first SETTINGS. */
+/** The peer's settings. The protocol's defaults apply until its first SETTINGS frame. */
 export class PeerSettings {
   headerTableBytes = 4096
   concurrentStreamsMax: number = WINDOW_BYTES_MAX

@@ -10,7 +10,7 @@ export class DynamicTable {
   #count = 0
   #bytes = 0
   #bytesMax: number
-  /** Told of each entry that falls out, oldest first. */
+  /** Called for each evicted entry, oldest first. */
   readonly #onEvict: ((field: HeaderField, absolute: number) => void) | null
   /** Entries ever inserted: the absolute number that the next one gets. */
   insertedCount = 0

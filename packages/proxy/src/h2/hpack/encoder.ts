@@ -17,7 +17,7 @@ const BLOCK_OVERHEAD_BYTES = 12
 /** Longer strings are written by one native call. */
 const LOOP_LENGTH_MAX = 24
 
-/** What an encoder knows of one field name. */
+/** The encoder's state for one field name. */
 interface KnownName {
   /** Absolute numbers of its entries by value. */
   readonly absoluteByValue: Map<string, number>
@@ -53,7 +53,7 @@ export class HpackEncoder {
     return this.#table.bytes
   }
 
-  /** Follows the peer's SETTINGS_HEADER_TABLE_SIZE; told to it at the beginning of the next block. */
+  /** Applies the peer's SETTINGS_HEADER_TABLE_SIZE. The next block starts with the size update. */
   resize(peerBytesMax: number): void {
     const bytesMax = Math.min(peerBytesMax, this.#bytesMax)
     if (bytesMax === this.#table.bytesMax) return

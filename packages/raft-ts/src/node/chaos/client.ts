@@ -14,7 +14,9 @@ export interface ClientOperation {
   readonly action:
     | { readonly kind: 'read'; readonly version: number; readonly value: string | undefined; readonly index: number }
     | { readonly kind: 'write'; readonly command: WriteCommand; readonly version: number }
-    /** `current` undefined: the answer came from a retry, and is not what was there at the time. */
+    /**
+     * `current` is undefined if a retry got the answer, because it does not show the state at the time of the conflict.
+     */
     | { readonly kind: 'conflict'; readonly command: WriteCommand; readonly current: number | undefined }
     | { readonly kind: 'unknown'; readonly command: WriteCommand }
 }
@@ -31,7 +33,7 @@ const THINK_MS_MAX = 40
 /** Keys change so often that the history of each stays short enough for the checker. */
 const WINDOW_MS = 1500
 const KEYS_PER_WINDOW = 4
-/** Mostly the ones that lead, sometimes anybody: followers serve reads and refuse writes. */
+/** Most requests go to the leader, the rest to any member. Followers serve reads and refuse writes. */
 const HINTED_SHARE = 0.7
 const READ_SHARE = 0.4
 const CONDITIONAL_SHARE = 0.6
@@ -145,7 +147,7 @@ export class ChaosClient {
   }
 
   #remember(key: string, version: number): void {
-    // Keys of windows that are over do not come again.
+    // The keys of past windows are not used again.
     if (this.#versions.size > KEYS_PER_WINDOW * 2) this.#versions = new Map()
     this.#versions.set(key, version)
   }

@@ -3,7 +3,7 @@ import type { NodeId } from '../../index.ts'
 import type { LinkProxy, LinkState } from './link-proxy.ts'
 import type { Member } from './member.ts'
 
-/** What faults act on. */
+/** The targets of faults. */
 export interface Stage {
   readonly members: readonly Member[]
   link(from: NodeId, to: NodeId): LinkProxy
@@ -51,7 +51,7 @@ const around = (stage: Stage, member: Member): LinkProxy[] =>
   others(stage, member).flatMap(other => between(stage, member, other))
 const cut = (random: Prng): LinkState => ({ kind: anyOf(['reset', 'silent', 'refused'] as const, random) })
 
-/** What happens to processes: kill -9 and SIGSTOP. */
+/** Faults of processes: kill -9 and SIGSTOP. */
 export const PROCESS_FAULTS: readonly Fault[] = [
   { name: 'killLeader', minMs: 100, maxMs: 2000, begin: (stage, random) => killed([leaderOrAny(stage, random)]) },
   { name: 'pauseLeader', minMs: 300, maxMs: 4000, begin: (stage, random) => paused([leaderOrAny(stage, random)]) },
@@ -84,7 +84,7 @@ export const PROCESS_FAULTS: readonly Fault[] = [
   },
 ]
 
-/** What happens to the links between them. */
+/** Faults of the links between processes. */
 export const NETWORK_FAULTS: readonly Fault[] = [
   {
     name: 'isolateLeader',

@@ -23,7 +23,7 @@ export interface Evidence {
   readonly dumps: readonly Dump[]
 }
 
-/** What the evidence comes to. */
+/** The result of checking a run. */
 export interface Verdict {
   /** Empty: everything is as it must be. */
   readonly violations: readonly string[]
@@ -100,7 +100,7 @@ class Findings {
   }
 }
 
-/** What the log says each key held at each index. */
+/** The value of each key at each index, according to the log. */
 class Truth {
   readonly #changesByKey = new Map<string, { readonly index: LogIndex; version: number; value: string | undefined }[]>()
   readonly lastIndex: LogIndex
@@ -174,7 +174,7 @@ function mergeLedgers(ledgers: Evidence['ledgers'], found: Findings): AppliedLin
 }
 
 function commandOf({ data }: AppliedLine): KeyValueCommand {
-  // What is no command changes nothing; the oracle only looks at writes.
+  // An entry without a command changes nothing. The oracle checks only writes.
   return data === '' ? { kind: 'openSession' } : decodeCommand(Buffer.from(data, 'base64'))
 }
 
@@ -190,7 +190,7 @@ function checkAcknowledged(operations: readonly ClientOperation[], oracle: Oracl
   return lost
 }
 
-// What is known to be over when something begins stands before it in the log.
+// An operation that ended before another began must precede it in the log.
 function checkRealTime(
   operations: readonly ClientOperation[],
   { oracle, truth }: { readonly oracle: Oracle; readonly truth: Truth },

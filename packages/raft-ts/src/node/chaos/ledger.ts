@@ -2,7 +2,7 @@ import { closeSync, openSync, writeSync } from 'node:fs'
 import { type Applied, type KeyValueCommand, KeyValueMachine, type LogIndex } from '../../index.ts'
 import type { StateMachine } from '../state-machine.ts'
 
-/** One line of a ledger: what one process did, in the order in which it did it. */
+/** One line of a ledger. A ledger records the actions of one process in order. */
 export type LedgerLine =
   | {
       readonly kind: 'applied'
@@ -83,7 +83,7 @@ export class LedgeredMap implements StateMachine<Applied> {
   }
 }
 
-/** What a client asks a member, over HTTP. */
+/** A client's HTTP request to a member. */
 export type MemberRequest =
   | { readonly kind: 'read'; readonly key: string }
   | { readonly kind: 'command'; readonly command: KeyValueCommand }

@@ -1,13 +1,13 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 
-/** What a link does with bytes. */
+/** How a link treats the bytes that it carries. */
 export type LinkState =
   | { readonly kind: 'open' }
   /** Connections are broken as soon as they stand. */
   | { readonly kind: 'reset' }
   /** Connections are broken, and new ones refused as if nobody listened: to the sender the other is gone. */
   | { readonly kind: 'refused' }
-  /** Connections stand and nothing gets through: the worst for those who wait for an error. */
+  /** Connections stay open but carry nothing. This is the worst case for code that waits for an error. */
   | { readonly kind: 'silent' }
   /** Everything arrives late. */
   | { readonly kind: 'slow'; readonly delayMs: number }
@@ -37,7 +37,8 @@ export class LinkProxy {
     proxy.#server.listen(0, HOST, resolve)
     await promise
     proxy.#server.removeAllListeners('error')
-    // Its port was taken while nobody listened there: the link stays broken, and the run says so when it does not heal.
+    // Another process took the port while it was closed. The link stays broken, and the run reports it if it does not
+    // heal.
     proxy.#server.on('error', () => undefined)
     const address = proxy.#server.address()
     proxy.#port = typeof address === 'object' && address !== null ? address.port : 0
@@ -59,7 +60,7 @@ export class LinkProxy {
     this.#listenOrNot()
     if (state.kind === 'reset' || state.kind === 'refused') for (const socket of this.#sockets) socket.resetAndDestroy()
     else if (state.kind === 'silent') for (const socket of this.#sockets) socket.pause()
-    // What was held back arrives now, as after a real partition.
+    // The delayed bytes arrive now, as after a real partition.
     else for (const socket of this.#sockets) socket.resume()
   }
 
@@ -68,7 +69,7 @@ export class LinkProxy {
     if (this.#server.listening) await new Promise<void>(resolve => this.#server.close(() => resolve()))
   }
 
-  // As the system does it: where nobody listens, connections are refused.
+  // Without a listener, the operating system refuses connections.
   #listenOrNot(): void {
     const isListening = this.#targetPort !== undefined && this.#state.kind !== 'refused'
     if (isListening && !this.#server.listening) this.#server.listen(this.#port, HOST)

@@ -1,4 +1,7 @@
-/** One member as a process of its own. Started by `member.ts`; serves clients over HTTP and tells its parent how it is. */
+/**
+ * Runs one member as a process, started by `member.ts`. It serves clients over HTTP and reports its state to its
+ * parent.
+ */
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import type { Applied, NodeId } from '../../index.ts'
@@ -26,7 +29,7 @@ export interface MemberOptions {
   readonly plant: Plant | undefined
 }
 
-/** What the process tells its parent. */
+/** A message from the process to its parent. */
 export type MemberReport =
   | { readonly kind: 'started'; readonly raftPort: number; readonly clientPort: number }
   | { readonly kind: 'leader'; readonly leader: NodeId }

@@ -12,7 +12,7 @@ const START_MS_MAX = 120_000
 const HOST = '127.0.0.1'
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024
 
-/** One member: its process, which comes and goes, and what stays of it. */
+/** One member: its current process, and the data that survives restarts. */
 export class Member {
   readonly id: NodeId
   /** The leader that it knows. 0 if it knows none or is down. */
@@ -137,7 +137,7 @@ export class Member {
     return promise
   }
 
-  /** What each of its lives wrote down. */
+  /** The ledger of each run of its process. */
   ledgers(): LedgerLine[][] {
     const { directory } = this.#options
     const names = readdirSync(directory).filter(name => name.endsWith('.ledger'))

@@ -14,7 +14,7 @@ import type { Plant } from './plants.ts'
 /** How a run is made. */
 export interface ChaosOptions {
   readonly seconds: number
-  /** Decides which faults come and what clients do; not what comes of it, since time is real. */
+  /** Determines the faults and the clients' actions. Results still vary, because time is real. */
   readonly seed: number
   readonly clients?: number
   readonly plant?: Plant
@@ -24,7 +24,7 @@ export interface ChaosOptions {
   readonly signal?: AbortSignal
 }
 
-/** What came of a run. */
+/** The result of a run. */
 export interface ChaosReport extends Verdict {
   readonly seed: number
   readonly seconds: number

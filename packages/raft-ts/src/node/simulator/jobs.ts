@@ -9,7 +9,7 @@ export interface SeedJob {
   readonly without: readonly FaultKind[]
 }
 
-/** What a worker found. */
+/** A worker's result for a seed. */
 export interface SeedReport {
   readonly job: SeedJob
   readonly seeds: number

@@ -7,7 +7,7 @@ import { RaftNodeError } from '../errors.ts'
 
 const HEAD_BYTES = 5
 
-/** What a frame is. Numbers are for ever. */
+/** The frame types. Their numbers must never change. */
 export const FRAME = {
   hello: 1,
   messages: 2,

@@ -7,7 +7,7 @@ const ASKED_MAX = 3
 /** Before it is asked for again. */
 const ASK_AGAIN_MS = 30
 
-/** What the watch must know, and whom it tells. */
+/** The inputs and callbacks of the watch. */
 export interface GoneWatchOptions {
   readonly timeoutMs: number
   addressOf(peer: NodeId): PeerAddress | undefined

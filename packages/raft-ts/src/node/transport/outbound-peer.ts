@@ -4,13 +4,13 @@ import { encodeHello, type Hello } from './hello.ts'
 import { connectSecurely, readyEvent, type TransportSecurity } from './security.ts'
 import type { PeerAddress, TcpTransportLimits } from './tcp-options.ts'
 
-/** What a connection to a peer needs. */
+/** The options of a connection to a peer. */
 export interface OutboundPeerOptions {
   readonly address: PeerAddress
   readonly hello: Hello
   readonly security: TransportSecurity
   readonly limits: TcpTransportLimits
-  /** What was on its way is lost. `wasConnected`: the peer was there until now. */
+  /** Messages in flight are lost. `wasConnected` is true if the peer was connected until now. */
   readonly onLost: (wasConnected: boolean) => void
   /** Why it is lost, if there is more to say than that the peer went away. */
   readonly onError: (error: Error) => void

@@ -12,8 +12,8 @@ import { RaftNodeError } from '../errors.ts'
 import type { PeerAddress } from './tcp-options.ts'
 
 /**
- * Who may speak to a node, and who may listen. There is no default: a member of a Raft group can make it lose data, so
- * a port that takes anybody must be asked for by name.
+ * How peers are authenticated and traffic is protected. There is no default: any member of a Raft group can make it
+ * lose data, so an unauthenticated port must be requested explicitly.
  */
 export type TransportSecurity =
   /** Mutual TLS 1.3. Each node proves by its certificate which member it is. */
@@ -63,7 +63,7 @@ export interface ConnectTarget {
   readonly to: NodeId
 }
 
-/** Connects; what is written is sent once the peer has proved who it is. An imposter's connection ends in an error. */
+/** Connects to a peer. Written data is sent once the peer is authenticated. Failed authentication ends in an error. */
 export function connectSecurely({ address, group, to }: ConnectTarget, security: TransportSecurity): Socket {
   if (security.kind === 'trustedNetwork') return connectPlain({ ...address, noDelay: true })
   const socket =

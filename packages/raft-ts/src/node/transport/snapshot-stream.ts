@@ -12,10 +12,10 @@ import type { PeerAddress, TcpTransportLimits } from './tcp-options.ts'
 /** Taken, or why not, in words. */
 const ANSWER_BYTES_MAX = 64 * 1024
 
-/** A sender that is there has read the verdict by then. */
+/** A live sender reads the verdict within this time. */
 const VERDICT_MS_MAX = 5000
 
-/** What sending a snapshot needs. */
+/** The options for sending a snapshot. */
 export interface SnapshotToSend {
   readonly address: PeerAddress
   readonly hello: Hello
@@ -45,7 +45,7 @@ export async function sendSnapshot(options: SnapshotToSend): Promise<void> {
   }
 }
 
-/** Takes one snapshot; what is returned is called with every frame of the connection. */
+/** Receives one snapshot. Call the returned function with every frame of the connection. */
 export function receiveSnapshot(
   socket: Socket,
   isForThisNode: (message: Message) => boolean,
@@ -98,7 +98,7 @@ async function drained(socket: Socket): Promise<void> {
   socket.off('close', resolve)
 }
 
-// What the receiver says in the end; or the connection breaks before it does.
+// Waits for the receiver's final answer, or for the connection to break.
 function awaitVerdict(socket: Socket, ready: string, limits: TcpTransportLimits): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const reader = new FrameReader(ANSWER_BYTES_MAX)
@@ -143,7 +143,7 @@ class PieceQueue implements AsyncIterable<SnapshotChunk> {
     this.#wake?.()
   }
 
-  /** No more will come; with an error when more should have. */
+  /** Ends the stream, with an error if it is incomplete. */
   end(error: RaftNodeError | undefined): void {
     if (this.#isEnded) return
     this.#isEnded = true

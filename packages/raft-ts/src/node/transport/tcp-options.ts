@@ -8,12 +8,12 @@ export interface PeerAddress {
   readonly port: number
 }
 
-/** What a TCP transport needs. */
+/** The options of a TCP transport. */
 export interface TcpTransportOptions {
   readonly id: NodeId
   /** The same on all members; connections of other groups are refused. */
   readonly group: string
-  /** Who may speak to this node. There is no default. */
+  /** How peers are authenticated. There is no default. */
   readonly security: TransportSecurity
   /** Reports peers that are refused or cannot be reached, and why; at most once a second. */
   readonly log?: Logger
@@ -26,7 +26,7 @@ export interface TcpTransportOptions {
 
 /** The bounds of a transport. */
 export interface TcpTransportLimits {
-  /** What waits for one peer; more is dropped and reported. */
+  /** The size of the queue for one peer. Further messages are dropped and reported. */
   readonly maxQueuedBytes: number
   /** A longer frame ends the connection. */
   readonly maxFrameBytes: number
@@ -42,7 +42,7 @@ export interface TcpTransportLimits {
 
 const MEBIBYTE = 1024 * 1024
 
-/** What production uses. */
+/** The limits for production. */
 export const DEFAULT_TCP_LIMITS: TcpTransportLimits = {
   maxQueuedBytes: 32 * MEBIBYTE,
   maxFrameBytes: 64 * MEBIBYTE,

@@ -18,7 +18,7 @@ import {
 
 /** A hello names a group and two nodes. A peer may send nothing larger before it. */
 const HELLO_BYTES_MAX = 4096
-/** What a node may say in another's name: a request that was passed on, and whom the leadership is wished for. */
+/** Messages that a node may send on behalf of another: forwarded requests, and requests for a leadership transfer. */
 const PASSED_ON: ReadonlySet<Message['type']> = new Set(['MsgProp', 'MsgReadIndex', 'MsgTransferLeader'])
 
 /** Further complaints within this time are not reported. */
@@ -37,7 +37,7 @@ export class TcpTransport implements Transport {
   readonly #addresses: Map<NodeId, PeerAddress>
   readonly #peers = new Map<NodeId, OutboundPeer>()
   readonly #inbound = new Set<Socket>()
-  /** By peer and what it carries. */
+  /** Keyed by peer and kind of traffic. */
   readonly #current = new Map<string, Socket>()
   readonly #server: SecureServer
   readonly #gone: GoneWatch
@@ -200,7 +200,7 @@ export class TcpTransport implements Transport {
     this.#options.log?.warn({ peer, reason }, `raft transport: ${what}`)
   }
 
-  // What the older connection still holds is older than what the newer one brings.
+  // Unread data on the old connection is older than any data on the new one.
   #replace(socket: Socket, hello: Hello): void {
     const name = nameOfInbound(hello)
     this.#current.get(name)?.destroy()

@@ -3,15 +3,15 @@
  * synced. Nothing is durable before the named sync: neither bytes (`AppendFile.sync`) nor names (`syncDirectory`).
  */
 export interface FileSystem {
-  /** Makes the directory and its parents, durably. No failure if it is there. */
+  /** Creates the directory and its parents durably. It succeeds if the directory exists. */
   makeDirectory(path: string): Promise<void>
   /** The names in a directory. */
   list(directory: string): Promise<readonly string[]>
   /** Opens for appending: `create` empties or makes it. */
   open(path: string, mode: 'append' | 'create'): Promise<AppendFile>
-  /** Opens for reading; undefined when there is none. What was open stays readable after a removal. */
+  /** Opens a file for reading, or returns undefined if it is missing. An open file stays readable after its removal. */
   openRead(path: string): Promise<ReadFile | undefined>
-  /** Atomic; replaces what was there. */
+  /** Renames atomically, and replaces an existing file. */
   rename(from: string, to: string): Promise<void>
   /** No failure if it is gone. */
   remove(path: string): Promise<void>

@@ -5,7 +5,7 @@ import { DatabaseSync } from 'node:sqlite'
 import type { AppendFile, FileSystem, LockOutcome, ReadFile } from './file-system.ts'
 
 const FLAGS = { append: 'a', create: 'w', exclusive: 'wx' } as const
-/** For the owner alone: what the log holds is nobody else's business. */
+/** The log is private, so only its owner has access. */
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
 
@@ -28,7 +28,7 @@ export const nodeFileSystem: FileSystem = {
   syncDirectory,
 }
 
-/** `create` empties or makes the file, `exclusive` fails with `EEXIST` if it is there. */
+/** `create` truncates or creates the file. `exclusive` fails with `EEXIST` if it exists. */
 export async function openForAppending(path: string, mode: keyof typeof FLAGS): Promise<AppendFile> {
   const handle = await open(path, FLAGS[mode], FILE_MODE)
   return {

@@ -21,7 +21,7 @@ export const RECORD_HEAD_BYTES = 9
 /** Longer payloads are damage: one entry, or one piece of a snapshot. */
 export const PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024
 
-/** What a record is. Numbers are for ever. */
+/** The record types. Their numbers must never change. */
 export const RECORD = {
   segmentHead: 1,
   state: 2,
@@ -52,7 +52,7 @@ export interface StateRecord extends HardState {
   readonly durableBytes: number
 }
 
-/** What a segment begins with. */
+/** The header of a segment. */
 export interface SegmentHead extends HardState {
   readonly format: number
   readonly sequence: number
@@ -142,7 +142,7 @@ export function decodeEntry(payload: Uint8Array): Entry {
   return readEntry(new ByteReader(payload))
 }
 
-// Kind, index, term and length as varints, and what the writer keeps free.
+// Kind, index, term and length as varints, and the space that the writer reserves.
 const ENTRY_HEAD_BYTES_MAX = 48
 
 function recordChecksum(head: Uint8Array, payload: Uint8Array, salt: number): number {

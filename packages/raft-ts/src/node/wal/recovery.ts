@@ -43,7 +43,7 @@ export interface Segment {
   lastIndex: LogIndex
 }
 
-/** What the disk says. */
+/** The state recovered from disk. */
 export interface Recovered {
   readonly hardState: HardState
   readonly snapshot: SnapshotId | undefined
@@ -60,9 +60,9 @@ export interface Recovered {
    * system whose disk had refused it, and which never writes it again.
    */
   readonly isDoubtful: boolean
-  /** The log goes on from somewhere else than the snapshot: say so in the log before anything is added to it. */
+  /** The log does not continue from the snapshot. This must be recorded in the log before the next append. */
   readonly needsInstallRecord: boolean
-  /** Files nobody needs: temporary ones and older snapshots. */
+  /** Obsolete files: temporary ones and older snapshots. */
   readonly leftovers: readonly string[]
 }
 

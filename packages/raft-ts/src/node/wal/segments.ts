@@ -8,7 +8,7 @@ import { type Recovered, type Segment, segmentName } from './recovery.ts'
 /** Held in memory while a file is copied. */
 const COPY_BYTES: number = 4 * 1024 * 1024
 
-/** What the files of a log need. */
+/** The options of a log's segment files. */
 export interface SegmentsOptions {
   readonly directory: string
   readonly fileSystem: FileSystem
@@ -48,7 +48,9 @@ export class Segments {
     return this.#last.salt
   }
 
-  /** Opens the last file for more, cut to what is sound and durable; makes the first if there is none. */
+  /**
+   * Opens the last file for appending, truncated to its valid and durable part. Creates the first file if none exists.
+   */
   async open({ hardState, isTorn, isDoubtful }: Pick<Recovered, 'hardState' | 'isTorn' | 'isDoubtful'>): Promise<void> {
     if (this.#segments.length === 0) {
       await this.rotate(hardState)

@@ -11,7 +11,7 @@ import { PAYLOAD_BYTES_MAX, RECORD, RECORD_HEAD_BYTES, RecordWriter, readRecord 
  * a temporary name, synced and renamed: a file with a final name is whole, and so damage in it is damage.
  */
 
-/** Bytes in one piece: what is held in memory at a time. */
+/** The size of one piece. One piece is in memory at a time. */
 const PIECE_BYTES_MAX: number = 256 * 1024
 /**
  * Bytes that may wait for the disk. With all of a large snapshot left to its end, one sync of that would hold up those of the log,

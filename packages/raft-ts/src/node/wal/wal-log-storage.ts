@@ -12,7 +12,7 @@ import { type Recovered, recover } from './recovery.ts'
 import { Segments } from './segments.ts'
 import { openSnapshotFile, SnapshotWriter, snapshotName } from './snapshot-file.ts'
 
-/** Where a log lies, and what tests replace. */
+/** The location of a log, and the parts that tests replace. */
 export interface WalOptions {
   /** Made if missing. Belongs to this node alone. */
   readonly directory: string
@@ -193,7 +193,7 @@ export class WalLogStorage implements LogStorage {
 
   // Takes whatever has queued up while the disk was busy, and makes it durable with one sync.
   async #run(): Promise<void> {
-    // Lets everybody who writes in this turn of the event loop share the first sync.
+    // Lets all writes of this event loop turn share the first sync.
     await undefined
     while (this.#queue.length > 0) {
       const jobs = this.#queue
@@ -288,7 +288,7 @@ export class WalLogStorage implements LogStorage {
     }
   }
 
-  // After an error nobody knows what the disk holds, and asking it again does not tell (rule D8).
+  // After an error the content of the disk is unknown, and a retry does not reveal it (rule D8).
   #fail(error: unknown): RaftNodeError {
     this.#failure ??= error instanceof RaftNodeError ? error : logFailed(this.#options.directory, error)
     return this.#failure

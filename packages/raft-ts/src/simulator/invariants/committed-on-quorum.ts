@@ -2,7 +2,7 @@ import type { NodeId } from '../../types.ts'
 import { Violation } from '../violation.ts'
 import type { Invariant, NodeView } from './invariant.ts'
 
-/** Invariant 5: what a leader commits is an entry of its own term and durable on a majority of each half. */
+/** Invariant 5: a leader commits only an entry of its own term that is durable on a majority of each half. */
 export class CommittedOnQuorum implements Invariant {
   readonly #commitById = new Map<string, number>()
 
@@ -13,7 +13,7 @@ export class CommittedOnQuorum implements Invariant {
     const key = `${status.id} ${term}`
     const before = this.#commitById.get(key)
     this.#commitById.set(key, commit)
-    // What it had committed as a follower is its former leader's business.
+    // The former leader is responsible for entries that this node committed as a follower.
     if (before === undefined || commit <= before) return
     if (node.raw.logTerm(commit) !== term) {
       throw new Violation(

@@ -4,7 +4,7 @@ import type { Invariant, NodeView } from './invariant.ts'
 
 interface KnownEntry {
   readonly entry: Entry
-  /** Term of the entry before it; undefined while nobody has shown both. */
+  /** The term of the previous entry. Undefined until a log has shown both entries. */
   previousTerm: number | undefined
 }
 

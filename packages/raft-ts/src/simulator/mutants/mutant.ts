@@ -4,7 +4,7 @@ import type { DriverRules } from '../driver-rules.ts'
 /** A planted bug: one decision of core or driver made wrongly. The simulator must notice it. */
 export interface Mutant {
   readonly name: string
-  /** What is wrong and who has made the mistake before. */
+  /** Describes the bug, and where it has occurred before. */
   readonly story: string
   readonly rules?: Partial<Rules>
   readonly driverRules?: Partial<DriverRules>
