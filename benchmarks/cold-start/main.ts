@@ -31,7 +31,7 @@ interface Series {
   firstWholeMs: number
 }
 
-/** What is printed of one backend; times in milliseconds. */
+/** The printed results of one backend. Times are in milliseconds. */
 interface Summary {
   readonly spawnShareMs: Spread
   readonly forwardShareMs: Spread
@@ -76,7 +76,7 @@ async function measure(measured: MeasuredWaiter): Promise<void> {
     await startDirectly(one.command, directory)
   }
   for (let run = 0; run < runs; run++) {
-    // A B A B: what disturbs the machine disturbs both alike.
+    // Alternate between the series, so that noise on the machine affects both equally.
     for (const one of series) {
       one.waiter.push(await measured.coldStart(one.name, `run-${run}`))
       one.direct.push(await startDirectly(one.command, directory))

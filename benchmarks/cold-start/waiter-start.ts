@@ -79,7 +79,7 @@ async function register(port: number, token: string, command: string): Promise<v
 async function coldStart(port: number, token: string, run: string): Promise<ColdStart> {
   const connection = await connectRaw({ port })
   try {
-    // An environment variable makes it a service of its own, one that has never run.
+    // An environment variable makes this a new service that has never run.
     const bytes =
       `GET / HTTP/1.1\r\nhost: 127.0.0.1:${port}\r\nx-waiter-token: ${token}\r\n` +
       `x-waiter-env-cold_start: ${run}\r\n\r\n`
@@ -125,7 +125,7 @@ async function exchange(connection: RawConnection, bytes: string): Promise<Excha
   return { sentAtMs, firstByteAtMs, lastByteAtMs }
 }
 
-/** What the benchmark reads of `GET /apps` and `GET /apps/:id`. */
+/** The fields of `GET /apps` and `GET /apps/:id` that the benchmark reads. */
 interface AppRow {
   readonly 'service-id': string
 }

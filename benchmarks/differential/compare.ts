@@ -73,7 +73,7 @@ export function compare({ waiter, peer }: Subject): Difference[] {
   return found
 }
 
-/** What the two backends saw of one request. */
+/** Compares one request as the two backends received it. */
 function compareSeen(mine: SeenRequest, theirs: SeenRequest): Difference[] {
   const found: Difference[] = []
   const note = (aspect: Aspect, waiter: string, peer: string, fieldName = ''): void => {
@@ -93,7 +93,7 @@ function compareSeen(mine: SeenRequest, theirs: SeenRequest): Difference[] {
 /** Stands for the value of a field that is not there. */
 export const ABSENT = '(absent)'
 
-/** What Waiter adds by design, and what tells of framing, which is compared apart. */
+/** Fields that Waiter adds by design, and framing fields, which are compared separately. */
 const NOT_COMPARED =
   /^(?:x-waiter-.*|x-cid|via|x-forwarded-(?:for|proto|host)|authorization|content-length|transfer-encoding)$/
 

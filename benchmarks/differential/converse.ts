@@ -3,7 +3,7 @@ import { parseRawResponse } from '../../packages/testkit/src/index.ts'
 import type { OddCase } from './generate.ts'
 import type { End } from './observation.ts'
 
-/** What a client saw of one conversation. */
+/** One conversation as the client saw it. */
 export interface Conversation {
   readonly statuses: readonly number[]
   readonly end: End

@@ -5,7 +5,7 @@ import { ODDITY_GROUPS, pick } from './oddities.ts'
 /** One conversation to send: some requests on one connection. */
 export interface OddCase {
   readonly id: number
-  /** What is odd about it. */
+  /** The names of its oddities. */
   readonly oddities: readonly string[]
   readonly bytes: Buffer
   /** Where `bytes` are cut into separate writes. */

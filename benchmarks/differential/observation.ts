@@ -12,7 +12,7 @@ export interface SeenRequest {
   readonly trailers: string
   /** False when the connection ended before the request did. */
   readonly isComplete: boolean
-  /** What a proxy should not have let through. */
+  /** The flaws that a proxy should not have forwarded. */
   readonly flaws: readonly string[]
   readonly bytes: number
 }
@@ -20,7 +20,7 @@ export interface SeenRequest {
 /** How a conversation stood when nothing more came. */
 export type End = 'open' | 'closed'
 
-/** What one proxy made of one case. */
+/** How one proxy handled one case. */
 export interface Observation {
   /** Statuses of the final answers, in order. */
   readonly statuses: readonly number[]

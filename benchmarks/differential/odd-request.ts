@@ -23,7 +23,7 @@ export interface Field {
   end: string
 }
 
-/** One way to be odd: what it is called, and what it does to a request. */
+/** A named change that makes a request unusual. */
 export interface Oddity {
   readonly name: string
   spoil(draft: Draft, prng: Prng): void
@@ -34,7 +34,7 @@ export const HOST = 'odd.example'
 /** The token that routes a request whatever its host is. */
 export const TOKEN = 'differential'
 
-/** A field as everybody writes it. */
+/** A field in the usual syntax. */
 export const field = (name: string, value: string): Field => ({ name, colon: ': ', value, end: '\r\n' })
 
 /** A proper request. */

@@ -10,7 +10,7 @@ export interface ReadResponse {
   readonly status: number
   readonly body: string
   readonly isComplete: boolean
-  /** What a proxy should not have sent. */
+  /** The flaws that a proxy should not have sent. */
   readonly flaws: readonly string[]
   /** Octets of all, and of the interim responses. */
   readonly bytes: number
@@ -19,7 +19,7 @@ export interface ReadResponse {
   readonly keepsConnection: boolean
 }
 
-/** What the bytes at the beginning of `text` say by the letter, complete or not. */
+/** Strictly parses the request at the start of `text`, even if it is incomplete. */
 export function readRequest(text: string): ReadRequest {
   const { startLine, fields, flaws, end } = readHead(text)
   const start = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) (\S+) (HTTP\/1\.[01])$/.exec(startLine)

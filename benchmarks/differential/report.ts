@@ -51,7 +51,7 @@ function renderPeer(peer: string, findings: readonly Finding[]): string[] {
   return [`### Waiter and ${peer}`, '', renderTable(['rule', 'differences', 'why', 'for example case'], rows), '']
 }
 
-/** One line for each difference that nobody has explained yet. */
+/** One line for each unexplained difference. */
 export function renderUnexplained(findings: readonly Finding[]): string[] {
   const EXAMPLE_CHARS_MAX = 400
   return findings

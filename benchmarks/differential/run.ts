@@ -9,7 +9,7 @@ import { type StartedProxy, startHaproxy, startNginx, startWaiterProxy } from '.
 import { RULES, type Rule } from './rules.ts'
 import { forwardedTarget, namesTheService, type Reading, readStrictly } from './strict-reading.ts'
 
-/** What is to be run. */
+/** The options of a run. */
 export interface DifferentialOptions {
   readonly cases: number
   readonly seed: number
@@ -17,7 +17,7 @@ export interface DifferentialOptions {
   readonly print?: (line: string) => void
 }
 
-/** A difference and what explains it. */
+/** A difference and its explanation. */
 export interface Finding {
   readonly oddCase: OddCase
   readonly peer: string
@@ -25,13 +25,13 @@ export interface Finding {
   readonly rule: Rule | undefined
 }
 
-/** What a run found. */
+/** The result of a run. */
 export interface DifferentialResult {
   readonly cases: number
   readonly seed: number
   readonly peers: readonly string[]
   readonly findings: readonly Finding[]
-  /** Where Waiter itself did not do what the rules say; one line each. */
+  /** Waiter's own violations of the rules, one line each. */
   readonly faults: readonly string[]
   /** For each rule by which Waiter refuses: how many cases, and how many of them each peer refused as well. */
   readonly refusals: ReadonlyMap<string, { cases: number; readonly byPeer: Map<string, number> }>
@@ -43,7 +43,7 @@ export interface DifferentialResult {
 
 const LANES = 32
 const QUIET_MS = 300
-/** When a case is tried again by itself: a busy machine may have been slow. */
+/** The wait when a case is retried alone. It is longer, because a busy machine may have been slow. */
 const QUIET_AGAIN_MS = 1_500
 const AGAIN_MAX = 40
 const LANES_AGAIN = 8
@@ -97,7 +97,7 @@ async function observe(
   )
 }
 
-/** A case that looks wrong is tried once more by itself before it is believed. */
+/** A failing case is retried alone before it is reported. */
 async function judgeAgain(
   cases: readonly OddCase[],
   proxies: readonly StartedProxy[],

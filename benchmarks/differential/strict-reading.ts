@@ -1,6 +1,6 @@
 import { TOKEN } from './odd-request.ts'
 
-/** A request as RFC 9112 and the rules in packages/proxy/README.md say it is to be understood. */
+/** A request as interpreted by RFC 9112 and the rules in packages/proxy/README.md. */
 export interface ReadRequest {
   readonly method: string
   readonly target: string
@@ -12,7 +12,7 @@ export interface ReadRequest {
   readonly isComplete: boolean
 }
 
-/** What a strict server makes of a client's bytes. */
+/** A strict server's interpretation of a client's bytes. */
 export interface Reading {
   readonly requests: readonly ReadRequest[]
   /** The rule that the bytes break first; undefined when they break none. */
@@ -74,7 +74,7 @@ export function readStrictly(bytes: Buffer): Reading {
   }
 }
 
-/** Does the request say which service it is for? Else the router answers by itself, and no proxy would know why. */
+/** Whether the request names its service. Otherwise the router answers it, and the other proxies cannot be compared. */
 export function namesTheService(request: ReadRequest): boolean {
   const waiterFields = request.fields.filter(([name]) => name.startsWith('x-waiter-'))
   return (
@@ -198,7 +198,7 @@ interface Meaning {
   readonly closes: boolean
 }
 
-/** What a well-formed head asks for. */
+/** Interprets a well-formed head. */
 function interpret(head: ReadHead): Meaning {
   const { fields, version, method } = head
   const hosts = valuesOf(fields, 'host')

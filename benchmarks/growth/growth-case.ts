@@ -5,9 +5,9 @@
 export interface GrowthCase {
   /** As `--case` calls it. */
   readonly name: string
-  /** What is done, and what there is more of. */
+  /** Describes the operation, and the quantity that grows. */
   readonly about: string
-  /** What `cost` counts, for one unit of work. */
+  /** The unit of `cost`, per operation. */
   readonly unit: string
   /**
    * Does the work, a bounded amount of it, and leaves nothing behind.

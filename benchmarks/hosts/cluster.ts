@@ -14,7 +14,7 @@ interface RunningHost {
   readonly exited: Promise<void>
 }
 
-/** A Waiter with one node on each host, and what users ask of it. */
+/** A Waiter with one node on each host, and the calls that users make to it. */
 export class Cluster {
   readonly #hosts: Hosts
   readonly #directory: string

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 
-/** What a name of ours begins with; at most 15 characters with what follows. */
+/** The prefix of our names. A whole name may have at most 15 characters. */
 const PREFIX = 'wtr'
 const NETWORK = '10.77.91'
 /** Added to a host's address when it moves. */
@@ -17,7 +17,7 @@ export interface Hosts {
   heal(host: number): void
   /** Takes a host off the wire in the middle of a word. Its kernel forgets all connections with `plugIn`. */
   pullOut(host: number): void
-  /** The host is there again, with nothing running: at the same address, or at another one. */
+  /** Reconnects the host with nothing running, at the same address or at a new one. */
   plugIn(host: number, moves?: boolean): void
   remove(): void
 }

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Fate, type Ledger } from './ledger.ts'
 
-/** What the backends wrote down, held against what the clients sent. */
+/** The backends' records, compared with the requests that the clients sent. */
 export interface BackendCount {
   /** Requests that reached a backend, repeats included. */
   readonly arrivals: number
@@ -10,9 +10,9 @@ export interface BackendCount {
   readonly repeated: number
   /** Others that did: must be 0. */
   readonly wronglyRepeated: number
-  /** Numbers that nobody sent: must be 0. */
+  /** Request numbers that no client sent. Must be 0. */
   readonly unknown: number
-  /** Requests answered 200 that no backend knows of: must be 0. */
+  /** Requests that got 200 but that no backend recorded. Must be 0. */
   readonly answeredByNobody: number
   /** Requests that never reached a backend: left or failed while they waited. */
   readonly neverArrived: number

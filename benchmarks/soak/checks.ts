@@ -14,7 +14,7 @@ const GROWTH_BYTES_MIN = 4 * 1024 * 1024
 const DESCRIPTORS_SLACK = 2
 const RATE_SHARE_MIN = 0.97
 const LEAVING_SHARE_MIN = 0.09
-/** Shares of the run: what comes before is warm-up. */
+/** This share of the run is warm-up. */
 const WARM_UP_SHARE = 0.2
 
 /** Holds the client's ledger, the router's counters and the backends' notes against each other, and looks for leaks. */

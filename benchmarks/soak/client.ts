@@ -147,7 +147,7 @@ interface ConnectionOptions {
 const NO_BYTES = Buffer.alloc(0)
 const LAST_CHUNK = Buffer.from('0\r\n\r\n')
 
-/** One client connection with at most one request under way. */
+/** One client connection with at most one request in progress. */
 class Connection {
   readonly #socket: Socket
   readonly #options: ConnectionOptions
@@ -190,7 +190,9 @@ class Connection {
     })
   }
 
-  /** Leaves, if that request is still under way, as soon as all of it is sent: else nobody would know of it. */
+  /**
+   * Aborts that request if it is still in progress, but only once it is fully sent. Otherwise it would not be recorded.
+   */
   abortIf(number: number): void {
     if (this.#number !== number || this.isOver) return
     this.#wantsAbort = true

@@ -61,7 +61,7 @@ function listeningPorts(pid: number): number[] {
     .map(({ localPort }) => localPort)
 }
 
-/** What the open file descriptors of a process point to. */
+/** The targets of a process's open file descriptors. */
 export function descriptors(pid: number): string[] {
   return readdirSync(`/proc/${pid}/fd`).flatMap(name => {
     try {

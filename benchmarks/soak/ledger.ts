@@ -1,4 +1,4 @@
-/** What became of one request, as its client saw it. */
+/** The outcome of one request, as its client saw it. */
 export const Fate = {
   /** Number not used. */
   NONE: 0,

@@ -28,7 +28,7 @@ export interface SoakOptions {
   onSample(sample: Sample): void
 }
 
-/** One look at everything, and what happened since the last. */
+/** One sample of all figures, with the changes since the previous sample. */
 export interface Sample {
   readonly atSeconds: number
   readonly sent: number
@@ -44,7 +44,7 @@ export interface Sample {
   readonly controlHeapBytes: number
 }
 
-/** What the router counted for the service. */
+/** The router's counters for the service. */
 export interface RouterCounts {
   readonly total: number
   readonly outstanding: number
@@ -76,7 +76,7 @@ const SAMPLE_MS = 60_000
 /** Of a short run. */
 const SAMPLES_MIN = 6
 const FINISH_MS_MAX = 30_000
-/** Of a port that nobody uses: `time-wait` is the kernel's own and takes a minute. */
+/** The TCP states of an unused port. The kernel keeps `time-wait` for a minute. */
 export const QUIET_STATES: ReadonlySet<string> = new Set(['listen', 'time-wait'])
 /** Idle connections to backends live for 4 s, those of health checks are closed at once. */
 const SETTLE_MS = 8_000
@@ -272,7 +272,7 @@ async function settle(
 ): Promise<Pick<SoakResult, 'slotsInUse' | 'waiting' | 'descriptorsAfter' | 'tcpAfter'>> {
   const SLACK = 2
   const look = async () => {
-    // Before the question below, whose own connection is none of the clients'.
+    // Read before the call below, whose connection must not count as a client's.
     const tcpAfter = tcpStates(waiter.port)
     const { state } = await waiter.api(`/state/${serviceId}`)
     const instances = Object.values(state['responder-state']['instance-id->state']) as Record<string, number>[]

@@ -4,7 +4,7 @@ import { type BackendStream, OTHER_BODY, type Transcript } from './lane.ts'
 import type { Mutation } from './mutate.ts'
 import type { ForwardedResponse } from './tastes.ts'
 
-/** What Waiter forwarded of a mutation. */
+/** The output that Waiter forwarded for a mutation. */
 export interface Forwarded extends Pick<Mutation, 'index' | 'kind'> {
   /** To the backend; for mutated requests only. */
   readonly streams: readonly BackendStream[]
@@ -12,11 +12,11 @@ export interface Forwarded extends Pick<Mutation, 'index' | 'kind'> {
   readonly responses: readonly ForwardedResponse[]
   /** Whole messages in them. */
   readonly messageCount: number
-  /** What is wrong already when it is read by the letter. */
+  /** The faults that a strict parse finds. */
   readonly faults: readonly string[]
 }
 
-/** Takes a transcript apart, and compares it with what there was to forward. */
+/** Parses a transcript, and compares it with the input. */
 export function examine(mutation: Mutation, transcript: Transcript): Forwarded {
   return mutation.kind === 'requests' ? examineRequests(mutation, transcript) : examineResponses(mutation, transcript)
 }
@@ -34,7 +34,7 @@ function examineRequests({ index, kind, talk }: Mutation, { backendStreams, requ
   return { index, kind, streams: backendStreams, responses: [], messageCount: requests.length, faults }
 }
 
-/** What follows the whole requests. */
+/** Returns the bytes after the complete requests. */
 function lastRequest(bytes: string): string {
   let rest = bytes
   for (let read = readRequest(rest); read.isComplete && rest !== ''; read = readRequest(rest)) {

@@ -12,9 +12,9 @@ export interface Judge {
   readonly ports: readonly number[]
 }
 
-/** Marks the answers that a judge gives by itself. */
+/** Marks the responses that a judge generates itself. */
 export const REFUSAL_FIELD = 'x-refused'
-/** What every backend behind a judge answers with any status. */
+/** The readiness path. Every backend behind a judge answers it, with any status. */
 const READY_TARGET = '/ready'
 /** Limits of size are no matter here: they are as wide as Waiter's. */
 const HEAD_KIB_MAX = 64

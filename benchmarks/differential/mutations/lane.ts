@@ -12,23 +12,23 @@ const READING_TURNS = 4
 const WAIT_MS_MAX = 10_000
 const HOUR_MS = 3_600_000
 
-/** What is said on one client connection. */
+/** The input for one client connection. */
 export interface Talk {
   readonly bytes: Buffer
   /** FIN follows. */
   readonly endsWithFin: boolean
-  /** What the backend answers to `ODD_TARGET`. */
+  /** The backend's response to `ODD_TARGET`. */
   readonly oddResponse: Buffer | null
 }
 
-/** What went over one backend connection. */
+/** The traffic of one backend connection. */
 export interface BackendStream {
   readonly bytes: string
   /** The last request broke off: its connection was closed. */
   readonly isCut: boolean
 }
 
-/** What came of a talk. */
+/** The result of a talk. */
 export interface Transcript {
   readonly backendStreams: readonly BackendStream[]
   /** Requests that arrived whole, in order. */
@@ -49,7 +49,7 @@ interface BackendConnection {
   unread: string
 }
 
-/** An engine with a backend of its own, so that what arrives there belongs to one talk. */
+/** An engine with its own backend, so that all traffic at the backend belongs to one talk. */
 export class Lane {
   readonly #connections = new Set<BackendConnection>()
   #closed: BackendStream[] = []

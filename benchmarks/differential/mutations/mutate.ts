@@ -46,7 +46,7 @@ const RESPONSES: readonly string[] = [
   `${OK}Connection: close\r\n\r\n${HIDDEN_RESPONSE}`,
   `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n${HIDDEN_RESPONSE}`,
 ]
-/** What the mutated response answers. */
+/** The requests that a mutated response answers. */
 const ASKED: readonly string[] = [
   `GET ${ODD_TARGET} HTTP/1.1\r\nHost: a\r\n\r\n`,
   `GET ${ODD_TARGET} HTTP/1.1\r\nHost: a\r\n\r\n`,
@@ -172,7 +172,7 @@ export function mutate(seed: number, index: number): Mutation {
   const isResponse = prng.below(2) === 0
   const sources = isResponse ? RESPONSES : REQUESTS
   let text = pick(prng, sources)
-  // More requests in one go; of responses, some that nobody asked for.
+  // Append pipelined requests, or unsolicited responses.
   for (let more = isResponse ? Math.max(0, prng.below(6) - 4) : prng.below(3); more > 0; more--) {
     text += pick(prng, sources)
   }

@@ -13,14 +13,16 @@ const BATCH = 50
 const CONNECTIONS = 12
 const PATIENCE_MS = 5_000
 
-/** What a judge finds in `subject`, and what a reading by the letter does. */
+/** A difference between a judge's parse of `subject` and the strict parse. */
 export interface Difference<Subject> {
   readonly subject: Subject
   readonly expected: string
   readonly found: string
 }
 
-/** Answers each request with what it is: this server is Node's own judgement, and what the other judges forward to. */
+/**
+ * Answers each request with a description of it. This server is the Node judge, and the backend of the other judges.
+ */
 export async function startWitness(): Promise<Server> {
   const server = createServer({ maxHeaderSize: 256 * 1024, keepAliveTimeout: 60_000 }, (request, response) => {
     const pieces: Buffer[] = []
@@ -43,7 +45,7 @@ function keyOf(method: string, target: string, body: string): string {
   return `${method}/${body.length}/${digest}`
 }
 
-/** A stream for one judge, and what is to be found in it. */
+/** A stream for one judge, and the expected result. */
 interface Question {
   readonly subject: BackendStream
   readonly bytes: string

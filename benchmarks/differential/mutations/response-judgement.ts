@@ -44,7 +44,7 @@ export class Replay {
     for (const socket of this.#connections) socket.destroy()
   }
 
-  /** What to say next. */
+  /** Sets the next response. */
   prepare(response: ForwardedResponse): void {
     this.#next = response
   }
@@ -70,7 +70,7 @@ export class Replay {
   }
 }
 
-/** What a reading by the letter or a judge makes of a response; `none`: nothing whole. */
+/** Summarizes a response as the strict parser or a judge read it. `none` means that there was no complete response. */
 const keyOf = (status: number, body: string): string =>
   `${status}/${body.length}/${createHash('md5').update(body, 'latin1').digest('hex').slice(0, 12)}`
 const NONE = 'none'

@@ -20,7 +20,7 @@ export interface MutationFailure {
   readonly text: string
 }
 
-/** What a run came to. */
+/** The result of a run. */
 export interface MutationResult {
   /** Fewer than wanted when too many failed. */
   readonly count: number
@@ -36,7 +36,7 @@ const LANES = 16
 /** Forwarded together, then judged together. */
 const BLOCK = 2_000
 const FAILURES_MAX = 100
-/** What has been judged is remembered, so that it is judged once. */
+/** This many judged messages are remembered, so that they are not judged again. */
 const KNOWN_MAX = 500_000
 
 /** Lets Waiter forward mutations, and Node, nginx and HAProxy read what it forwards. */
@@ -85,7 +85,7 @@ async function forwardAll(
         const { index, kind } = mutation
         const faults = [(error as Error).message]
         block.push({ index, kind, streams: [], responses: [], messageCount: 0, faults })
-        // What is left of this one must not get into the next.
+        // Leftovers of this talk must not affect the next one.
         lanes[place] = await Lane.start()
         await lane.stop()
       }
@@ -100,7 +100,7 @@ type Subject = BackendStream | ForwardedResponse
 const isStream = (subject: Subject): subject is BackendStream => 'isCut' in subject
 const isResponse = (subject: Subject): subject is ForwardedResponse => 'method' in subject
 
-/** What nobody has judged yet, with the index of the mutation that it came from. */
+/** Selects the messages that have not been judged, each with the index of its mutation. */
 function chooseNew(block: readonly Forwarded[], known: Set<string>): Map<Subject, number> {
   const chosen = new Map<Subject, number>()
   for (const { index, streams, responses } of block) {

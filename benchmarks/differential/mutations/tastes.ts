@@ -6,7 +6,7 @@ import type { Judge } from './judges.ts'
 export interface ForwardedResponse {
   readonly method: string
   readonly bytes: string
-  /** What became of the connection behind it. */
+  /** The state of the connection afterwards. */
   readonly end: 'open' | 'ended' | 'reset'
 }
 

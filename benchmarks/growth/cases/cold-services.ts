@@ -13,7 +13,7 @@ const USUAL_SERVICES = 16
 const ROUNDS = 5
 /** How much sooner the first answer has to come than with the released Waiter, with ten times the usual number. */
 const FIRST_SOONER_MIN = 5
-/** What a start leaves to do is done by then. */
+/** The background work of a start has ended after this time. */
 const SETTLING_MS = 1_000
 /** How often, and how many times, to look whether all requests wait. */
 const WAITING_PAUSE_MS = 100
@@ -91,10 +91,10 @@ async function startAll(services: SmallServices, count: number, options: StartWa
       if (!String(answer).startsWith('HTTP/1.1 200 ')) throw new Error(`${name}: ${String(answer).slice(0, 300)}`)
       return performance.now() - startedAtMs
     }
-    // Nothing starts until all requests wait, as while nobody leads.
+    // Nothing starts until all requests are queued, as when there is no leader.
     for (const pid of controls) process.kill(pid, 'SIGSTOP')
     const answers = Promise.all(names.map(ask))
-    answers.catch(() => undefined) // looked at below
+    answers.catch(() => undefined) // checked below
     await waitForRequests(waiter, count)
     startedAtMs = performance.now()
     for (const pid of controls) process.kill(pid, 'SIGCONT')

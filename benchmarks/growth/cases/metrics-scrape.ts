@@ -13,7 +13,7 @@ const USUAL_SERVICES = 18
 const STARTED_AT_ONCE = 20
 const SCRAPES = 20
 const REQUESTS = 2_000
-/** Far more often than anybody scrapes, so that many requests meet a scrape. */
+/** Far more frequent than real scrapes, so that many requests coincide with one. */
 const SCRAPE_PAUSE_MS = 50
 /** A scrape may hold up a request for so long. */
 const DELAY_MS_MAX = 20
@@ -52,7 +52,7 @@ export const growthCase: GrowthCase = {
         bytes = (await waiter.request({ path: '/metrics?format=prometheus' })).text.length
       const cpuUs = cpuUsOf(routers) - cpuBefore
       let isOver = false
-      // In a process of its own: reading the page must not hold up those who measure.
+      // Scrape in a separate process, so that reading the page does not delay the measurement.
       const scrape = () => run('curl', ['-sfo', '/dev/null', `${waiter.url}/metrics?format=prometheus`])
       const scraping = (async () => {
         for (; !isOver; await pause(SCRAPE_PAUSE_MS)) await scrape()

@@ -4,7 +4,7 @@ import { cpuUsOf } from '../../proxy/cpu.ts'
 import type { GrowthCase } from '../growth-case.ts'
 import { largeDescription, storeTokens } from '../stored-tokens.ts'
 
-/** What a cluster of many large tokens has. */
+/** The size of a cluster's data with many large tokens. */
 const USUAL_MEGABYTES = 30
 const WRITES = 1_000
 const WRITERS = 4

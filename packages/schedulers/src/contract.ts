@@ -27,9 +27,9 @@ export { SchedulerView } from './scheduler-view.ts'
  */
 export type Behaviour = 'healthy' | 'fails' | 'silent' | 'stubborn' | 'hiccups' | 'sickens' | 'pageless'
 
-/** What the suite needs of an implementation. */
+/** The hooks that an implementation gives the suite. */
 export interface SchedulerContractOptions {
-  /** Opens a scheduler that nothing runs on; the suite calls `close` when the test is over, whatever happened. */
+  /** Opens an empty scheduler. The suite calls `close` after each test, even a failed one. */
   open(): Promise<SchedulerUnderTest>
   /** A service whose instances behave like this. The grace period must be long enough never to matter. */
   define(id: ServiceId, behaviour: Behaviour): ServiceDefinition
@@ -124,7 +124,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
         const ends = view.inState('f', 'failed').map(({ endedAtMs }) => endedAtMs ?? 0)
         return Math.max(0, ...ends) > seenMs && Math.max(...ends)
       })
-      // Until the next attempt, what has failed does not run.
+      // A failed instance does not run until the next attempt.
     } while (!(await lower('f', 1)))
     await view.until('the lower count', () => (view.services.get('f')?.requested ?? 3) < 3)
     assert.equal(view.inState('s', 'failed', 'killed').length, 0)

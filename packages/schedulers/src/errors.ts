@@ -23,7 +23,7 @@ const ERRORS = {
 /** Codes of the failures that schedulers report. */
 export type SchedulerErrorCode = keyof typeof ERRORS
 
-/** Makes the error for a code; `message` is written for users: what, where, how to mend. */
+/** Creates the error for a code. `message` tells users what is wrong, where, and how to fix it. */
 export function schedulerError(code: SchedulerErrorCode, message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code, ...ERRORS[code], ...(cause === undefined ? {} : { cause }) })
 }

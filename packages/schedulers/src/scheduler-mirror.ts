@@ -15,7 +15,7 @@ export class SchedulerMirror {
   #cpus = 0
   #memMb = 0
 
-  /** What all services together ask for there. */
+  /** The resources that all services request there. */
   get reserved(): { readonly cpus: number; readonly memMb: number } {
     return { cpus: this.#cpus, memMb: this.#memMb }
   }

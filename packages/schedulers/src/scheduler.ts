@@ -39,8 +39,8 @@ export interface Scheduler {
    */
   update(service: ServiceDefinition, fence: Fence): Promise<void>
   /**
-   * Requests come for the service; said again and again while they do. What nobody uses may be looked at less often.
-   * Absent: the scheduler does not care.
+   * Called repeatedly while the service gets requests. Unused services may be checked less often. A scheduler that does
+   * not need this omits it.
    */
   noteUse?(id: ServiceId): void
   /**
@@ -49,8 +49,8 @@ export interface Scheduler {
    */
   noteBusy?(instance: InstanceRef, forMs: number): void
   /**
-   * True of an instance of which no earlier leader can have heard, one that has not noticed its deposal included: it was
-   * started after the first listing, under the eyes of this watcher alone. Absent: that is not known of any.
+   * True if no earlier leader can know the instance, not even one that still believes it leads: the instance started
+   * after the first listing, and only this watcher saw it. If the method is absent, this is not known for any instance.
    */
   isUnheard?(instance: InstanceRef): boolean
   /** Why the platform is unreachable at present; null while it answers. Absent: the scheduler depends on no remote API. */
@@ -78,8 +78,8 @@ export interface HostScheduler extends Scheduler {
    */
   admit(fence: Fence): void
   /**
-   * Lets go: it orders nothing and ends watches, and calls in progress fail with `WTR_SCHEDULER_STOPPED`. What runs goes on,
-   * for the next one that opens it. Resolves when nothing here acts any more.
+   * Stops scheduling and ends all watches. Calls in progress fail with `WTR_SCHEDULER_STOPPED`. Instances keep running
+   * for the next scheduler. Resolves when all activity has ended.
    */
   stop(): Promise<void>
   /**
@@ -121,7 +121,7 @@ export interface LogPiece {
   readonly size: number
 }
 
-/** Who is allowed to act: the term of the leader that decided. */
+/** The right to act: the term of the leader that made the decision. */
 export interface Fence {
   readonly term: Term
 }
@@ -222,7 +222,7 @@ export interface InstanceRecord extends InstanceRef {
   readonly hostContact?: 'lost' | 'given-up'
   /** Its platform is unreachable, so it cannot be stopped. Its health is still checked. */
   readonly isPlatformDown?: true
-  /** Its host is about to stop, and others could run it: it is to be replaced there, then stopped. */
+  /** Its host is about to stop, and other hosts can run it. It should be replaced there and then stopped. */
   readonly hostDrains?: true
   /** Scheduler-specific facts shown as they are, for example `shell-scheduler/pid`. */
   readonly extra: Readonly<Record<string, string | number | null>>

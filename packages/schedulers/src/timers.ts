@@ -14,7 +14,10 @@ export interface Timers extends Clocks {
   setTimer(delayMs: number, run: () => void): Timer
 }
 
-/** The wall clock tells no fractions of a millisecond. While it is as close as this, nobody has set it, and the other one does. */
+/**
+ * The wall clock has no fractions of a millisecond. While both clocks are this close, it has not been set, and the
+ * monotonic clock provides the fractions.
+ */
 const UNSET_MS_MAX = 100
 
 /** Real time. `nowMs` is monotonic, so that a corrected wall clock neither kills nor spares an instance. */

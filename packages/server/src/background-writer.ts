@@ -13,7 +13,7 @@ export class BackgroundWriter {
   readonly #fd: number
   #lines: string[] = []
   #waitingChars = 0
-  /** What is being written. */
+  /** The chunk that is being written. */
   #chunk: Buffer | undefined
   #isEnding = false
 
@@ -60,13 +60,13 @@ export class BackgroundWriter {
     })
   }
 
-  /** A write that is under way ends by itself. */
+  /** A write in progress completes without our help. */
   readonly #onExit = (): void => {
     const rest = this.#takeLines()
     try {
       if (rest !== undefined) writeSync(this.#fd, rest)
     } catch {
-      // The disk is full, or nobody reads.
+      // The disk is full, or the reader is gone.
     }
   }
 }

@@ -3,7 +3,7 @@ import type { Caller } from '@waiter/control'
 import type { ChildContext } from './process/messages.ts'
 import { CLUSTER_PROTOCOL, VERSION } from './version.ts'
 
-/** What a node of this host says of itself to control nodes. */
+/** The identity that a node of this host presents to control nodes. */
 export function callerOf({ settings }: Pick<ChildContext, 'settings'>): Caller {
   return {
     protocol: CLUSTER_PROTOCOL,

@@ -6,7 +6,7 @@ import type { HostContext } from './process/messages.ts'
 /** Names that mean a different machine on each host. */
 const OWN_MACHINE = new Set(['127.0.0.1', 'localhost', '::1'])
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i
-/** Ports of nodes that other hosts are to reach, unless configured. */
+/** The default for the node ports that other hosts connect to. */
 const PORT_DEFAULT = 9190
 /** Two for each control node of a host. */
 const CONTROL_PORTS = 20

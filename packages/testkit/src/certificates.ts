@@ -7,7 +7,7 @@ export interface TestCertificate {
   readonly key: string
 }
 
-/** What is to stand in it. */
+/** The content of a certificate to create. */
 export interface CertificateWish {
   /** DNS names, or addresses. */
   readonly names: readonly string[]

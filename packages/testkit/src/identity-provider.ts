@@ -2,7 +2,7 @@ import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } fr
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/** What may be wrong with a token, beside its claims. */
+/** The defects that a token can be given, apart from its claims. */
 export interface TokenWish {
   readonly claims?: Readonly<Record<string, unknown>>
   /** Over the usual header. */
@@ -37,11 +37,11 @@ export class TestIdentityProvider implements AsyncDisposable {
   user = 'alice@example.com'
   /** While it is set, every request is answered with this status. */
   failure: number | undefined
-  /** What `/token` puts into its tokens beside the usual. */
+  /** Additional claims for the tokens of `/token`. */
   extraClaims: Readonly<Record<string, unknown>> = {}
-  /** What `/token` writes into their headers over the usual. */
+  /** Header fields that override the usual ones in the tokens of `/token`. */
   extraHeader: Readonly<Record<string, unknown>> = {}
-  /** What `/userinfo` says. */
+  /** The response of `/userinfo`. */
   userInfo: Readonly<Record<string, unknown>> = {}
   /** Changes of the discovery document. */
   document: Readonly<Record<string, unknown>> = {}

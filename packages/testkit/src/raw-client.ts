@@ -77,7 +77,7 @@ export async function connectRaw(target: RawTarget): Promise<RawConnection> {
   }
 }
 
-/** What `rawRequest` found out. */
+/** The result of `rawRequest`. */
 export interface RawExchange {
   readonly responses: readonly RawResponse[]
   /** Bytes after the last response that was asked for. */
@@ -96,7 +96,7 @@ export async function rawRequest(
 ): Promise<RawExchange> {
   const connection = await connectRaw(wanted)
   try {
-    // Not awaited by itself: the other side may answer and close before it has read everything.
+    // Not awaited here: the other side may answer and close before it has read everything.
     const writing = connection.write(wanted.bytes).catch(() => undefined)
     const responses: RawResponse[] = []
     while (responses.length < (wanted.responses ?? 1)) responses.push(await connection.nextResponse(wanted))

@@ -18,7 +18,7 @@ export interface RawResponse {
   readonly isComplete: boolean
 }
 
-/** What is known about the bytes besides themselves. */
+/** The context that is needed to parse the bytes. */
 export interface ParseContext {
   /** The connection has ended: an unframed body is complete, any other that lacks bytes is cut off. */
   readonly hasEnded: boolean

@@ -15,7 +15,7 @@ export interface StartedKitchen {
   stop(): Promise<void>
 }
 
-/** What the process is started with. */
+/** The options of the kitchen process. */
 export interface StartKitchenOptions {
   /** Flags for the kitchen; by default it listens on 127.0.0.1 at a port the system chooses. */
   readonly args?: readonly string[]

@@ -82,7 +82,7 @@ export interface Recorder<T> {
   push(item: T): void
   /** The first item, past or future, that satisfies `where`. */
   waitFor(where: (item: T) => boolean, options?: WaitOptions): Promise<T>
-  /** Resolves when at least `count` items are there. */
+  /** Resolves when at least `count` items have arrived. */
   waitForCount(count: number, options?: WaitOptions): Promise<void>
 }
 

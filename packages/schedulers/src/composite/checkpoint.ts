@@ -36,7 +36,7 @@ export interface CheckpointOptions {
 export class Checkpoint {
   readonly #options: CheckpointOptions
   readonly #prefix: string
-  /** What the store has, by key without the prefix. */
+  /** The stored entries, by key without the prefix. */
   readonly #stored = new Map<string, Omit<StoreEntry, 'key'>>()
   readonly #changed = new Set<ServiceId>()
 

@@ -87,12 +87,12 @@ export class PlatformLink {
     return this.#outage
   }
 
-  /** The outage as a sentence for users. Null: there is none. */
+  /** Describes the outage for users. Null if there is no outage. */
   get trouble(): string | null {
     return this.#outage && `Platform ${this.platform.name} is unreachable: ${this.#outage.reason}`
   }
 
-  /** What checks the health of the instances at present. */
+  /** The component that currently checks the health of the instances. */
   get supervisor(): Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard'> | undefined {
     return this.#fallback?.inventory ?? this.#driver
   }

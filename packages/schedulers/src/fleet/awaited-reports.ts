@@ -13,7 +13,7 @@ export class AwaitedReports {
     this.#timers = timers
   }
 
-  /** Resolves when that is true, or after {@link HEARD_MS_MAX}. */
+  /** Resolves when the condition is true, or after {@link HEARD_MS_MAX}. */
   until(isTrue: () => boolean): Promise<void> {
     return new Promise(resolve => {
       let timer: Timer | undefined
@@ -40,7 +40,7 @@ export class AwaitedReports {
     for (const look of [...this.#waiting]) look()
   }
 
-  /** Nobody waits any longer. */
+  /** Ends all waits. */
   close(): void {
     this.#isClosed = true
     this.wake()

@@ -1,4 +1,4 @@
-/** What a host can carry. */
+/** The capacity of a host. */
 export interface HostCapacity {
   readonly cpus: number
   readonly memMb: number
@@ -16,7 +16,7 @@ export interface HostLoad {
   readonly isAvoided: boolean
 }
 
-/** What one instance asks for. */
+/** The resources that one instance requests. */
 export interface PlaceDemand {
   readonly cpus: number
   readonly memMb: number

@@ -43,7 +43,7 @@ export interface HostReport {
   readonly hostId: string
   readonly contact: HostContact
   readonly drains: boolean
-  /** And others are there that can take what it runs. */
+  /** The host drains, and other hosts can take its instances. */
   readonly isEvacuating: boolean
   /** That run there, as far as is known. */
   readonly instances: number
@@ -96,7 +96,7 @@ export class FleetScheduler implements Scheduler {
     })
   }
 
-  /** Which hosts belong to the cluster. One that does not any more is gone for good, and so is what it ran. */
+  /** Sets the hosts of the cluster. A host that is no longer listed is removed permanently, with its instances. */
   setHosts(hosts: readonly FleetHost[]): void {
     if (this.#isStopped) return
     const wanted = new Map(hosts.map(host => [host.hostId, host]))
@@ -357,7 +357,7 @@ export class FleetScheduler implements Scheduler {
     if (failures >= FAILURES_BEFORE_MOVE) void this.#move(follower, serviceId)
   }
 
-  /** A service does not start on this host: what does not run there is started on others. */
+  /** The service fails to start on this host, so its missing instances are started on other hosts. */
   async #move(from: HostFollower, id: ServiceId): Promise<void> {
     const fence = this.#fence
     if (fence === undefined) return

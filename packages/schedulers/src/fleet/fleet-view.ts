@@ -8,7 +8,7 @@ import type { HostFollower } from './host-follower.ts'
 export class FleetView {
   readonly #followers: ReadonlyMap<string, HostFollower>
   readonly #hub = new EventHub(() => this.#list())
-  /** As the leader told them last: a host that was away may know an older one. */
+  /** The leader's latest definitions. A host that was disconnected may have older ones. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /** Services whose only host has left: nothing of them runs, but the leader decides what follows. */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
@@ -48,7 +48,7 @@ export class FleetView {
     this.publishService(id)
   }
 
-  /** The service over all hosts; undefined: nobody knows it. */
+  /** The service across all hosts. Undefined if it is unknown. */
   describe(id: ServiceId): ServiceRecord | undefined {
     let definition = this.#definitions.get(id) ?? this.#orphans.get(id)
     let isKnown = this.#orphans.has(id) || this.#counts.has(id)

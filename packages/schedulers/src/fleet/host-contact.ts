@@ -10,7 +10,7 @@ export type HostContact = 'up' | 'lost' | 'given-up'
 
 /** How long a host may be silent. */
 export interface ContactLimits {
-  /** A process of it that is replaced, or a broken connection, need not be noticed by anybody. */
+  /** The restart of one of its processes, or a broken connection, should go unnoticed. */
   readonly lostAfterMs: number
   /** Long enough for a short interruption of the network; short enough for people who wait for what ran there. */
   readonly givenUpAfterMs: number

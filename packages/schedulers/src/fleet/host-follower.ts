@@ -11,11 +11,11 @@ const RETRY_MS_MAX = 500
 
 /** One host of the cluster, as it is driven from here. */
 export interface FleetHost {
-  /** For ever. */
+  /** Never changes. */
   readonly hostId: string
   /** The scheduler of that host. Its watch ends or throws when the host becomes unreachable. */
   readonly scheduler: Scheduler
-  /** What the host can carry, as far as it has said. */
+  /** The capacity that the host has reported. */
   capacity(): HostCapacity
 }
 
@@ -34,11 +34,11 @@ export interface HostFollowerOptions {
 export class HostFollower {
   readonly host: FleetHost
   readonly mirror: SchedulerMirror = new SchedulerMirror()
-  /** What is being placed there and has not been reported yet. */
+  /** The resources of placements that the host has not reported yet. */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
-  /** It is to be left: nothing is started there while another host can take it. */
+  /** The host is draining. It gets no instance that another host can take. */
   drains = false
-  /** And what it runs is to be started elsewhere: another host can take it. */
+  /** Its running instances should also move, because another host can take them. */
   isEvacuating = false
   readonly #options: HostFollowerOptions
   readonly #abort = new AbortController()

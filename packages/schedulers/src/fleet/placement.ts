@@ -24,7 +24,7 @@ export class Placement {
     this.#options = options
   }
 
-  /** Whether another host is there where the service has not failed lately. */
+  /** Whether there is another host on which the service has not failed recently. */
   hasOther(than: HostFollower, id: ServiceId): boolean {
     return this.#candidates().some(follower => follower !== than && !this.#isAvoided(id, follower))
   }
@@ -61,7 +61,7 @@ export class Placement {
     } while (missing > 0)
   }
 
-  /** A host that is to be left is better than none. */
+  /** A draining host is better than none. */
   #candidates(): readonly HostFollower[] {
     const reachable = [...this.#options.followers.values()].filter(follower => follower.isReachable)
     const staying = reachable.filter(follower => !follower.drains)

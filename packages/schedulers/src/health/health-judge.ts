@@ -8,7 +8,7 @@ const STEADY_MS = 1_000
 /** While an instance starts it is checked many times a second; one failure in this time counts. */
 const START_FAILURE_EVERY_MS = 1_000
 
-/** One health check and what came of it. */
+/** One health check and its result. */
 export interface HealthCheck {
   readonly result: ProbeResult
   readonly beganAtMs: Millis
@@ -21,7 +21,7 @@ export interface HealthCheck {
 export type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
 
 /**
- * What health checks say of one instance: whether it is in service, and whether it is given up. Knows neither clock nor
+ * Decides from health checks whether an instance is in service, and whether it must be replaced. Uses no clock or
  * network.
  */
 export class HealthJudge {
@@ -46,7 +46,7 @@ export class HealthJudge {
     return this.#state
   }
 
-  /** It has failed too often in a row, after its grace period: it is to be replaced. */
+  /** Whether it must be replaced, because it failed too many checks in a row after its grace period. */
   get isGivenUp(): boolean {
     return this.#isGivenUp
   }
@@ -91,7 +91,7 @@ export class HealthJudge {
       this.#state === 'starting' ? START_FAILURE_EVERY_MS : effective['health-check-interval-secs'] * 1_000
     if (beganAtMs < this.#countedAtMs + everyMs) return
     this.#countedAtMs = beganAtMs
-    // One that waited in vain for as long as several would take counts as several.
+    // A failed check that lasted as long as several checks counts as several failures.
     this.#failures += Math.max(1, Math.floor((endedAtMs - beganAtMs) / everyMs))
     this.#isGivenUp = this.#failures >= effective['health-check-max-consecutive-failures']
   }

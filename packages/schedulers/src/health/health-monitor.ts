@@ -20,9 +20,9 @@ const SETTLING_PROBE_MS_MIN = 50
 const PROBE_DISTANCE_PART = 0.02
 /** With more than this many instances starting at once, probes are thinned so that probing never takes the machine. */
 const FULL_RATE_STARTS_MAX = 8
-/** Recovery of an unhealthy instance is looked for no more often than this. */
+/** The shortest interval between checks of an unhealthy instance. */
 const RECOVERY_PROBE_MS_MIN = 250
-/** Distance of checks of a healthy instance of a service that nobody uses, unless its description says another one. */
+/** The check interval for a healthy instance of an unused service, unless its description sets one. */
 const RESTING_INTERVAL_MS = 60_000
 /** On a host with hundreds of instances they are checked less often: each adds so much to the interval. */
 const RESTING_INTERVAL_MS_EACH = 200
@@ -35,17 +35,17 @@ const FIRST_INTERVAL_CUT_MAX = 0.5
 const ANSWER_MS_MIN = 1000
 /** And with one that has served. */
 const ANSWER_MS_MAX = 5000
-/** Whoever knows what runs on an instance hears so soon that it is slow to answer, in time to say that it is busy. */
+/** A slow check is reported after this time, so that the listener can still mark the instance as busy. */
 const LATE_MS = 1000
 
-/** What a monitor is made from. */
+/** The options of a monitor. */
 export interface HealthMonitorOptions {
   readonly rules: () => HealthRules
   /** Where the service is looked for, preferred addresses first. */
   readonly hosts: readonly string[]
   /** The port that clients are sent to. */
   readonly port: number
-  /** Where health checks go if that is another port; what serves them may listen at another address. */
+  /** The target of health checks if they use another port. That server may also listen at another address. */
   readonly page: { readonly hosts: readonly string[]; readonly port: number } | undefined
   readonly password: string
   readonly startedAtMs: Millis
@@ -56,15 +56,15 @@ export interface HealthMonitorOptions {
   startingCount(): number
   /** How many instances run on this host, this one included. */
   runningCount(): number
-  /** Nobody has used its service for a while, and nobody has said how often to check it. */
+  /** Whether its service has been unused for a while and sets no check interval. */
   isResting(): boolean
   onReport(report: HealthReport): void
 }
 
-/** What is known after a check; `flags` only grow. */
+/** The state after a check. Flags are never removed. */
 export interface HealthReport {
   readonly state: InstanceState
-  /** It has failed too many checks in a row: it is to be replaced. */
+  /** It has failed too many checks in a row and must be replaced. */
   readonly isGivenUp: boolean
   /** Where clients reach the service; null: not known better than before. */
   readonly host: string | null
@@ -145,7 +145,7 @@ export class HealthMonitor {
   }
 
   async #check(): Promise<void> {
-    this.#dueAtMs = 0 // under way
+    this.#dueAtMs = 0 // a check is in progress
     const { timers } = this.#options
     const beganAtMs = timers.nowMs()
     const late = setTimeout(() => this.#reportLate(), LATE_MS)
@@ -167,7 +167,7 @@ export class HealthMonitor {
     this.#schedule(this.#chooseDelayMs(result))
   }
 
-  /** Asks the page; what serves it on a port of its own says nothing about the service's, which must accept as well. */
+  /** Requests the health page. If that has its own port, the service's port must also accept connections. */
   async #probe(): Promise<Checked> {
     const { rules, port, page, password } = this.#options
     const { effective } = rules()
@@ -193,7 +193,7 @@ export class HealthMonitor {
     return { result, port: page.port, host: listener.host }
   }
 
-  /** While it starts, a connection may have been taken by nobody yet: it is worth trying again soon. */
+  /** A starting instance may not have accepted the connection yet, so an early retry is worthwhile. */
   #patienceMs(): number {
     if (this.#judge.state !== 'starting') return ANSWER_MS_MAX
     return Math.min(ANSWER_MS_MIN * 2 ** this.#timeouts, ANSWER_MS_MAX)

@@ -1,12 +1,12 @@
 import type { Millis } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** A service that nobody has used for so long rests. */
+/** A service rests after it has been unused for this long. */
 export const REST_AFTER_MS = 30_000
 /** Any other interval was chosen on purpose. */
 const DEFAULT_HEALTH_CHECK_INTERVAL_SECS = 10
 
-/** Nobody has used it for a while, and its description leaves open how often to check it. */
+/** Whether the service has been unused for a while and its description sets no check interval. */
 export function isResting(service: { definition: ServiceDefinition; usedAtMs: Millis }, nowMs: Millis): boolean {
   const { core, effective } = service.definition
   const key = 'health-check-interval-secs'

@@ -65,7 +65,7 @@ export class KubernetesScheduler implements Scheduler {
       if (service?.definition === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
       await sets.change(service, fence, ({ replicas }) => (to > replicas ? { spec: { replicas: to } } : undefined))
       if (service.set !== undefined) return
-      // Somebody else has deleted the ReplicaSet. It is created again, unless a later leader did so.
+      // Another client has deleted the ReplicaSet. It is created again, unless a later leader did so.
       await termFence.confirm(fence)
       await sets.create(service.definition, to, fence)
     })

@@ -7,7 +7,7 @@ import { hasReason } from './api/api-error.ts'
 import { objectPath } from './api/paths.ts'
 import type { PodFacts } from './state/read-pod.ts'
 
-/** Kubernetes keeps 10 MiB of a container's log, unless somebody has set another limit. */
+/** Kubernetes keeps 10 MiB of a container's log by default. */
 const LOG_BYTES_MAX = 32 * 1024 * 1024
 const READ_MS_MAX = 30_000
 

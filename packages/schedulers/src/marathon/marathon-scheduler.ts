@@ -28,7 +28,7 @@ import type { AppContext } from './marathon-app.ts'
 import { admit, type StoredFenceOptions } from './stored-fence.ts'
 import { TaskLogs } from './task-logs.ts'
 
-/** What the driver gets from the leader. */
+/** The context that the leader gives the driver. */
 export interface MarathonContext
   extends AppSettings,
     StoredFenceOptions,

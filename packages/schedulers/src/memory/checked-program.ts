@@ -7,7 +7,7 @@ import type { MemoryMachine, MemoryProgram } from './memory-machine.ts'
 /** Health checks of an instance in memory cost nothing: they come often. */
 const CHECK_EVERY_MS = 10
 
-/** What the instances of one service do. */
+/** The behaviour of one service's instances. */
 export interface Script {
   /** They end with it at once. */
   readonly exitCode?: number

@@ -14,11 +14,11 @@ import type {
 import { systemTimers, type Timers } from '../timers.ts'
 import { createInstanceRecord } from './instance-record.ts'
 
-/** What the instances of a {@link MemoryMachine} do. */
+/** The behaviour of the instances of a {@link MemoryMachine}. */
 export interface MemoryProgram {
   /** A new instance is reported like this first. */
   startsAs(): 'starting' | 'healthy'
-  /** An instance has been started. What becomes of it is said with `become` and `fail`. */
+  /** Called when an instance has started. Use `become` and `fail` to change its state. */
   started?(instance: InstanceRecord): void
   /** How long an instance takes to end after SIGTERM. Absent: no time. */
   stopMs?(service: ServiceDefinition, graceMs: number): number
@@ -45,8 +45,8 @@ export interface MemoryService {
 }
 
 /**
- * Services and instances without any process behind them. Everything takes effect at once, and listeners hear of it in
- * order; `kill` and `delete` say how long a process would have taken.
+ * Services and instances without real processes. Changes take effect at once, and listeners are notified in order.
+ * `kill` and `delete` report how long a real process would have taken.
  */
 export class MemoryMachine {
   readonly services: Map<ServiceId, MemoryService> = new Map()

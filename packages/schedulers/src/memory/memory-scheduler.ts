@@ -23,7 +23,7 @@ export interface MemoryOrder {
   readonly instanceId?: InstanceId
 }
 
-/** What every instance has written to stdout; nothing to stderr. */
+/** The stdout of every instance. Its stderr is empty. */
 const OUTPUT = Buffer.from('abc')
 
 /**

@@ -82,7 +82,7 @@ export class Inventory {
     })
   }
 
-  /** Adds or updates a service. Watchers are told only if something has changed. */
+  /** Adds or updates a service. Watchers are notified only if something has changed. */
   setService({ definition, requested, ...rest }: Omit<ServiceRecord, 'instances'>): void {
     const trouble = { startTrouble: null, ...rest }
     const known = this.#services.get(definition.id)

@@ -13,7 +13,7 @@ import {
   isSameHealth,
 } from './instance-records.ts'
 
-/** What a driver does with the results of health checks. */
+/** A driver's callbacks for the results of health checks. */
 export interface InstanceHooks {
   /** The instance has passed its first health check. */
   onHealthy?(instance: RemoteInstance): void

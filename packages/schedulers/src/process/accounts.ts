@@ -16,9 +16,9 @@ export interface GroupList {
   readonly setpriv: string
 }
 
-/** What getent says of a name that nobody has. */
+/** The exit code of getent for an unknown name. */
 const EXIT_UNKNOWN = 2
-/** What timeout says. A directory service (LDAP) out of reach can hold the system up for minutes. */
+/** The exit code of `timeout`. An unreachable directory service (LDAP) can block a look-up for minutes. */
 const EXIT_LATE = 124
 const OUTPUT_BYTES_MAX = 1024 * 1024
 /** The system would take a number for the id of another user. */

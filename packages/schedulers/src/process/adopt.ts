@@ -12,7 +12,7 @@ import { readChangeMs, type StoredInstance } from './state-files.ts'
 /** Looked through before the event loop gets a turn: about 2 ms of work. */
 const SERVICES_PER_TURN_MAX = 25
 
-/** What an earlier Waiter left behind, taken over. */
+/** The state adopted from an earlier Waiter. */
 export interface Adoption {
   readonly services: Map<ServiceId, ServiceState>
   readonly adopted: readonly Instance[]
@@ -87,7 +87,7 @@ function recordEnded(context: InstanceContext, service: ServiceState, record: In
   }
 }
 
-/** An instance whose end nobody saw. */
+/** Describes an instance whose exit was not observed. */
 function describeLost(context: InstanceContext, stored: StoredInstance): InstanceRecord {
   const sandbox = context.files.sandboxes.find(stored.record.serviceId, stored.record.instanceId)
   const isIntent = stored.pid === null

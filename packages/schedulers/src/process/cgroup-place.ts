@@ -7,7 +7,7 @@ export interface CgroupPlace {
   readonly folder: string
 }
 
-/** What Linux says of the cgroups of this process. */
+/** The cgroups of this process, as Linux reports them. */
 export interface CgroupFacts {
   /** `/proc/self/cgroup`. */
   readonly membership: string
@@ -17,7 +17,7 @@ export interface CgroupFacts {
   read(path: string): string | undefined
 }
 
-/** Folders that systemd manages, and where nobody else may make cgroups. */
+/** Folders that systemd manages. Other programs may not create cgroups there. */
 const SYSTEMD_UNIT = /\.(?:service|scope|slice|socket|mount)$/
 
 /**
@@ -45,7 +45,7 @@ export function findCgroupPlace(facts: CgroupFacts): CgroupPlace | null {
   return hasMemory && isFree ? { version: 2, folder } : null
 }
 
-/** What this process can see now. */
+/** Reads the cgroup state that this process can see. */
 export function readCgroupFacts(): CgroupFacts {
   const read = (path: string): string | undefined => {
     try {

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { UserIdentity } from './accounts.ts'
 
-/** What cgroups of Waiter are called; others are never touched. */
+/** The prefix of Waiter's cgroups. Other cgroups are never touched. */
 export const CGROUP_PREFIX = 'waiter-'
 
 /** Versions 1 and 2 of the cgroup file system have other files for the same things. */
@@ -94,7 +94,7 @@ export class Cgroup {
 
   #limit(bytes: number): void {
     writeFileSync(join(this.path, FILES[this.version].limit), String(bytes))
-    // What does not fit must not go to the swap space instead, where nobody counts it.
+    // Memory above the limit must not go to swap, where it is not counted.
     if (this.version === 2) {
       this.#set('memory.swap.max', 0)
       this.#set('memory.oom.group', 1)

@@ -62,7 +62,7 @@ export function openCgroups(place: CgroupPlace | null, dataDir: string, log: Log
   }
 }
 
-/** A cgroup may be in use a moment longer than its last process is to be seen. */
+/** A cgroup may stay busy for a moment after its last process has disappeared. */
 const REMOVAL_RETRY_MS = 50
 const REMOVAL_TRIES_MAX = 20
 

@@ -6,7 +6,7 @@ import { type ProcessTree, processKey } from './process-tree.ts'
 import type { StoredInstance } from './state-files.ts'
 import { stopTree } from './stop-tree.ts'
 
-/** Orphans are given so long to end, by SIGKILL at last, before the start goes on without them. */
+/** Orphans get this long to end, finally by SIGKILL. Then the start continues anyway. */
 const ORPHANS_MS_MAX = 5000
 
 /**

@@ -12,7 +12,7 @@ export function chooseInspectionDelayMs(inspections: number): number {
   return Math.min(INSPECTION_FIRST_MS * INSPECTION_GROWTH ** inspections, INSPECTION_MS_MAX)
 }
 
-/** What the processes of an instance that is slow to become healthy do instead. */
+/** The inputs for diagnosing an instance that is slow to become healthy. */
 export interface StartInspection {
   readonly pids: readonly number[]
   readonly sandbox: string
@@ -20,7 +20,7 @@ export interface StartInspection {
   readonly ports: readonly number[]
 }
 
-/** Where they listen, and what they have printed. */
+/** Finds the ports that the processes listen on, and their output. */
 export function inspectStart({ pids, sandbox, ports }: StartInspection): StartFindings {
   const otherPorts = findListeningPorts(pids).filter(port => !ports.includes(port))
   const { stdoutTail } = readLastWords(sandbox)

@@ -20,7 +20,7 @@ export interface InstanceShellOptions {
   readonly log: Logger
 }
 
-/** What one command is started with. */
+/** The parameters for starting one command. */
 export interface ShellStart {
   readonly command: string
   readonly directory: string
@@ -45,14 +45,14 @@ export class InstanceShell {
     this.#prelude = join(options.dataDir, 'prelude.sh')
     const file = openSync(this.#prelude, 'w', PRELUDE_MODE)
     try {
-      fchmodSync(file, PRELUDE_MODE) // whatever the umask says
+      fchmodSync(file, PRELUDE_MODE) // regardless of the umask
       writeFileSync(file, renderPrelude(options.openFiles))
     } finally {
       closeSync(file)
     }
   }
 
-  /** When it throws, the command may run all the same. */
+  /** If this throws, the command may still be running. */
   start({ command, directory, environment, identity, cgroup }: ShellStart): Promise<Child> {
     if (identity !== null) this.#warnOfBarrier()
     return this.#options.spawner.spawn({

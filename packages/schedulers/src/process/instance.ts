@@ -20,7 +20,7 @@ import type { StateFiles } from './state-files.ts'
 import { stopTree } from './stop-tree.ts'
 import type { Turns } from './turns.ts'
 
-/** What all instances of a scheduler share. */
+/** The context that all instances of a scheduler share. */
 export interface InstanceContext {
   readonly timers: Timers
   readonly log: Logger
@@ -40,9 +40,11 @@ export interface InstanceContext {
   runningCount(): number
   /** Chance from 0 up to 1. */
   chance(): number
-  /** Nobody has used its service for a while. */
+  /** Whether its service has been unused for a while. */
   isResting(instance: Instance): boolean
-  /** True when the scheduler has been closed or another has the directory: no more signals, no more writing. */
+  /**
+   * True if the scheduler is closed or another one owns the directory. Then no signal may be sent and no file written.
+   */
   isClosed(): boolean
   /** The record changed. */
   onChange(instance: Instance): void
@@ -70,7 +72,7 @@ interface Ending {
   readonly state: 'failed' | 'killed'
   readonly message: string
   readonly flag: InstanceFlag | null
-  /** What is known of why. */
+  /** The known causes. */
   readonly findings?: StartFindings
 }
 
@@ -87,7 +89,7 @@ export class Instance {
   readonly #health: HealthMonitor
   readonly #exited = Promise.withResolvers<void>()
   readonly #finished = Promise.withResolvers<void>()
-  /** By the clock that nobody sets. */
+  /** Measured by the monotonic clock. */
   #healthySinceMs: Millis | undefined
   #exit: Exit | null = null
   #ending: Ending | null = null
@@ -105,7 +107,7 @@ export class Instance {
     this.#health = this.#createMonitor()
   }
 
-  /** Runs and is meant to go on running. */
+  /** Whether it runs and should keep running. */
   get isActive(): boolean {
     return this.#ending === null
   }
@@ -146,7 +148,7 @@ export class Instance {
     this.setup = { ...this.setup, definition }
   }
 
-  /** Lets go of the process without touching it; another scheduler object may adopt it. */
+  /** Releases the process without stopping it. Another scheduler object may adopt it. */
   detach(): void {
     this.#stopWatching()
     this.setup.child?.unref()
@@ -205,7 +207,7 @@ export class Instance {
     const { effective, id } = this.setup.definition
     const { record } = this
     const pagePort = [record.port, ...record.extraPorts][effective['health-check-port-index']] ?? record.port
-    // Nobody but us has to reach a page that is served apart from the service.
+    // Only this machine needs to reach a health page on a separate port.
     const pageHosts = [...new Set([this.#context.advertise ?? record.host, '127.0.0.1', '::1'])]
     return new HealthMonitor(
       {
@@ -226,7 +228,7 @@ export class Instance {
     )
   }
 
-  /** Where it is looked for. What only this machine could reach would be of no use to routers of others. */
+  /** The addresses to probe. An address that only this machine can reach would be useless to routers on other hosts. */
   #probedHosts(): readonly string[] {
     const { advertise } = this.#context
     if (advertise !== undefined) return [advertise]
@@ -321,7 +323,7 @@ export class Instance {
       this.#ending = { ...this.#ending, findings: { isInBackground: true } }
   }
 
-  /** It ended by itself: says so, has it replaced, and ends what it left. */
+  /** Handles an unexpected exit: reports it, has the instance replaced, and stops its remaining processes. */
   #fail(): void {
     if (this.#ending === null || this.#context.isClosed()) return
     this.#settle(this.#ending)
@@ -365,12 +367,12 @@ export class Instance {
   #finish(): void {
     if (this.record.endedAtMs === null && this.#ending !== null) this.#settle(this.#ending)
     const ports = [this.record.port, ...this.record.extraPorts]
-    // Nobody was ever sent to an instance that never was healthy: its ports need no rest.
+    // An instance that was never healthy got no requests, so its ports can be reused at once.
     if (this.record.healthyAtMs === null) this.#context.ports.releaseUnused(ports)
     else this.#context.ports.release(ports)
     const removal = this.setup.cgroup === null ? undefined : removeWhenEmpty(this.setup.cgroup, this.#context.log)
     this.#context.onFinish(this)
-    // Waiter itself ends after the last of them: nobody else would remove the cgroup then.
+    // Waiter exits after its last instance, so the cgroup must be removed before then.
     this.#finished.resolve(removal)
   }
 
@@ -394,7 +396,7 @@ export class Instance {
   }
 
   #write(hasEnded: boolean): void {
-    // Another one's by now: what it knows is newer.
+    // Another scheduler owns the instance now, and its state is newer.
     if (this.#context.isClosed()) return
     const { setup, record } = this
     try {
@@ -409,7 +411,7 @@ export class Instance {
         record,
       })
     } catch (cause) {
-      // What runs goes on; after a crash the next start would know a little less.
+      // The instance keeps running. After a crash, the next start would find slightly older state.
       this.#context.log.error({ instanceId: record.instanceId, cause: String(cause) }, 'cannot write instance file')
     }
   }

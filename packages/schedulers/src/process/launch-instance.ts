@@ -14,7 +14,7 @@ const LOOPBACK_HOSTS = 10
 /** Enough that two instances of one millisecond never share an id. */
 const ID_CHANCE = 36 ** 6
 
-/** What a launch needs. */
+/** The inputs of a launch. */
 export interface Launch {
   readonly context: InstanceContext
   readonly options: ResolvedProcessOptions
@@ -34,8 +34,8 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
   const { context, options, definition } = launch
   const identity = await options.findIdentity(definition.effective['run-as-user'])
   const ports = await context.ports.reserve(definition.effective.ports)
-  // Spawning takes milliseconds of this thread: in a burst of starts, probes and signals get their turns in between, so
-  // that those who came first are answered first.
+  // Spawning blocks this thread for milliseconds. In a burst of starts, probes and signals run between the spawns, so
+  // that the earliest requests are answered first.
   await context.launchTurns.next()
   if (!launch.isStillWanted()) {
     context.ports.releaseUnused(ports)
@@ -113,7 +113,7 @@ async function spawnInstance(
   try {
     context.files.writeInstance({ ...stored, pid, startTicks, record })
   } catch (cause) {
-    // Goes on: the intent is on disk, so that the next start finds the process by its environment.
+    // Continue: the intent is on disk, so the next start finds the process by its environment.
     context.log.error({ instanceId: seat.instanceId, cause: String(cause) }, 'cannot write instance file')
   }
   return instance

@@ -1,6 +1,6 @@
 import { closeSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
 
-/** Open files looked at, of all processes together: about 3 ms of work. */
+/** The limit on inspected open files, across all processes. It means about 3 ms of work. */
 const FILES_MAX = 1024
 /** The table of a machine with very many listeners is not read to its end. */
 const TABLE_BYTES_MAX = 256 * 1024
@@ -21,7 +21,7 @@ export function findListeningPorts(pids: Iterable<number>): readonly number[] {
       files += 1
       const socket = SOCKET_LINK.exec(link)?.[1]
       if (socket === undefined) continue
-      // By the process: it may be in a network namespace of its own.
+      // Read the process's own tables, because it may be in another network namespace.
       portBySocket ??= new Map([...readTable(`/proc/${pid}/net/tcp`), ...readTable(`/proc/${pid}/net/tcp6`)])
       const port = portBySocket.get(socket)
       if (port !== undefined) ports.add(port)

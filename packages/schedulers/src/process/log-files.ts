@@ -24,7 +24,7 @@ const COPY_CHUNK_BYTES = 1024 * 1024
 /** Old copies kept of each of stdout and stderr. */
 export const LOG_COPIES_KEPT = 2
 
-/** What an instance wrote last. */
+/** The last output of an instance. */
 export interface LastWords {
   /** Last lines of stderr: at most 20 lines and 2 KiB; empty when it cannot be read. */
   readonly stderrTail: string

@@ -13,9 +13,9 @@ export function findShell(path: string = process.env.PATH ?? '', usual: string =
 }
 
 /**
- * Makes sure that instances can run here, before anybody waits for one.
+ * Checks that instances can run here, before a request waits for one.
  *
- * @throws WaiterError `WTR_MACHINE` with what is missing
+ * @throws WaiterError `WTR_MACHINE` naming the missing requirement
  */
 export function requireMachine(shell: string | null = findShell(), bootId: () => string = readBootId): void {
   if (shell === null) {

@@ -5,7 +5,7 @@ import { type CgroupFacts, locateCgroup, readCgroupFacts } from './cgroup-place.
 
 const BYTES_PER_MIB = 1024 * 1024
 
-/** What this process may use of the machine: in a container less than there is. */
+/** The resources that this process may use. In a container they are less than the machine has. */
 export function readMachineSize(facts: CgroupFacts = readCgroupFacts()): HostCapacity {
   return {
     cpus: Math.min(availableParallelism(), ...findCpuLimits(facts)),

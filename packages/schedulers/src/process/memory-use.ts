@@ -4,7 +4,7 @@ import type { Cgroup } from './cgroup.ts'
 import { hasProcess, type ProcessEntry } from './process-table.ts'
 
 const BYTES_PER_KIB = 1024
-/** What processes share changes slowly: for so long it is taken to be what it was. */
+/** Shared memory changes slowly, so a measurement is reused for this long. */
 const LOOK_MS_MIN = 10_000
 /** `Pss_Anon`, `Pss_Shmem` and `SwapPss` of `/proc/PID/smaps_rollup`. */
 const OWN_KIB = /^(?:Pss_Anon|Pss_Shmem|SwapPss): +(\d+) kB$/gm
@@ -35,18 +35,18 @@ export class MemoryUse {
   }
 
   /**
-   * What they use, in bytes, if that is too much; else null. Where a cgroup limits them, Linux kills what is over the
-   * limit, perhaps one process of several.
+   * Returns the bytes that the processes use if they exceed the limit, else null. Under a cgroup limit Linux does the
+   * killing, and may kill only one of several processes.
    */
   async findOveruse(entries: readonly ProcessEntry[], limitBytes: number, nowMs: Millis): Promise<number | null> {
-    // A process enters its cgroup when it starts. One that could not is limited by nobody else.
+    // A process enters its cgroup when it starts. If that failed, only this check limits it.
     this.#isHeld ||= (this.#cgroup?.listPids().length ?? 0) > 0
     if (this.#isHeld) return this.findKill(limitBytes)
     const usedBytes = await this.measure(entries, limitBytes, nowMs)
     return usedBytes > limitBytes ? usedBytes : null
   }
 
-  /** What they used when Linux killed one for it; null if it has not. */
+  /** Returns the memory use at the time of an OOM kill, or null if there was none. */
   findKill(limitBytes: number): number | null {
     return this.#cgroup?.readOverrun(limitBytes) ?? null
   }

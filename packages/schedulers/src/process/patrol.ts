@@ -9,25 +9,25 @@ import type { ProcessEntry } from './process-table.ts'
 import type { ServiceState } from './service-state.ts'
 import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
-/** The sizes of output files are looked at so many times less often than memory. */
+/** Memory is checked this many times for each check of the output files' sizes. */
 const ROTATION_CHECK_RARITY = 5
 /** And forgotten directories are looked for so many times less often. */
 const SWEEP_RARITY = 600
 /**
- * What the rounds of one kind may take of a core. With hundreds of processes they become rarer: a look at a thousand takes
- * 20 ms, and comes every 20 s.
+ * The share of a core that one kind of round may use. Rounds become rarer with many processes: checking a thousand
+ * takes 20 ms, and happens every 20 s.
  */
 const ROUND_SHARE_MAX = 0.001
-/** That an adopted process has ended, nobody else tells. */
+/** Only these rounds detect the exit of an adopted process. */
 const GONE_SHARE_MAX = 0.0025
 /** And no rarer than this. */
 const ROUND_INTERVAL_MS_MAX = 30_000
 const MICROSECONDS_PER_MS = 1_000
 const BYTES_PER_MIB = 1024 * 1024
-/** What Node's timers can count. */
+/** The longest delay of a Node timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** What a patrol looks after. */
+/** The options of a patrol. */
 export interface PatrolOptions {
   readonly context: InstanceContext
   readonly options: ResolvedProcessOptions
@@ -97,7 +97,7 @@ function repeat(
   const schedule = (delayMs: number): void => {
     if (isCancelled) return
     timer = timers.setTimer(Math.min(delayMs, TIMER_MS_MAX), () => {
-      // CPU time: on a busy machine a round takes longer by the clock, and costs no more.
+      // Measure CPU time, because a busy machine makes a round slower but not more expensive.
       const before = process.cpuUsage()
       round()
         .catch(cause => log.error({ cause: String(cause) }, 'a patrol round failed; the next one tries again'))

@@ -8,7 +8,7 @@ export interface PortRange {
   readonly last: number
 }
 
-/** What a pool is made from. */
+/** The options of a port pool. */
 export interface PortPoolOptions {
   readonly range: PortRange
   /** How long a port rests after use: late packets and clients with an old address must not meet a new instance. */
@@ -62,7 +62,7 @@ export class PortPool {
   }
 
   async #tryPort(port: number): Promise<boolean> {
-    this.#used.add(port) // before the wait, so that nobody else tries the same port
+    this.#used.add(port) // before the await, so that no other call tries this port
     if (await canBind(port)) return true
     this.#used.delete(port)
     return false
@@ -82,7 +82,7 @@ export class PortPool {
     }
   }
 
-  /** Gives ports back that nobody has listened on: no rest needed. */
+  /** Releases ports that were never used. They can be reused at once. */
   releaseUnused(ports: readonly number[]): void {
     for (const port of ports) this.#used.delete(port)
   }

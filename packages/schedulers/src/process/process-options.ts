@@ -12,7 +12,7 @@ import type { FindIdentity } from './run-as-user.ts'
 import { selectStarterEnvironment } from './starter-environment.ts'
 import { findOpenFilesLimit } from './starter-limits.ts'
 
-/** What an instance is given, for computing its environment. */
+/** The values assigned to an instance, from which its environment is computed. */
 export interface InstanceSeat {
   readonly instanceId: InstanceId
   /** Address that other programs will be sent to. */
@@ -26,13 +26,13 @@ export interface InstanceSeat {
 
 /** How other hosts reach instances of this one. */
 export interface InstanceNetwork {
-  /** What others call: instances must accept connections there. */
+  /** The address that other hosts connect to. Instances must accept connections there. */
   readonly advertise: string
-  /** Where an instance is told to listen (`$HOST`); differs behind address translation, or when a name is advertised. */
+  /** The address that an instance should listen on (`$HOST`). It differs behind NAT, or if a name is advertised. */
   readonly listen: string
 }
 
-/** What the process scheduler can be told; everything but `dataDir` has a default. */
+/** The options of the process scheduler. All but `dataDir` have defaults. */
 export interface ProcessSchedulerOptions {
   /** Where working directories and the scheduler's own files lie. One scheduler per directory at a time. */
   readonly dataDir: string
@@ -56,11 +56,15 @@ export interface ProcessSchedulerOptions {
   readonly starterEnvironment?: Readonly<Record<string, string>>
   /** Soft limit of open files for instances; null: that of this process. Default: of the shell that started Waiter. */
   readonly openFiles?: number | null
-  /** Where every instance gets a cgroup of its own; null: none does. Default: where this process may make any. */
+  /**
+   * The parent of the instances' cgroups, or null for no cgroups. Default: a place where this process may create them.
+   */
   readonly cgroupPlace?: CgroupPlace | null
   /** Password of the user `waiter` towards a service. Default: empty. */
   readonly passwordFor?: (id: ServiceId) => string
-  /** As whom a service runs that names this user; null: as this process does. Default: all do. */
+  /**
+   * Maps a service's user to an identity. Null means the identity of this process, which is the default for all users.
+   */
   readonly findIdentity?: FindIdentity
   /** Default 10000–10999. */
   readonly portRange?: PortRange
@@ -112,7 +116,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
   }
 }
 
-/** The variables of an instance, for a cluster that nobody has named. */
+/** The environment of an instance in an unnamed cluster. */
 function computePlainEnvironment(definition: ServiceDefinition, seat: InstanceSeat): Readonly<Record<string, string>> {
   const { ports, directory: home, password } = seat
   return computeInstanceEnvironment({ definition, clusterName: 'waiter', password, home, ports })

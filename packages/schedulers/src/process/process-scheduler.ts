@@ -98,7 +98,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#context = this.#createContext()
   }
 
-  /** Adopts what is there and begins to act. Called once, by {@link createProcessScheduler}. */
+  /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
   async open(): Promise<void> {
     const { services, adopted, lost } = await adoptServices(this.#context)
     this.#services = services
@@ -183,7 +183,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const instance = service?.running.get(request.instanceId)
     if (service === undefined || instance === undefined) return { kind: 'no-such-instance' }
     if (instance.record.endedAtMs !== null) {
-      await instance.finished // ended by itself; its remains are being stopped
+      await instance.finished // it has exited; its remaining processes are being stopped
       return { kind: 'no-such-instance' }
     }
     // Lowered first, so that no replacement starts; once, however often it is asked for.
@@ -408,7 +408,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub.publish({ kind: 'service-removed', serviceId: id })
   }
 
-  /** Starts what is missing, now or when the back-off is over. */
+  /** Starts the missing instances, now or after the back-off. */
   #reconcile(service: ServiceState): void {
     if (this.#isClosed || service.deletion !== undefined) return
     const missing = countMissing(service, this.#options.network === undefined)

@@ -87,7 +87,7 @@ const statBuffer = Buffer.allocUnsafe(STAT_BYTES_MAX)
 export function readStat(pid: number): ProcessStat | null {
   const bytes = readInto(statBuffer, `/proc/${pid}/stat`)
   if (bytes <= 0) return null
-  // The name may hold anything, also parentheses and blanks; what follows it is one letter and numbers.
+  // The name may contain any character, even parentheses and spaces. One letter and then numbers follow it.
   const nameEnd = statBuffer.lastIndexOf(CLOSING_PARENTHESIS, bytes - 1)
   const nameStart = statBuffer.indexOf(OPENING_PARENTHESIS) + 1
   if (nameStart <= 0 || nameEnd < nameStart) return null

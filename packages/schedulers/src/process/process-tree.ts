@@ -5,7 +5,7 @@ import type { ReadWorkplace } from './workplaces.ts'
 /** More generations between this process and the first are not looked through. */
 const ANCESTORS_MAX = 64
 
-/** What makes a process belong to an instance. */
+/** The criteria by which a process belongs to an instance. */
 export interface ProcessTree {
   /** The instance's main process, leader of its own session and group; null before it is known. */
   readonly pid: number | null
@@ -50,7 +50,7 @@ export function findMembers(
 
 interface TreeIndex {
   readonly trees: readonly ProcessTree[]
-  /** Who adopts orphans: the first process, and a user's systemd above this process. */
+  /** The processes that adopt orphans: init, and a user's systemd above this process. */
   readonly reapers: ReadonlySet<number>
   /** When the oldest tree began. */
   readonly firstTicks: number
@@ -114,7 +114,7 @@ function ownerBySession(index: TreeIndex, entry: ProcessEntry): ProcessTree | un
 }
 
 function ownerByWorkplace(index: TreeIndex, entry: ProcessEntry): ProcessTree | undefined {
-  // A shell that a user opened there, and what runs in it, has a terminal or a parent.
+  // A shell that a user opened there has a terminal or a parent, and so do its commands.
   if (entry.terminal !== 0 || entry.startTicks < index.firstTicks || !index.reapers.has(entry.parentPid))
     return undefined
   const tree = index.bySandbox.get(index.readWorkplace(entry) ?? '')

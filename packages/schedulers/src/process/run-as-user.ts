@@ -9,13 +9,13 @@ const ANSWERS_MAX = 1_000
 /** The system is asked about so many users at a time. */
 const LANES = 8
 
-/** Tells as whom a service is started; null: as Waiter itself runs. */
+/** Returns the identity that a service runs as. Null means Waiter's own identity. */
 export type FindIdentity = (user: string) => Promise<UserIdentity | null>
 
 export interface RunAsUserOptions {
   /** Only root can become another user. */
   readonly isRoot: boolean
-  /** What users are who have no account on this machine; undefined: their services are refused. */
+  /** The account for users who have none on this machine. If undefined, their services are refused. */
   readonly guestAccount: string | undefined
   /** Asks the system; null: there is no such user. */
   findAccount(user: string): Promise<UserIdentity | null>
@@ -28,10 +28,10 @@ interface Answer {
 }
 
 /**
- * Decides as whom services run.
+ * Decides which account a service runs as.
  *
- * Without root all run as Waiter does: on a laptop `run-as-user` is a label, not an account. With root each runs as its
- * user. Nobody becomes root for want of an account.
+ * Without root, all services run as Waiter's user: on a laptop `run-as-user` is only a label. With root, each runs as
+ * its own user. A missing account never falls back to root.
  */
 export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: RunAsUserOptions): FindIdentity {
   if (!isRoot) return async () => null

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { InstanceId, ServiceId } from '@waiter/base'
 
-/** What follows the service's id in an instance's id. It is a name of its own among all instances. */
+/** The part of an instance id after the service id. It is unique among all instances. */
 const OWN_NAME = /^[0-9a-z]+-[0-9a-z]+$/
 const PASSABLE = 0o001
 
@@ -66,8 +66,8 @@ export function cutPath(path: string, folder: string, names: number): string | n
 }
 
 /**
- * The directory on the way to this one that not everybody may pass through; null: there is none. Instances of other users
- * start below it all the same, but cannot use the path of their own directory.
+ * Finds a parent directory that not all users may traverse, or returns null. Instances of other users still start below
+ * it, but cannot use the path of their own directory.
  */
 export function findBarrier(directory: string): string | null {
   const parent = dirname(directory)

@@ -7,7 +7,7 @@ import type { InstanceRecord, ServiceRecord } from '../scheduler.ts'
 import type { Timer } from '../timers.ts'
 import type { Instance } from './instance.ts'
 
-/** What the scheduler keeps about one service. */
+/** The scheduler's state for one service. */
 export interface ServiceState {
   definition: ServiceDefinition
   requested: number
@@ -46,7 +46,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
   }
 }
 
-/** So many failed starts in a row, and nobody waits: more of them would be in vain. */
+/** After this many failed starts in a row, further starts are pointless unless a request waits. */
 const VAIN_STREAK = 5
 
 /**
@@ -59,7 +59,7 @@ export function staysDown(service: ServiceState, nowMs: Millis): boolean {
   return isUnused && !isAlwaysWanted && service.streak >= VAIN_STREAK && countActive(service) === 0
 }
 
-/** Instances that run and are meant to go on. */
+/** Counts the instances that run and should keep running. */
 export function countActive(service: ServiceState): number {
   let active = 0
   for (const instance of service.running.values()) if (instance.isActive) active += 1

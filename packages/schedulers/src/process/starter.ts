@@ -9,7 +9,7 @@ const IGNORES_HANG_UP = /^SigIgn:\s*[\da-f]*[13579bdf]$/m
 /** Shells tell a program so how it was called. */
 const CALLED_NOHUP = /(?:^|\0)_=(?:[^\0]*\/)?nohup(?:\0|$)/
 
-/** What is read of a process to find out who started Waiter, and how. */
+/** The facts about a process that show who started Waiter, and how. */
 export interface Ancestor {
   readonly parentPid: number
   /** File name of its program; empty when that is not ours to see. */

@@ -41,7 +41,7 @@ export interface StoredInstance {
   readonly record: InstanceRecord
 }
 
-/** What is written about one service. */
+/** The stored state of one service. */
 export interface StoredService {
   readonly format: 1
   readonly definition: ServiceDefinition
@@ -235,7 +235,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** An object of unknown content; the named fields are those that are looked at one by one. */
+/** An object of unknown content. The named fields are checked individually. */
 interface Fields {
   readonly [name: string]: unknown
   readonly bootId?: unknown

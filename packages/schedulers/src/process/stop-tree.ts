@@ -10,7 +10,7 @@ const POLL_MAX_MS = 100
 /** A process that survives SIGKILL this long sits in the kernel (a dead disk or NFS server): say so. */
 const UNKILLABLE_WARNING_MS = 10_000
 
-/** What {@link stopTree} works with. */
+/** The dependencies of {@link stopTree}. */
 export interface StopTreeDependencies {
   /** Everything of the tree that lives. */
   readonly findMembers: (tree: ProcessTree) => Promise<readonly ProcessEntry[]>

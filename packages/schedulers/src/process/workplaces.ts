@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import type { ProcessEntry, ProcessSnapshot } from './process-table.ts'
 
-/** What a program was given at its start comes first; a daemon with thousands of files is not searched for one more. */
+/** Inherited descriptors come first, so a daemon with thousands of open files need not be searched completely. */
 const FILES_MAX = 256
 /** How a file was opened stands in the last digit of its flags, in octal: 0 is for reading only. */
 const FOR_WRITING = /^flags:\s*\d*[1-3]$/m

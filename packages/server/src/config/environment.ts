@@ -8,15 +8,15 @@ const FILE_SUFFIX = '_FILE'
 /** A secret or a list is small. */
 export const VALUE_FILE_BYTES_MAX: number = 64 * 1024
 
-/** What Waiter gives its instances: a Waiter may be an instance of another. */
+/** The variables that Waiter gives its instances. One Waiter may be an instance of another. */
 const OF_INSTANCES = new Set(
   'CLUSTER CONCURRENCY_LEVEL CONFIG_TOKEN CPUS MEM_MB METRIC_GROUP PASSWORD SANDBOX SERVICE_ID TOKEN USERNAME'.split(
     ' ',
   ),
 )
-/** What the `waiter` command reads. */
+/** The variables of the `waiter` command. */
 const OF_COMMAND_LINE = new Set(['ADMIN', 'FORCE_CLI_TTY', 'ORIGINAL', 'SITE_CONFIG', 'SSH', 'URL'])
-/** What Kubernetes puts into every container for services that are called `waiter` or `waiter-…`. */
+/** The variables that Kubernetes sets in every container for Services named `waiter` or `waiter-…`. */
 const OF_KUBERNETES = /(?:^|_)(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/
 const KUBERNETES_VALUE = /^(?:tcp|udp|sctp):\/\//
 

@@ -2,7 +2,7 @@ import { SETTINGS_SHAPE, type SettingShape, shapeOfKey } from './settings-shape.
 
 const HIDDEN = '<hidden>'
 
-/** The configuration as anybody may see it: what the schema marks as secret is hidden. */
+/** Returns the configuration without the values that the schema marks as secret. */
 export function redactSettings(settings: unknown, shape: SettingShape = SETTINGS_SHAPE): unknown {
   if (shape.secret === true) return hide(settings)
   if (Array.isArray(settings)) {
@@ -15,7 +15,7 @@ export function redactSettings(settings: unknown, shape: SettingShape = SETTINGS
   )
 }
 
-/** How many secrets there are may be seen; that there is none, too. */
+/** The number of secrets stays visible, even if it is zero. */
 function hide(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(hide)
   return value === undefined || value === null ? value : HIDDEN

@@ -141,7 +141,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
   })
 }
 
-/** The user that everybody is in one-user mode. */
+/** The user of all requests in one-user mode. */
 export function oneUserOf(settings: Settings): string {
   return settings['authenticator-config']['one-user']['run-as-user'] ?? ownUserName()
 }

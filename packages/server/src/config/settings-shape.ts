@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { settingsSchema } from './schema.ts'
 
-/** The schema as data: what documentation, environment variables and the hiding of secrets are derived from. */
+/** The schema as data. Documentation, environment variables and the redaction of secrets are derived from it. */
 export interface SettingShape {
   readonly type?: string
   readonly description?: string

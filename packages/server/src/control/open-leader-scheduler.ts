@@ -12,7 +12,7 @@ import { createPasswordFor } from '../service-password.ts'
 /** The cluster's store. It refuses writes once this node has stopped leading. */
 export type LeaderStore = Pick<KeyValueStore, 'list' | 'compareAndSet'>
 
-/** What a scheduler gets that a new leader opens. */
+/** The options of the scheduler that a new leader opens. */
 export interface LeaderSchedulerOptions {
   /** The schedulers of all hosts, as one. */
   readonly hosts: Scheduler

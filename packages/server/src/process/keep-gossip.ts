@@ -3,7 +3,7 @@ import { GossipNode } from '@waiter/gossip/node'
 import type { RouterGossip } from '@waiter/router'
 import type { RouterStart } from './messages.ts'
 
-/** What keeps it from starting may pass: no free port, no memory. */
+/** The cause of a failed start may be temporary, such as a lack of ports or memory. */
 const RETRY_MS = 30_000
 /** A goodbye reaches the others within half a second, so a longer wait is useless. */
 const LEAVE_MS_MAX = 2_000

@@ -6,9 +6,9 @@ import type { LogTarget } from '../logging.ts'
 /** Secrets that all nodes of the cluster share. */
 export type ClusterSecrets = readonly [newest: string, ...older: string[]]
 
-/** The host: one data directory, and what one launcher runs. */
+/** The host: one data directory, and the processes of one launcher. */
 export interface HostContext {
-  /** For ever. */
+  /** Never changes. */
   readonly hostId: string
   /** Names this start: routers of earlier ones are gone. */
   readonly startId: string
@@ -20,7 +20,7 @@ export interface HostContext {
   readonly advertise: string
 }
 
-/** What every child needs. Sent over IPC, never by command line: a process list is public. */
+/** The context of every child process. It is sent over IPC, because command lines are public. */
 export interface ChildContext {
   readonly nodeId: string
   readonly host: HostContext
@@ -67,11 +67,11 @@ export interface RouterStart extends ChildContext {
   readonly tls:
     | {
         readonly port: number
-        /** Base64; what all workers of the node seal session tickets with. */
+        /** The secret, in Base64, with which all workers of the node encrypt session tickets. */
         readonly ticketSecret: string
       }
     | undefined
-  /** What `/settings` shows. The launcher prepares it, so that routers need not load the schema. */
+  /** The content of `/settings`. The launcher prepares it, so that routers need not load the schema. */
   readonly shownSettings: Readonly<Record<string, unknown>>
   /** Where its request log goes; no other router writes there. */
   readonly requestLogFile: string
@@ -91,7 +91,7 @@ export interface StopMessage {
   readonly kind: 'stop'
   /** How long what runs may take to finish. */
   readonly graceMs: number
-  /** To a control process: no other one runs, and what it started goes with it. */
+  /** For a control process: it is the last one, so it also stops its instances. */
   readonly stopsInstances: boolean
   /** To a router that is replaced: before the grace begins, open connections get this long to send a last request. */
   readonly lingerMs: number
@@ -110,7 +110,7 @@ export interface SiblingsMessage {
   readonly addresses: readonly string[]
 }
 
-/** To a router: take no more than must be; to a control process: this host is to be left. Or not any more. */
+/** Starts or ends a drain. A router takes as little traffic as possible, and a control process has its host emptied. */
 export interface DrainMessage {
   readonly kind: 'drain'
   readonly drains: boolean
@@ -133,7 +133,7 @@ export interface ChildAddresses {
   readonly address: string
   /** URL of HTTPS, if it serves that. */
   readonly secureAddress?: string | undefined
-  /** Of a control process: where other members reach its log, and since when it is there. */
+  /** For a control process: its Raft address, and since when it has had that address. */
   readonly raftAddress?: string | undefined
   readonly sinceMs?: number | undefined
   /** Of a router: where other routers reach it. */
@@ -142,7 +142,7 @@ export interface ChildAddresses {
   readonly routerId?: string | undefined
 }
 
-/** What a child tells while it runs. */
+/** The messages of a running child. */
 export type ChildNews =
   /** It serves as the leader, or does not any more. */
   | { readonly kind: 'leadership'; readonly leads: boolean }
@@ -150,11 +150,11 @@ export type ChildNews =
   | { readonly kind: 'led-elsewhere' }
   /** A router has begun or ended a drain. */
   | { readonly kind: 'drains'; readonly drains: boolean }
-  /** What this host runs need not be waited for any longer. */
+  /** There is no need to wait any longer for this host's instances. */
   | { readonly kind: 'departed'; readonly why: string }
   /** It ends what it started, which may take this long: services may ask for more time than Waiter itself needs. */
   | { readonly kind: 'stops-instances'; readonly withinMs: number }
-  /** The group has let this member go, for good. */
+  /** The group has removed this member permanently. */
   | { readonly kind: 'removed' }
   /** This release cannot read the cluster's records. The whole host must end. */
   | { readonly kind: 'outdated'; readonly why: string }

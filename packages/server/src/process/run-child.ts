@@ -13,7 +13,7 @@ import type {
 } from './messages.ts'
 import { releaseMemoryWhenIdle } from './release-memory.ts'
 
-/** What a child runs: started once, stopped once. */
+/** The role of a child process. It is started once and stopped once. */
 export interface ChildRole extends ChildAddresses {
   /** Finishes what runs within `graceMs`, then releases everything. */
   stop(graceMs: number, message: StopMessage): Promise<void>

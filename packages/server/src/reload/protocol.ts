@@ -27,7 +27,7 @@ export type Order =
   /** Check the configuration, and change nothing. */
   | { readonly kind: 'prepare'; readonly predecessor: Predecessor | undefined }
   | { readonly kind: 'start' }
-  /** Stop the control processes and unlock the data directory. Routers and instances go on. */
+  /** Stop the control processes and unlock the data directory. Routers and instances keep running. */
   | { readonly kind: 'suspend' }
   | { readonly kind: 'resume' }
 

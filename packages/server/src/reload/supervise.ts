@@ -54,7 +54,7 @@ class Supervisor {
     }
   }
 
-  /** If it fails, the old launcher goes on. */
+  /** If it fails, the old launcher keeps running. */
   async #startSuccessor(old: LauncherProcess, next: LauncherProcess): Promise<LauncherProcess> {
     let isSuspended = false
     try {

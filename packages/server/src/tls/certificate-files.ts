@@ -35,10 +35,9 @@ interface Entry {
 }
 
 /**
- * The certificates in their files: read at the start, and again whenever the files change, without a restart or a
- * signal. A file is looked at until it has stayed the same for one interval, since a renewal writes two files. If what
- * is there then cannot be used, the certificate before stays, and that is said in the log, in `/status` and in
- * `/state/tls`.
+ * Reads the certificate files at the start and whenever they change, without a restart or a signal. A renewal writes
+ * two files, so a change counts once the files have been stable for one interval. If the new files are unusable, the
+ * previous certificate stays, and the log, `/status` and `/state/tls` report it.
  */
 export class CertificateFiles {
   readonly #options: CertificateFilesOptions

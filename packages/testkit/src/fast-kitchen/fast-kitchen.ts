@@ -36,7 +36,7 @@ export function listFastKitchens(): readonly FastKitchen[] {
 
 /**
  * The command line of the hello-world backend that starts quickest on this machine; listens on `$PORT0`, all
- * interfaces, and keeps connections alive. For measuring cold starts: what remains is Waiter's own share.
+ * interfaces, and keeps connections alive. With it, a cold start shows mostly Waiter's own time.
  */
 export function fastKitchenCommand(): string {
   return (listFastKitchens().find(({ isAvailable }) => isAvailable) as FastKitchen).command

@@ -1,4 +1,4 @@
-/** What `/async/request` was asked to do. */
+/** The parameters of a call to `/async/request`. */
 export interface AsyncOrder {
   readonly requestId: string
   /** How long "processing" takes. */

@@ -2,7 +2,7 @@ import type { AsyncRequests } from './async-requests.ts'
 import type { KitchenOptions } from './options.ts'
 import type { Visit } from './visit.ts'
 
-/** What `/kitchen-state` tells; the request that asks does not count itself. */
+/** The response of `/kitchen-state`. That request itself is not counted. */
 export interface KitchenState {
   readonly 'async-requests': number
   readonly 'pending-http-requests': number
@@ -11,7 +11,7 @@ export interface KitchenState {
   readonly 'total-ws-requests': number
 }
 
-/** What pages and WebSockets share. */
+/** The state that pages and WebSockets share. */
 export interface KitchenContext {
   readonly options: KitchenOptions
   readonly asyncRequests: AsyncRequests

@@ -22,7 +22,7 @@ export interface Kitchen {
   close(): Promise<void>
 }
 
-/** What a test may replace. */
+/** The dependencies that a test may replace. */
 export interface KitchenPorts {
   /** Called for `/die` and its like; by default the process exits. */
   readonly exit?: (code: number) => void

@@ -3,7 +3,7 @@ import { sleep, type Visit } from './visit.ts'
 
 /** A body made while it is sent. */
 export interface Bulk {
-  /** Undefined when nobody knows yet: then it is sent chunked. */
+  /** Undefined if the length is not known yet. The body is then sent chunked. */
   readonly bytes: number | undefined
   readonly chunks: Iterable<Buffer> | AsyncIterable<Buffer>
 }

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 /** Enough to recognise an authorization header, too little to use it. */
 const AUTHORIZATION_CHARS_MAX = 15
 
-/** What `/request-info` and the WebSocket text `request-info` tell about a request. */
+/** Describes a request, for `/request-info` and the WebSocket message `request-info`. */
 export function requestInfo(request: IncomingMessage, requestBytes: number): Record<string, unknown> {
   const target = request.url ?? '/'
   const questionMark = target.indexOf('?')

@@ -7,14 +7,14 @@ export interface InformerOptions {
   readonly store: ObjectStore
   readonly timers: ClusterTimers
   readonly resource: Resource
-  /** How late the next change is heard. Default: with the next turn of the event loop. */
+  /** The delay before the next change is delivered. Default: one turn of the event loop. */
   readonly lagMs?: () => number
   readonly onEvent: (event: StoreEvent) => void
 }
 
 /**
- * What a controller knows of one kind: a copy that is a little behind. Each kind has its own, so that of two writes a
- * controller may hear the second one first, as in reality.
+ * A controller's slightly stale cache of one kind. Each kind has its own cache, so a controller may see two writes out
+ * of order, as in a real cluster.
  */
 export class Informer<T extends KubeObject> {
   readonly objects: Map<string, T> = new Map()
@@ -30,7 +30,7 @@ export class Informer<T extends KubeObject> {
     })
   }
 
-  /** True: it has heard everything. */
+  /** Whether all changes have been delivered. */
   get isCurrent(): boolean {
     return this.#queue.length === 0
   }

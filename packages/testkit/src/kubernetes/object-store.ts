@@ -14,12 +14,12 @@ export interface StoreEvent {
   readonly version: number
 }
 
-/** What is wanted of a new object; the store adds the rest. */
+/** The fields that the creator of an object provides. The store adds the rest. */
 export type NewObject<T extends KubeObject = KubeObject> = Omit<T, 'metadata'> & {
   readonly metadata: Partial<ObjectMeta>
 }
 
-/** So many events are kept for each kind, for watches that go on from an earlier version. */
+/** This many events are kept for each kind, for watches that resume from an earlier version. */
 const HISTORY_EVENTS_MAX = 20_000
 
 interface Collection {
@@ -30,8 +30,8 @@ interface Collection {
 }
 
 /**
- * The objects of the cluster, with one version for all of them. Objects are never changed, only replaced, so that
- * everybody may keep what he has read.
+ * The objects of the cluster, with one version for all of them. Objects are never changed, only replaced, so readers
+ * may keep them.
  */
 export class ObjectStore {
   readonly #collections = new Map<Resource, Collection>(
@@ -110,20 +110,20 @@ export class ObjectStore {
     this.#tell({ type: 'DELETED', resource, object: last, previous, version: this.#version })
   }
 
-  /** Hears every change at once, in order. */
+  /** The listener gets every change at once, in order. */
   subscribe(listener: (event: StoreEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** What happened after `version`, or the lowest version for which that is still known. */
+  /** Returns the events after `version`, or the lowest version for which they are still known. */
   eventsAfter(resource: Resource, version: number): readonly StoreEvent[] | { readonly oldest: number } {
     const { history, floor } = this.#of(resource)
     if (version < floor) return { oldest: floor }
     return history.filter(event => event.version > version)
   }
 
-  /** As after a restart of the API server, or a compaction: nobody can go on from a version before the latest change. */
+  /** Simulates a compaction or a restart of the API server: no watch can resume from before the latest change. */
   forgetHistory(): void {
     for (const collection of this.#collections.values()) {
       collection.floor = Math.max(collection.floor, collection.history.at(-1)?.version ?? 0)

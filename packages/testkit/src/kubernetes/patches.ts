@@ -14,7 +14,7 @@ export function applyMergePatch(target: unknown, patch: unknown): unknown {
   return result
 }
 
-/** By which field the elements of a list are told apart in a strategic merge patch; other lists are replaced. */
+/** The field that identifies the elements of a list in a strategic merge patch. Other lists are replaced. */
 const MERGE_KEYS: Readonly<Record<string, string>> = {
   containers: 'name',
   initContainers: 'name',
@@ -65,7 +65,7 @@ interface Operation {
   readonly value?: unknown
 }
 
-/** RFC 6902. Where a `test` fails, or a path leads nowhere, the server answers 422 and says no more than this. */
+/** RFC 6902. If a `test` fails or a path does not exist, the server answers 422 without details. */
 export function applyJsonPatch(target: unknown, patch: unknown): unknown {
   if (!Array.isArray(patch))
     throw badRequest('error decoding patch: json: cannot unmarshal object into jsonpatch.Patch')

@@ -35,14 +35,14 @@ export interface FakeNode {
 }
 
 export interface FakeClusterOptions {
-  /** What the names of images stand for. Others cannot be pulled. */
+  /** The available images by name. Others cannot be pulled. */
   readonly images?: FakeImages
   /** Default: one large node. */
   readonly nodes?: readonly FakeNode[]
   /** Back-off and the periods of probes are multiplied by it; grace periods are not. */
   readonly timeScale?: number
   readonly timers?: ClusterTimers
-  /** How late the controllers hear of the next change. */
+  /** The delay before the controllers see the next change. */
   readonly lagMs?: () => number
 }
 
@@ -55,7 +55,7 @@ export class FakeCluster implements AsyncDisposable {
   /** The file for `KUBECONFIG`. */
   readonly kubeconfigPath: string
   readonly url: string
-  /** Of a user who may do everything. */
+  /** The token of a user with all permissions. */
   readonly token: string
   readonly #certificate: TestCertificate
   readonly #addresses: AddressPool
@@ -198,7 +198,7 @@ export class FakeCluster implements AsyncDisposable {
     await this.api.listen(this.#addresses.host, API_PORT)
   }
 
-  /** Ends every watch with a 410; nobody can go on from an earlier version. */
+  /** Ends every watch with a 410. No watch can resume from an earlier version. */
   expireWatches(): void {
     this.store.forgetHistory()
     this.api.watches.expireAll()

@@ -56,7 +56,7 @@ export function forbidden(resource: Resource, name: string, why: string): Status
   return new StatusError(403, 'Forbidden', `${object} is forbidden: ${why}`, describe(resource, name))
 }
 
-/** What is wrong with a field of an object. */
+/** An error in one field of an object. */
 export interface FieldCause {
   readonly reason: 'FieldValueInvalid' | 'FieldValueRequired' | 'FieldValueNotSupported' | 'FieldValueForbidden'
   readonly field: string

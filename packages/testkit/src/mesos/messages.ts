@@ -34,7 +34,7 @@ export interface TaskInfo {
   readonly kill_policy?: { readonly grace_period?: { readonly nanoseconds: number } }
 }
 
-/** What has happened to a task. */
+/** A change in the state of a task. */
 export interface TaskChange {
   readonly state: string
   readonly source?: string

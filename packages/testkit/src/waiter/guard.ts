@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 
 /** Cleans up behind a test that dies without doing so. */
 export interface Guard {
-  /** The test has cleaned up by itself. */
+  /** Call this when the test has done its own cleanup. */
   dismiss(): void
 }
 

@@ -12,8 +12,8 @@ export function isOpenToAll(directory: string): boolean {
 }
 
 /**
- * Services of tests name users without an account, and root's Waiter refuses those. They run as `nobody`, or, where nobody
- * may read the programs of the tests, as root.
+ * Test services name users without an account, which a Waiter that runs as root refuses. They run as `nobody`, or as
+ * root if `nobody` cannot read the test programs.
  */
 export function guestEnvironment(checkout: string): Readonly<Record<string, string>> {
   if (process.getuid?.() !== 0) return {}

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { eventually, waitForLine } from '../wait.ts'
 
-/** A process that has ended and that nobody has asked how: `/proc` still lists it. */
+/** A process that has exited but has not been reaped. `/proc` still lists it. */
 export interface Zombie {
   readonly pid: number
   /** Field 22 of `/proc/PID/stat`. */

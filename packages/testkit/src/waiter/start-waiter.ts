@@ -18,8 +18,8 @@ export interface StartWaiterOptions {
   /** As many nodes as a user gets who does not say how many; most tests need one, which starts sooner. */
   readonly hasDefaultNodes?: boolean
   /**
-   * Configuration, as an object (JSON is YAML). A port range of its own for instances is added, and one worker for each
-   * node unless it says another number: what a request meets does not depend on the machine then.
+   * The configuration as an object (JSON is YAML). A separate port range for instances is added. Each node gets one
+   * worker unless the configuration sets a number, so that results do not depend on the machine.
    */
   readonly config?: Readonly<Record<string, unknown>>
   /** Leaves the scaling policy to Waiter. Otherwise it is `waiter`, so that no idle instance stops during a slow test. */
@@ -50,7 +50,7 @@ export interface ReadyLine {
   }[]
 }
 
-/** A Waiter in processes of its own, as a user has it. */
+/** A Waiter that runs in separate processes, as it does for users. */
 export interface StartedWaiter extends AsyncDisposable {
   readonly ready: ReadyLine
   /** Of the first router. */
@@ -68,7 +68,7 @@ export interface StartedWaiter extends AsyncDisposable {
   log(): string
   /** Waiter's own processes of one role, in all nodes. */
   processes(role: 'control' | 'router'): readonly ListedProcess[]
-  /** What runs of instances of this data directory, children of theirs included. */
+  /** The processes of this data directory's instances, including their children. */
   instanceProcesses(): readonly ListedProcess[]
   /** A request to the first router, or to another by `port`; it times out after 60 s. */
   request(wanted: Omit<TestRequest, 'port'> & { readonly port?: number }): Promise<TestResponse>
@@ -77,7 +77,7 @@ export interface StartedWaiter extends AsyncDisposable {
   api(path: string, port?: number): Promise<any>
   /** Ctrl-C: a signal to the whole group, as a terminal sends it. Resolves with exit code or signal when it is gone. */
   interrupt(signal?: NodeJS.Signals): Promise<number | string>
-  /** Resolves with exit code or signal when it has ended by itself, as it was meant to. */
+  /** Waits for an expected exit, and resolves with the exit code or signal. */
   ended(): Promise<number | string>
   /** Kills every process of Waiter at once. Instances go on; the data directory stays for another start. */
   kill9(): Promise<void>
@@ -93,7 +93,7 @@ const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
 /** A start takes a second; on a machine that does other things as well it may take some more. */
 const START_MS_MAX = 90_000
-/** Beyond the configured grace of 5 s, the launcher's slack, and what a busy machine adds. */
+/** Longer than the configured grace of 5 s, plus the launcher's slack and the delays of a busy machine. */
 const STOP_MS_MAX = 40_000
 const REQUEST_MS_MAX = 60_000
 const LOG_CHARS_MAX = 4 * 1024 * 1024
@@ -137,7 +137,7 @@ export async function startWaiter(options: StartWaiterOptions = {}): Promise<Sta
   }
 }
 
-/** What a start that is meant to fail, or to print something and end, left behind. */
+/** The result of a start that is expected to fail, or to print something and exit. */
 export interface WaiterRun {
   readonly code: number | string
   readonly stdout: string
@@ -179,8 +179,8 @@ function spawnWaiter(
     : [process.execPath, join(programs, 'scripts', 'start.mjs')]
   const child = spawn(command as string, [...words, ...args], {
     cwd: programs,
-    // What Node compiles of another release belongs into its own folder, and goes with it.
-    // `_` would tell that the tests run under nohup.
+    // Another release keeps its compile cache in its own folder, so both are removed together. `_` would reveal that
+    // the tests run under nohup.
     env: {
       ...(programs === ROOT
         ? { ...process.env, ...guestEnvironment(ROOT) }
@@ -230,7 +230,7 @@ interface HandleParts {
   readonly ready: ReadyLine
   readonly life: Life
   readonly dataDirectory: string
-  /** The directory, if it was made for this Waiter alone, and what goes with it. */
+  /** Removes the directory and related resources, if it was created only for this Waiter. */
   removeOwn(): void
   readonly guard: Guard
 }
@@ -339,7 +339,7 @@ function killInstances(dataDirectory: string): void {
     try {
       process.kill(pid, 'SIGKILL')
     } catch {
-      // Ended by itself meanwhile.
+      // It has already exited.
     }
   }
 }

@@ -29,7 +29,7 @@ export interface TestWebSocket {
 
 const MESSAGE_BYTES_MAX = 2 ** 28
 
-/** Fixed: tests look at bytes, and nobody here needs protection from a proxy's cache. */
+/** The mask is fixed, because tests compare bytes and no proxy cache needs protection here. */
 const MASK = Uint8Array.of(0x1f, 0x2e, 0x3d, 0x4c)
 const KEY = 'dGhlIHNhbXBsZSBub25jZQ=='
 

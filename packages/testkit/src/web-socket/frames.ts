@@ -11,7 +11,7 @@ export interface Frame {
   readonly hasReservedBits: boolean
 }
 
-/** What makes one frame; a client's `mask` is four bytes. */
+/** The parts of one frame. A client's `mask` has four bytes. */
 export interface FrameParts {
   readonly opcode: number
   readonly payload: Uint8Array

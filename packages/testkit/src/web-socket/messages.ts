@@ -1,6 +1,6 @@
 import { createFrameDecoder, encodeFrame, type Frame, FrameTooLarge, OPCODE } from './frames.ts'
 
-/** What the other side said; `broken` when it may not say so: answer with a close of that code. */
+/** A message from the peer. `broken` is a protocol violation: answer it with a close frame of that code. */
 export type WebSocketMessage =
   | { readonly kind: 'text'; readonly text: string }
   | { readonly kind: 'binary'; readonly data: Buffer }
@@ -20,7 +20,7 @@ export const CLOSE_CODE = {
   internalError: 1011,
 } as const
 
-/** What a reader accepts. */
+/** The limits of a reader. */
 export interface MessageLimits {
   readonly textBytesMax: number
   readonly binaryBytesMax: number
@@ -85,7 +85,7 @@ export function encodeClose(code: number, reason: string, mask?: Uint8Array): Bu
   return encodeFrame({ opcode: OPCODE.close, payload, ...(mask === undefined ? {} : { mask }) })
 }
 
-/** What a server answers to a client's `sec-websocket-key` (RFC 6455 §4.2.2). */
+/** A server's answer to a client's `sec-websocket-key` (RFC 6455 §4.2.2). */
 export function computeAcceptKey(key: string): string {
   const GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
   const { createHash } = process.getBuiltinModule('node:crypto')

@@ -107,7 +107,7 @@ export class ApiClient {
   async #send(call: Call, kind: 'call' | 'stream', signal: AbortSignal): Promise<IncomingMessage> {
     const { url, options, send } = this.#options.connection
     const base = await options(kind).catch(cause => {
-      // Users see the message. What a credential plugin has printed goes only to the log.
+      // Users see the message. The output of a credential plugin goes only to the log.
       throw new ApiError('Waiter cannot get the credentials that its kubeconfig names', { httpStatus: 0, cause })
     })
     const text = call.body === undefined ? undefined : JSON.stringify(call.body)

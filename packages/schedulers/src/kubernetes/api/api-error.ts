@@ -31,7 +31,7 @@ export class ApiError extends WaiterError {
   }
 }
 
-/** What the API server said about a call that failed. Not every answer is a `Status`: 429 comes as plain text. */
+/** Parses the API server's response to a failed call. Not every answer is a `Status`: 429 comes as plain text. */
 export function readApiError(call: string, httpStatus: number, body: string, retryAfter: string | undefined): ApiError {
   const status = parseStatus(body)
   const text = String(status.message ?? body)

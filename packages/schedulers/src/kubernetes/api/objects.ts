@@ -78,7 +78,7 @@ export interface Lease extends KubeObject {
   readonly spec?: { readonly holderIdentity?: string; readonly leaseTransitions?: number }
 }
 
-/** The answer to a failed call, and what a watch says when it cannot go on. */
+/** The response to a failed call, and the last event of a failed watch. */
 export interface Status {
   readonly code?: number
   readonly reason?: string

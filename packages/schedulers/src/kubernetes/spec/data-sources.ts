@@ -1,6 +1,6 @@
 import type { DataSource, EffectiveDescription } from '@waiter/services'
 
-/** What `secrets` and `config-maps` add to a pod and to its container. */
+/** The fields that `secrets` and `config-maps` add to a pod and to its container. */
 export interface DataFields {
   readonly env: object[]
   readonly envFrom: object[]

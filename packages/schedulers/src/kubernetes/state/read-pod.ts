@@ -22,7 +22,7 @@ export interface RunEnd {
   readonly output: string
 }
 
-/** What Waiter keeps of a pod. */
+/** The fields of a pod that Waiter keeps. */
 export interface PodFacts {
   readonly name: string
   readonly namespace: string

@@ -5,7 +5,7 @@ import { ANNOTATIONS } from '../spec/names.ts'
 import { describeFailedCreate, type Trouble } from './trouble.ts'
 
 const PORTS_MAX = 10
-/** What instances and their health checks cannot do without. */
+/** The parameters that instances and their health checks require. */
 const NEEDED_TYPES = {
   env: 'object',
   ports: 'number',
@@ -21,7 +21,7 @@ export interface LeaderMark {
   readonly term: Term
 }
 
-/** What Waiter keeps of a ReplicaSet. */
+/** The fields of a ReplicaSet that Waiter keeps. */
 export interface SetFacts {
   readonly name: string
   readonly namespace: string
@@ -33,7 +33,7 @@ export interface SetFacts {
   readonly definition: ServiceDefinition
   /** The annotation that `definition` was read from. */
   readonly definitionText: string
-  /** Who changed it last. */
+  /** The leader that changed it last. */
   readonly leader: LeaderMark
   /** Why it cannot create pods: a quota, a missing service account. */
   readonly trouble: Trouble | null

@@ -12,7 +12,7 @@ export interface Demand<S> {
   readonly agentIds: readonly string[]
 }
 
-/** What one ACCEPT call does. Mesos combines offers only if they have the same agent and role. */
+/** The content of one ACCEPT call. Mesos combines offers only if they have the same agent and role. */
 export interface Placement<S> {
   readonly offers: readonly [Offer, ...Offer[]]
   readonly launches: { readonly service: S; readonly share: Share }[]

@@ -4,7 +4,7 @@ import type { Range, Resource } from '../api/messages.ts'
 const UNITS = 1_000
 const SCALARS = ['cpus', 'mem', 'gpus'] as const
 
-/** What one task needs. */
+/** The resources that one task needs. */
 export interface Needs {
   readonly cpus: number
   readonly mem: number
@@ -12,7 +12,7 @@ export interface Needs {
   readonly ports: number
 }
 
-/** What one task gets. */
+/** The resources that one task gets. */
 export interface Share {
   readonly resources: readonly Resource[]
   readonly ports: readonly number[]

@@ -6,7 +6,7 @@ import type { ServiceRecord } from '../../scheduler.ts'
 import type { Timer, Timers } from '../../timers.ts'
 import type { StoredService, StoredTask } from './framework-store.ts'
 
-/** A master allocates once a second. If no offer fits for this long, users are told. */
+/** A master allocates once a second. If no offer fits for this long, this is reported to users. */
 const OFFER_PATIENCE_MS = 3_000
 
 export interface Task {

@@ -47,7 +47,7 @@ export class ForkServer {
     return this.#isOpen
   }
 
-  /** Call it when the server has started and is open. When it throws, the shell may run all the same. */
+  /** Call it when the server has started and is open. If it throws, the shell may still be running. */
   spawn(wanted: ShellSpawn): Promise<Child> {
     if (this.#starts.size === 0) this.#silence.refresh()
     const request: ForkRequest = { id: this.#nextId++, wanted }

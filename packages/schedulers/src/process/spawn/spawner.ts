@@ -20,7 +20,7 @@ export class Spawner {
     this.#nowMs = nowMs
   }
 
-  /** When it throws, the shell may run all the same. */
+  /** If this throws, the shell may still be running. */
   async spawn(wanted: ShellSpawn): Promise<Child> {
     const server = this.#server
     if (server !== undefined) await server.started

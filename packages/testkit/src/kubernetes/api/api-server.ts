@@ -146,7 +146,7 @@ export class ApiServer {
       throw new StatusError(405, 'MethodNotAllowed', 'the server does not allow this method on the requested resource')
   }
 
-  /** What is still there answers with itself, what is gone with a `Status`. */
+  /** Returns the object if it still exists, and a `Status` if it is gone. */
   #delete(target: Target, options: DeleteOptions): string {
     const { found, left } = this.#writes.delete(target, options)
     if (left !== undefined) return renderObject(left)

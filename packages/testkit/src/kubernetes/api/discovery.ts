@@ -3,7 +3,7 @@ import { apiVersionOf, RESOURCES } from '../resources.ts'
 /** The version that the double answers like. */
 const VERSION = { major: '1', minor: '34', gitVersion: 'v1.34.3', platform: 'linux/amd64' }
 
-/** What clients ask before they know what the server serves; undefined: another path. */
+/** Answers the API discovery paths. Returns undefined for other paths. */
 export function describeServer(pathname: string): object | string | undefined {
   if (pathname === '/version') return VERSION
   if (/^\/(healthz|livez|readyz)$/.test(pathname)) return 'ok'

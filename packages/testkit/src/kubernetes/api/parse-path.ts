@@ -1,6 +1,6 @@
 import { apiVersionOf, NAMESPACES, RESOURCES, type Resource } from '../resources.ts'
 
-/** What a path names: a collection, an object or a subresource of it. */
+/** The target of a path: a collection, an object or a subresource. */
 export interface Target {
   readonly resource: Resource
   /** Empty: all namespaces, or a kind that is in none. */

@@ -8,7 +8,7 @@ import type { Target } from './parse-path.ts'
 import { renderList, renderObject } from './render.ts'
 import { readScale } from './scale.ts'
 
-/** What a list with a `limit` has not told yet. */
+/** The remaining items of a list with a `limit`. */
 interface Rest {
   readonly version: number
   readonly objects: readonly KubeObject[]
@@ -70,7 +70,7 @@ export class Reads {
     const page = {
       resourceVersion: String(version),
       continue: token,
-      // Nobody counts what a selector leaves.
+      // A list with a selector has no count of remaining items.
       ...(isFiltered ? {} : { remainingItemCount: objects.length - limit }),
     }
     return renderList(resource, page, objects.slice(0, limit))

@@ -12,7 +12,7 @@ interface User {
   readonly may: Right
 }
 
-/** Who the bearer of a token is, and what he may do. */
+/** Maps bearer tokens to users and their permissions. */
 export class Users {
   readonly #byToken = new Map<string, User>()
 
@@ -23,7 +23,7 @@ export class Users {
     return token
   }
 
-  /** Undefined: the request names nobody. */
+  /** Returns undefined if the request identifies no user. */
   identify(authorization: string | undefined): User | undefined {
     if (authorization === undefined) return undefined
     const user = this.#byToken.get(/^bearer (.*)$/i.exec(authorization)?.[1] ?? '')

@@ -113,7 +113,7 @@ class Watch {
   readonly #resource: Resource
   readonly #matches: ObjectTest
   readonly #response: ServerResponse
-  /** Nothing up to here is told: a version from the future makes a silent watch. */
+  /** Events up to this version are not sent, so a watch from a future version is silent. */
   readonly #after: number
 
   constructor(resource: Resource, matches: ObjectTest, after: number, response: ServerResponse) {

@@ -4,11 +4,11 @@ import type { ObjectStore, StoreEvent } from '../object-store.ts'
 import type { KubeObject } from '../objects.ts'
 import { NAMESPACES, RESOURCES, type Resource, SERVICE_ACCOUNTS } from '../resources.ts'
 
-/** Deletes what belongs to deleted objects, and what is in deleted namespaces. */
+/** Deletes the dependents of deleted objects, and the content of deleted namespaces. */
 export class GarbageCollector {
   readonly #store: ObjectStore
   readonly #timers: ClusterTimers
-  /** What each owner has, by the owner's UID; the key is the dependent's UID. */
+  /** The dependents by their owner's UID, then by their own UID. */
   readonly #dependents = new Map<string, Map<string, { resource: Resource; object: KubeObject }>>()
   readonly #unsubscribe: () => void
 
@@ -35,7 +35,7 @@ export class GarbageCollector {
         this.#dependents.set(uid, siblings.set(object.metadata.uid, { resource, object }))
       }
     }
-    // Not at once: whoever writes must see the effect of his own write first.
+    // Deferred, because a writer must first see the effect of its own write.
     if (type === 'DELETED') setImmediate(() => this.#deleteDependents(object.metadata.uid))
     if (object.metadata.deletionTimestamp !== undefined || type === 'DELETED')
       setImmediate(() => this.#finishOwners(event))

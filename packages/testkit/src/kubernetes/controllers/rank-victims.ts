@@ -39,7 +39,7 @@ function rank(pod: Pod, neighbours: number): readonly number[] {
   ]
 }
 
-/** What is no whole number of 32 bits counts as 0. */
+/** A value that is not a 32-bit integer counts as 0. */
 function readCost({ metadata }: Pod): number {
   const text = metadata.annotations?.[DELETION_COST] ?? ''
   const cost = Number(text)

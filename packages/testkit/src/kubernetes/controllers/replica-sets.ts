@@ -105,7 +105,7 @@ export class ReplicaSetController {
     if (trouble !== undefined) throw trouble.error
   }
 
-  /** Pods whose labels do not match any more are let go; they run on without an owner. */
+  /** Pods whose labels no longer match are released. They keep running without an owner. */
   #release(set: ReplicaSet, pods: readonly Pod[]): Pod[] {
     return pods.filter(pod => {
       if (selects(set.spec.selector, pod.metadata.labels ?? {})) return true
@@ -151,7 +151,7 @@ export class ReplicaSetController {
     for (const { metadata } of rankVictims(pods).slice(0, count)) {
       const { namespace = '', name, uid } = metadata
       const current = this.#options.store.get(PODS, namespace, name)
-      // It went by itself meanwhile.
+      // The pod has been deleted in the meantime.
       if (current === undefined || current.metadata.deletionTimestamp !== undefined) continue
       expected.add(`deleted ${name}`)
       const target = { resource: PODS, namespace, name, subresource: '' }

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:net'
 
-/** Whoever has a network listens here, on its first address, so that no other test takes it. */
+/** The owner of a network listens on this port of its first address, so that no other test takes the network. */
 const LOCK_PORT = 10_250
 const NETWORK_FIRST = 64
 const NETWORKS = 160
@@ -39,7 +39,7 @@ export class AddressPool {
   }
 
   take(): string {
-    // A fresh one as long as there is one, so that a client with an old address meets nobody else.
+    // Prefer an unused address, so that a client with an old address does not reach another pod.
     if (this.#last >= 65_000) {
       const oldest = this.#released.shift()
       if (oldest === undefined) throw new Error(`no address of 127.${this.#network}.0.0/16 is left for a pod`)

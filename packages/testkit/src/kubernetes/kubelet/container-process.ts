@@ -49,7 +49,7 @@ export async function startProcess(wish: ProcessWish): Promise<RunningContainer>
   }
 }
 
-/** A container without a process: it runs until it is told to end. */
+/** A container without a process: it runs until it is stopped. */
 export function startNothing(): RunningContainer {
   const { promise, resolve } = Promise.withResolvers<ContainerExit>()
   return { ended: promise, pid: undefined, signal: name => resolve(readExit(null, name)) }

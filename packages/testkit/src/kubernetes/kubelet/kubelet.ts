@@ -22,7 +22,7 @@ export class Kubelet {
     return this.#workers.get(metadata.uid)?.worker
   }
 
-  /** What runs on the node goes on, and nobody hears of it. */
+  /** Disconnects a node. Its pods keep running, but their status is no longer reported. */
   lose(node: string): void {
     this.#lost.add(node)
     for (const one of this.#workers.values()) if (one.node === node) one.worker.cutOff()
@@ -43,7 +43,7 @@ export class Kubelet {
   #hear({ type, resource, object }: StoreEvent): void {
     if (resource !== PODS) return
     if (type !== 'DELETED') this.#look(object as Pod)
-    // Deleted without grace: what still runs has to end.
+    // The pod was deleted without a grace period, so its containers must stop.
     else void this.#end(object as Pod, 0)
   }
 
@@ -53,7 +53,7 @@ export class Kubelet {
     if (node === undefined || this.#lost.has(node)) return
     if (deletionTimestamp !== undefined) void this.#end(pod, deletionGracePeriodSeconds * 1_000)
     else if (!this.#workers.has(uid)) {
-      // Reserved at once: a worker's first words are heard here as well.
+      // Reserve the entry first, because the worker's first update also arrives here.
       this.#workers.set(uid, { node, worker: undefined as unknown as PodWorker })
       this.#workers.set(uid, { node, worker: new PodWorker(pod, this.#tools) })
     }

@@ -13,9 +13,9 @@ export class PodWorker {
   readonly #containers: readonly ContainerWorker[]
   readonly #ended: Promise<unknown>
   #isTerminating = false
-  /** Every container has ended for good. */
+  /** Every container has ended and will not restart. */
   #isOver = false
-  /** Its node is cut off: it goes on, and nobody hears of it. */
+  /** Its node is disconnected. The pod keeps running, but reports nothing. */
   #isCutOff = false
 
   constructor(pod: Pod, tools: KubeletTools) {

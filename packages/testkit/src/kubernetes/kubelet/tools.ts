@@ -3,7 +3,7 @@ import type { ObjectStore } from '../object-store.ts'
 import type { AddressPool } from './address-pool.ts'
 import type { FakeImages } from './images.ts'
 
-/** What the parts of a kubelet work with. */
+/** The dependencies that the parts of a kubelet share. */
 export interface KubeletTools {
   readonly store: ObjectStore
   readonly timers: ClusterTimers

@@ -23,10 +23,10 @@ export interface AgentTask {
   readonly frameworkId: string
   readonly info: TaskInfo
   readonly updates: UpdateStream
-  /** The latest state. The framework may not have been told yet. */
+  /** The latest state. The framework may not have received it yet. */
   state: string
   execution?: Execution
-  /** Set once the agent stops the task: what it will report at the end. */
+  /** The final status to report. It is set when the agent stops the task. */
   verdict?: TaskChange
 }
 

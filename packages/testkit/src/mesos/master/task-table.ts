@@ -12,7 +12,9 @@ interface MasterTask {
   isKillPending?: boolean
 }
 
-/** What the master says about a task that it does not know, by the agent that was named. Undefined: nothing. */
+/**
+ * The state that the master reports for an unknown task, by the state of the named agent. Undefined means no report.
+ */
 const STATE_OF_UNKNOWN: Readonly<Record<AgentLink, string | undefined>> = {
   connected: 'TASK_GONE',
   disconnected: 'TASK_GONE',
@@ -97,7 +99,7 @@ export class TaskTable {
     }
   }
 
-  /** Learns the tasks of an agent that is back. Frameworks are told only if it was unreachable. */
+  /** Learns the tasks of an agent that is back. Frameworks are notified only if it was unreachable. */
   readmit(machine: Machine, wasUnreachable: boolean): void {
     for (const [id, { frameworkId, info, state, updates }] of machine.agent.tasks) {
       if (this.#tasks.get(id)?.isKillPending) machine.agent.kill(id)
