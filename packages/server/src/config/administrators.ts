@@ -6,7 +6,9 @@ import { oneUserOf } from './services-config.ts'
 /** Who may do what, as configured. */
 export function toEntitlements(settings: Settings): Entitlements {
   const domain = settings['authenticator-config']['trusted-domain']
-  return createSimpleEntitlements([...ownAdministrators(settings), ...entriesOf(settings)], domain)
+  return createSimpleEntitlements([...ownAdministrators(settings), ...entriesOf(settings)], domain, {
+    administratorsActForOthers: settings['entitlement-config'].simple['administrators-act-for-others'],
+  })
 }
 
 /** Warnings about configured administrators that match no user, as far as that is known before any login. */

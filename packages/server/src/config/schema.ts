@@ -409,6 +409,12 @@ export const settingsSchema = z.strictObject({
         .describe(
           'Administrators, by their whole names (`alice@example.com`). Users of `trusted-domain` may stand without it. With `one-user` the one user is an administrator, too, and with `api-keys` the user who started Waiter.',
         ),
+      'administrators-act-for-others': z
+        .boolean()
+        .default(false)
+        .describe(
+          'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`.',
+        ),
     }),
   }),
   'consent-expiry-days': z

@@ -4,7 +4,8 @@ import type { Entitlements } from './entitlements.ts'
 
 /** May the requester start and use this service? Refusals are 403 with the reason. */
 export function authorizeRequest(
-  descriptor: Pick<Descriptor, 'isAuthenticationDisabled' | 'isPreauthorized' | 'effective'>,
+  descriptor: Pick<Descriptor, 'isAuthenticationDisabled' | 'isPreauthorized' | 'effective'> &
+    Partial<Pick<Descriptor, 'runAsUserSource'>>,
   requester: string | undefined,
   entitlements: Entitlements,
 ): Result<undefined, DescriptorError> {
@@ -12,7 +13,8 @@ export function authorizeRequest(
   const user = requester === undefined ? undefined : entitlements.nameOf(requester)
   const runAsUser = descriptor.effective['run-as-user']
   const permittedUser = descriptor.effective['permitted-user']
-  const mayRun = descriptor.isPreauthorized || (requester !== undefined && entitlements.mayRunAs(requester, runAsUser))
+  const right = descriptor.runAsUserSource === 'header' ? 'mayChooseUser' : 'mayRunAs'
+  const mayRun = descriptor.isPreauthorized || (requester !== undefined && entitlements[right](requester, runAsUser))
   if (!mayRun) {
     return err(
       forbidden('Authenticated user cannot run service', { 'authenticated-user': user, 'run-as-user': runAsUser }),

@@ -7,6 +7,8 @@ export interface Entitlements {
   nameOf(subject: string): string
   /** May `subject` start processes as `user`? */
   mayRunAs(subject: string, user: string): boolean
+  /** May `subject` choose `user` as the owner of a new token, or as `run-as-user`? */
+  mayChooseUser(subject: string, user: string): boolean
   /** May `subject` change tokens of `owner`? */
   mayManageToken(subject: string, owner: string): boolean
   mayAdminister(subject: string): boolean
@@ -33,11 +35,15 @@ export function createUserNames(domain: string | undefined): (principal: string)
 }
 
 /**
- * Users manage and run as themselves; administrators do everything.
+ * Users manage and run as themselves; administrators manage and start everybody's services.
  *
  * @param administrators principals; one without a domain is also who has this name in the trusted domain
  */
-export function createSimpleEntitlements(administrators: readonly string[] = [], domain?: string): Entitlements {
+export function createSimpleEntitlements(
+  administrators: readonly string[] = [],
+  domain?: string,
+  { administratorsActForOthers = false }: { readonly administratorsActForOthers?: boolean } = {},
+): Entitlements {
   const nameOf = createUserNames(domain)
   // Without a trusted domain, names do not tell users of several domains apart: whole principals do.
   const identify = domain === undefined ? withDomainInLowerCase : nameOf
@@ -46,6 +52,8 @@ export function createSimpleEntitlements(administrators: readonly string[] = [],
   return {
     nameOf,
     mayRunAs: (subject, user) => nameOf(subject) === user || isAdministrator(subject),
+    mayChooseUser: (subject, user) =>
+      nameOf(subject) === user || (administratorsActForOthers && isAdministrator(subject)),
     mayManageToken: (subject, owner) => nameOf(subject) === owner || isAdministrator(subject),
     mayAdminister: isAdministrator,
   }

@@ -25,6 +25,8 @@ export interface ValidationOptions {
   readonly config: ServicesConfig
   /** True for tokens, which may be partial and may say `run-as-user: "*"`. */
   readonly missingRequiredAllowed: boolean
+  /** Another token or a header may still set `ports`, so port indexes are not compared with its default. */
+  readonly isPartial?: boolean
 }
 
 /**
@@ -52,7 +54,9 @@ export function validateDescription(
   const description = valid as ServiceDescription
   const merged = mergeDefaults(description, config)
   if (!missingRequiredAllowed) problems.push(...findMissing(input, merged))
-  problems.push(...findZeroMinimum(merged), ...findExceeded(merged, config), ...findConflicts(merged, config))
+  const hasOpenPorts = options.isPartial === true && description.ports === undefined
+  const compared = hasOpenPorts ? { ...merged, ports: Number.POSITIVE_INFINITY } : merged
+  problems.push(...findZeroMinimum(merged), ...findExceeded(merged, config), ...findConflicts(compared, config))
   return problems.length === 0 ? ok(description) : err(describeProblems(problems))
 }
 

@@ -31,10 +31,10 @@ export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError |
   if (runAsUser === undefined) return undefined
   if (!entitlements.mayRunAs(owner, runAsUser))
     return tokenError(403, `Owner '${owner}' cannot run as user '${runAsUser}'`, { token })
-  const { live, requester } = input
-  const isEditor = live !== undefined && !isPermitted('hand-over', roleTowardsToken(requester, live, entitlements))
-  // This also applies when a token changes its owner, so that the old owner's commands do not run as the new one.
-  return isEditor ? undefined : findForeignRunAsUser(input)
+  const { live } = input
+  // A change of owner counts too, so that the old owner's commands do not run as the new one.
+  const keepsUsers = live?.owner === owner && live['run-as-user'] === runAsUser
+  return keepsUsers ? undefined : findForeignRunAsUser(input)
 }
 
 function authorizeAdmin({ token, live, ifMatch, requester, entitlements }: TokenAuthorizationInput) {
@@ -47,9 +47,8 @@ function authorizeAdmin({ token, live, ifMatch, requester, entitlements }: Token
 
 function authorizeNew(input: TokenAuthorizationInput): TokenError | undefined {
   const { token, owner, requester, entitlements, config } = input
-  const details = { 'authenticated-user': entitlements.nameOf(requester), token }
-  if (!entitlements.mayRunAs(requester, owner)) {
-    return tokenError(403, `Cannot create token as provided owner: ${owner}`, details)
+  if (!entitlements.mayChooseUser(requester, owner)) {
+    return tokenError(403, `Cannot create token as provided owner: ${owner}`, detailsOfChoice(input))
   }
   const foreign = findForeignRunAsUser(input)
   if (foreign !== undefined) return foreign
@@ -88,12 +87,19 @@ function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): Tok
 }
 
 function findForeignRunAsUser(input: TokenAuthorizationInput): TokenError | undefined {
-  const { token, requester, entitlements } = input
+  const { requester, entitlements } = input
   const runAsUser = concreteRunAsUser(input)
-  if (runAsUser === undefined || entitlements.mayRunAs(requester, runAsUser)) return undefined
+  if (runAsUser === undefined || entitlements.mayChooseUser(requester, runAsUser)) return undefined
   const user = entitlements.nameOf(requester)
-  const details = { 'authenticated-user': user, token }
-  return tokenError(403, `Authenticated user '${user}' cannot run as user '${runAsUser}'`, details)
+  return tokenError(403, `Authenticated user '${user}' cannot run as user '${runAsUser}'`, detailsOfChoice(input))
+}
+
+const ADMINISTRATOR_ADVICE =
+  'To write a token for another user, send update-mode=admin, or set entitlement-config.simple.administrators-act-for-others.'
+
+function detailsOfChoice({ token, requester, entitlements }: TokenAuthorizationInput): JsonObject {
+  const advice = entitlements.mayAdminister(requester) ? { advice: ADMINISTRATOR_ADVICE } : {}
+  return { ...advice, 'authenticated-user': entitlements.nameOf(requester), token }
 }
 
 function isEqual(before: unknown, after: unknown): boolean {

@@ -66,6 +66,9 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   } else if (!isPermitted('hand-over', role)) {
     return tokenError(403, 'User not allowed to delete token', { ...details, owner: existing.owner })
   }
+  // Clients that found no etag for a deleted token send a blank one.
+  const isBlank = existing.deleted === true && ifMatch?.trim() === ''
+  const conditions = { ifMatch: isBlank ? undefined : ifMatch, ifNoneMatch: input.ifNoneMatch }
   // For a hard delete, preconditions treat a deleted token as present.
-  return findUnmetCondition(input, { token, etag: tokenEtag(existing), isPresent: true })
+  return findUnmetCondition(conditions, { token, etag: tokenEtag(existing), isPresent: true })
 }

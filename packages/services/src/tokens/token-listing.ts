@@ -164,9 +164,9 @@ function isSelected(record: TokenRecord, query: TokenListingQuery, entitlements:
   return query.filters.every(filter => isAccepted(readPath(record, filter.path), filter.accepted))
 }
 
-/** Equal text, or a pattern that matches the whole text; a lone `*` is itself. */
+/** Equal text, or a pattern that matches the whole text; a lone `*` is itself. A blank filter accepts a missing value. */
 function isAccepted(value: unknown, accepted: readonly string[]): boolean {
-  if (value === undefined || value === null) return false
+  if (value === undefined || value === null) return accepted.includes('')
   const text = typeof value === 'object' ? JSON.stringify(value) : String(value)
   return accepted.some(wanted => {
     if (wanted === text) return true
@@ -185,13 +185,21 @@ function readPath(record: TokenRecord, path: string): unknown {
   return value
 }
 
+/** A nested value appears twice: nested, as in the original Waiter, and under its dotted path, as in 0.1.0. */
 function showPaths(record: TokenRecord, paths: readonly string[]): JsonObject {
   const shown: Record<string, unknown> = Object.create(null)
   for (const path of paths) {
     const value = readPath(record, path)
-    if (value !== undefined) shown[path] = value
+    if (value !== undefined) Object.assign(shown, withValue(shown, path.split('.'), value), { [path]: value })
   }
   return shown
+}
+
+/** Copies the maps along the path, because they may belong to a stored token. */
+function withValue(parent: unknown, [key, ...rest]: readonly string[], value: unknown): unknown {
+  if (key === undefined) return value
+  const map = isJsonObject(parent) ? parent : {}
+  return { ...map, [key]: withValue(ownValue(map, key), rest, value) }
 }
 
 /** The service that the token means by itself: only when users and parameters leave nothing open. */

@@ -14,6 +14,7 @@ import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 import { editableKeys, pickEditable, readSystemMetadata, truncateHistory } from './token-record.ts'
 import { validateTokenBody } from './validate-token-body.ts'
+import { validateDescription } from '../description/validate-description.ts'
 
 export interface TokenPostInput extends Preconditions {
   /** The name, from `chooseTokenNameForPost`. */
@@ -51,7 +52,7 @@ export interface TokenPostDecision {
   readonly body: {
     readonly message: string
     readonly 'service-description': ServiceDescription
-    /** Parameters of the token that do nothing, one sentence each. Absent: there are none. */
+    /** Parameters of the token that do nothing, or that need another token or a header. Absent: there are none. */
     readonly warnings?: readonly string[]
   }
 }
@@ -64,7 +65,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   }
   const isAdminMode = updateMode === 'admin'
   const keyProblem = findKeyProblem(input, isAdminMode)
-  if (keyProblem !== undefined) return err(keyProblem)
+  if (keyProblem !== undefined) return err(withValueProblems(keyProblem, input))
   const system = readSystemMetadata(isAdminMode ? input.body : {}, config.token.historyLengthMax)
   if (!system.ok) return system
   const isDeletion = system.value.deleted === true
@@ -108,6 +109,14 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
   return ok(describe(live === undefined ? 'created' : 'updated', record, input.token, config))
+}
+
+/** Reports bad values together with a bad key, so that the user can fix both at once. */
+function withValueProblems(keyProblem: TokenError, { body, config }: TokenPostInput): TokenError {
+  const validated = validateTokenBody(body, config)
+  if (validated.ok) return keyProblem
+  const { message, details } = validated.error
+  return tokenError(400, `${keyProblem.message}\n${message}`, { ...details, ...keyProblem.details })
 }
 
 function isCopy(body: JsonObject, isAdminMode: boolean): boolean {
@@ -172,8 +181,9 @@ function describe(
   kind: TokenPostDecision['kind'],
   record: TokenRecord,
   token: string,
-  { platforms = ['process'] }: ServicesConfig,
+  config: ServicesConfig,
 ): TokenPostDecision {
+  const { platforms = ['process'] } = config
   const message = kind === 'no-op' ? `No changes detected for ${token}` : `Successfully ${kind} ${token}`
   const description = pickParameters(record)
   const warnings = PARAMETERS.filter(({ name, hasNoEffect }) => hasNoEffect && description[name] !== undefined).map(
@@ -181,6 +191,9 @@ function describe(
   )
   if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
     warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
+  const alone = validateDescription({ ...description }, { config, missingRequiredAllowed: true })
+  if (!alone.ok)
+    warnings.push(...alone.error.problems.map(({ message }) => `This token does not work alone. ${message}.`))
   return {
     kind,
     record,

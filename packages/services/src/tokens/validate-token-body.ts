@@ -18,7 +18,7 @@ import { findMissingRequired, validateDescription } from '../description/validat
  * some need others. All problems are reported at once.
  */
 export function validateTokenBody(body: JsonObject, config: ServicesConfig): Result<JsonObject, TokenError> {
-  const described = validateDescription(body, { config, missingRequiredAllowed: true })
+  const described = validateDescription(body, { config, missingRequiredAllowed: true, isPartial: true })
   const lines: string[] = [...findMetadataProblems(body)]
   const issue: Record<string, string> = {}
   if (described.ok) lines.push(...findCombinationProblems(described.value, body, config))

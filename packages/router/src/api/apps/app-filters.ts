@@ -5,6 +5,8 @@ import { badRequest } from '../contract/query.ts'
 /** What has a meaning of its own in queries for services. */
 const NOT_FILTERS: ReadonlySet<string> = new Set([
   'effective-parameters',
+  // Clients of the original Waiter send it. It has no effect.
+  'force',
   'include',
   'star-mode',
   'streaming-timeout',

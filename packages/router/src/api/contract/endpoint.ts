@@ -1,9 +1,10 @@
 import { WaiterError } from '@waiter/base'
-import { invalidJson, type JsonLimits, type PermissionName, parseLimitedJson } from '@waiter/services'
+import { invalidJson, type JsonLimits, type PermissionName, parseLimitedJson, type TokenError } from '@waiter/services'
 import type { Hono } from 'hono'
 import type { z } from 'zod'
 import { type ApiCall, type ApiEnvironment, queryOf } from '../api-context.ts'
 import { badRequest, parseQuery, type QueryOf, type QueryShape } from './query.ts'
+import { decodeBody } from './decode-body.ts'
 
 /** One way in which an endpoint answers. */
 export interface AnswerSpec {
@@ -100,22 +101,15 @@ function matchesPath(pattern: string, path: string): boolean {
 
 async function readBody(call: ApiCall, schema: z.ZodType): Promise<unknown> {
   const bytes = await call.env.exchange.readBody(BODY_BYTES_MAX)
-  let text: string
-  try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(bytes)
-  } catch {
-    throw notJson('The body is not UTF-8.')
-  }
-  const json = parseLimitedJson(text, BODY_LIMITS)
-  if (!json.ok) throw notJson(json.error)
+  const json = parseLimitedJson(decodeBody(bytes, notJson), BODY_LIMITS)
+  if (!json.ok) throw notJson(invalidJson(json.error))
   const parsed = schema.safeParse(json.value)
   if (parsed.success) return parsed.data
   const issue = parsed.error.issues[0]
   throw badRequest(issue?.message ?? 'Invalid JSON payload', { field: issue?.path.map(String).join('.') ?? '' })
 }
 
-function notJson(reason: string): WaiterError {
-  const { message, details } = invalidJson(reason)
+function notJson({ message, details }: TokenError): WaiterError {
   return badRequest(message, details)
 }
 

@@ -1,6 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
-import { invalidJson, type JsonLimits, type JsonObject, parseTokenBody } from '@waiter/services'
+import { type JsonLimits, type JsonObject, parseTokenBody } from '@waiter/services'
 import { tokenFailure } from '../../tokens/token-service.ts'
+import { decodeBody } from '../contract/decode-body.ts'
 
 /** UTF-8 takes up to this many bytes a character. */
 const BYTES_PER_CHARACTER_MAX = 4
@@ -12,15 +13,7 @@ const BYTES_PER_CHARACTER_MAX = 4
  */
 export async function readJsonObject(exchange: Exchange, limits: JsonLimits): Promise<JsonObject> {
   const bytes = await exchange.readBody(limits.charsMax * BYTES_PER_CHARACTER_MAX)
-  const body = parseTokenBody(decodeUtf8(bytes), limits)
+  const body = parseTokenBody(decodeBody(bytes, tokenFailure), limits)
   if (!body.ok) throw tokenFailure(body.error)
   return body.value
-}
-
-function decodeUtf8(bytes: Uint8Array): string {
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
-  } catch {
-    throw tokenFailure(invalidJson('The body is not UTF-8.'))
-  }
 }

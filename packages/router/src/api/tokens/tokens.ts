@@ -3,12 +3,14 @@ import {
   ADMIN_TOKEN_BODY_LIMITS,
   chooseTokenNameForPost,
   chooseTokenNameForRead,
+  findHostToken,
   findUnmetCondition,
   isNamed,
   type Preconditions,
   readToken,
   TOKEN_BODY_LIMITS,
   type TokenNameSources,
+  withoutPort,
 } from '@waiter/services'
 import { z } from 'zod'
 import { FOREIGN_HOST } from '../../gates/foreign-pages.ts'
@@ -40,9 +42,13 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     return { ...sources, headerToken: discovery?.records[0]?.token }
   }
   const requireName = async (call: ApiCall): Promise<string> => {
-    const name = chooseTokenNameForRead(await withHostToken(call))
+    const sources = await withHostToken(call)
+    const name = chooseTokenNameForRead(sources)
     if (!name.ok) throw tokenFailure(name.error)
-    return name.value
+    if (sources.queryToken || sources.headerToken) return name.value
+    // No live token has this host name, but a deleted one may.
+    const find = (token: string): string | undefined => parts.tokens.find(token) && token
+    return findHostToken(withoutPort(call.env.exchange.head.authority), { find }) ?? name.value
   }
 
   endpoints.route(

@@ -1,0 +1,11 @@
+import { decodeText } from '@waiter/base'
+import { invalidJson, type TokenError } from '@waiter/services'
+
+/** Decodes a JSON body as a user's text file. `toError` turns a refusal into the endpoint's error. */
+export function decodeBody(bytes: Uint8Array, toError: (refusal: TokenError) => Error): string {
+  try {
+    return decodeText(bytes)
+  } catch (error) {
+    throw toError(invalidJson(`The body is not UTF-8. Its ${(error as Error).message}.`))
+  }
+}
