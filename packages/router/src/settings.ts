@@ -4,5 +4,5 @@
  */
 export { findAddressProblem } from './client/address-list.ts'
 export { findEndpointProblem } from './auth/web-token/find-endpoint-problem.ts'
-export { MESSAGE_KEYS } from './errors/messages.ts'
+export { DEFAULT_MESSAGES, MESSAGE_KEYS } from './errors/messages.ts'
 export { SUPPORT_FIELDS } from './errors/support-info.ts'

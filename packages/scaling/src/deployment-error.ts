@@ -1,5 +1,5 @@
 import type { InstanceId } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import { DEPLOYMENT_MESSAGES, type ServiceDefinition } from '@waiter/services'
 import { explainStart, type StartCause } from './explain-start.ts'
 import { hasExited, type InstanceFacts, isOverMemory } from './instance-facts.ts'
 import { stderrLinesOf, stdoutLinesOf } from './last-output.ts'
@@ -110,11 +110,11 @@ function findError(input: DecideDeploymentErrorInput, newest: InstanceFacts | un
   const { failed, unhealthy, definition } = input
   const cause = newest && explainStart(newest, definition)
   const code = isEvidenceEnough(input, cause) ? classify(failed) : undefined
-  if (code !== undefined) return { code, ...TEXTS[code], ...(cause && { cause, advice: cause.advice }) }
+  if (code !== undefined) return { code, ...textsOf(code), ...(cause && { cause, advice: cause.advice }) }
   const [first] = unhealthy
   if (first?.healthCheckStatus !== 401) return undefined
   const last = 'health-check-requires-authentication'
-  return { code: last, ...TEXTS[last], cause: explainStart(first, definition) }
+  return { code: last, ...textsOf(last), cause: explainStart(first, definition) }
 }
 
 /** Two failures, unless one tells that every other start would end the same way. */
@@ -150,40 +150,21 @@ function classify(failed: readonly InstanceFacts[]): DeploymentErrorCode | undef
   return undefined
 }
 
+function textsOf(code: DeploymentErrorCode): { readonly message: string; readonly advice: string } {
+  return { message: DEPLOYMENT_MESSAGES[code], advice: ADVICE[code] }
+}
+
 /** The advice is for when nothing more exact is known. */
-const TEXTS: Readonly<Record<DeploymentErrorCode, { readonly message: string; readonly advice: string }>> = {
-  'not-enough-memory': {
-    message: 'Not enough memory allocated',
-    advice: 'Raise mem, or make the service use less.',
-  },
-  'bad-startup-command': {
-    message: 'Invalid startup command',
-    advice: 'All instances ended with the same exit code. Run cmd by hand and read its output.',
-  },
-  'tls-error': {
-    message: 'TLS error during health checks',
-    advice: 'Check that backend-proto and health-check-proto are what the service speaks, and its certificate.',
-  },
-  'cannot-connect': {
-    message: 'Unable to connect to run health checks',
-    advice: 'Make the service listen on the port given in the environment variable PORT0, on all interfaces.',
-  },
-  'health-check-timed-out': {
-    message: 'Health check timed out',
-    advice: 'Make the health check answer faster, or raise grace-period-secs.',
-  },
-  'bad-socket': {
-    message: 'The connection was closed before the health check was answered',
-    advice: 'Check that the service speaks backend-proto on the port in PORT0.',
-  },
-  'invalid-health-check-response': {
-    message: 'The health check never answered with a 2xx status',
-    advice: 'Check health-check-url, and what the service answers there.',
-  },
-  'health-check-requires-authentication': {
-    message: 'The health check requires authentication',
-    advice: 'Set health-check-authentication to standard, or let health-check-url answer without credentials.',
-  },
+const ADVICE: Readonly<Record<DeploymentErrorCode, string>> = {
+  'not-enough-memory': 'Raise mem, or make the service use less.',
+  'bad-startup-command': 'All instances ended with the same exit code. Run cmd by hand and read its output.',
+  'tls-error': 'Check that backend-proto and health-check-proto are what the service speaks, and its certificate.',
+  'cannot-connect': 'Make the service listen on the port given in the environment variable PORT0, on all interfaces.',
+  'health-check-timed-out': 'Make the health check answer faster, or raise grace-period-secs.',
+  'bad-socket': 'Check that the service speaks backend-proto on the port in PORT0.',
+  'invalid-health-check-response': 'Check health-check-url, and what the service answers there.',
+  'health-check-requires-authentication':
+    'Set health-check-authentication to standard, or let health-check-url answer without credentials.',
 }
 
 function countHosts(instances: readonly InstanceFacts[]): number {

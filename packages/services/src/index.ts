@@ -71,6 +71,7 @@ export type {
 export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
 export {
   computeEffectiveDescription,
+  mergeDefaults,
   inferMetricGroup,
   type ServiceOverrides,
 } from './description/effective-description.ts'
@@ -161,6 +162,7 @@ export {
 } from './request/request-timeouts.ts'
 export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
 export { computeServiceId } from './description/service-id.ts'
+export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
 export {
   findStatusPage,

@@ -71,6 +71,8 @@ export interface ForwardTarget {
   readonly isRepeated?: boolean
   /** Called every ten seconds or so while bytes of a body pass to the backend or come from it: it has not hung. */
   onProgress?(): void
+  /** Called at most once a second or so while bytes pass through an upgraded connection. */
+  onTunnelTraffic?(): void
   /** Called with the final status (not 1xx, but 101) before the head goes to the client. */
   onResponseHead?(status: number, get: HeaderGetter, fieldCount: number): void
   /**
@@ -154,6 +156,8 @@ export interface Exchange {
    * @throws {WaiterError} as `readBody`; and whatever `take` is rejected with: the owner answers then, and no piece follows
    */
   readBodyInPieces(limitBytes: number, take: TakePiece): Promise<void>
+  /** The request's trailers that the header policy allows. Call it after the body has been read, and before responding. */
+  requestTrailers?(): readonly { readonly name: string; readonly value: string }[]
   /**
    * Tells the first octet of the request body once it has come, and leaves it where it is: `forward` or `readBody` may
    * follow. Undefined: the body is empty, or the client is silent for so long that the reader of the body will refuse it.

@@ -4,10 +4,12 @@ import type { Exchange, ForwardTarget, OwnResponse, StreamWriter } from '../cont
 import type { EngineContext } from '../engine/engine-context.ts'
 import { renderConnection, renderOwnHead } from '../engine/own-response.ts'
 import type { H1RequestHead } from '../h1/request-head.ts'
+import type { HeaderField } from '../h2/header-field.ts'
 import { DirectClient } from '../relay/direct-client.ts'
 import { DirectUpstream } from '../relay/direct-upstream.ts'
 import { openUpstreamSide } from '../relay/open-upstream-side.ts'
 import { Relay, type RelayOwner } from '../relay/relay.ts'
+import { trailerFields } from '../relay/request-fields.ts'
 import { TranslatingClient } from '../relay/translating-client.ts'
 import { BodyReader, type TakePiece } from './body-reader.ts'
 import { type PieceSink, PieceWriter } from './piece-writer.ts'
@@ -151,6 +153,10 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
       if (!client.body.isComplete && this.#reader === reader) client.sendContinue()
     }
     return reader.promise
+  }
+
+  requestTrailers(): readonly HeaderField[] {
+    return trailerFields(this.client.body.decoder, this.context.policy.requestTable) ?? []
   }
 
   peekBody(callback: (octet: number | undefined) => void): void {

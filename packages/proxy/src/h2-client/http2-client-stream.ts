@@ -30,7 +30,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
   #peek: BodyPeek | null = null
   /** What a look at the body's beginning has taken from the stream. */
   #firstPiece: Buffer | null = null
-  #trailers: readonly HeaderField[] | null = null
+  trailers: readonly HeaderField[] | null = null
   /** Watches for silence until the response begins; most requests have no body and need none. */
   #idleTimer: WheelTimer | null = null
   #patienceMs = 0
@@ -235,14 +235,14 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
   }
 
   onTrailers(fields: readonly HeaderField[]): void {
-    this.#trailers = fields
+    this.trailers = fields
   }
 
   onEnd(): void {
     this.isRequestComplete = true
     this.#idleTimer?.release()
     if (this.#peek !== null) this.#endPeek(undefined)
-    this.#sink?.onRequestEnd(this.#trailers)
+    this.#sink?.onRequestEnd(this.trailers)
   }
 
   onReset(reset: StreamReset): void {

@@ -8,6 +8,7 @@ import { openUpstreamSide } from '../relay/open-upstream-side.ts'
 import { Relay, type RelayOwner } from '../relay/relay.ts'
 import { type ClientStreamOwner, Http2ClientStream } from './http2-client-stream.ts'
 import { renderOwnFields } from './own-fields.ts'
+import { collectTrailers } from '../relay/fields.ts'
 
 const NO_BODY = Buffer.alloc(0)
 
@@ -142,6 +143,10 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner {
       if (!client.isRequestComplete && this.#reader === reader) client.sendContinue()
     }
     return reader.promise
+  }
+
+  requestTrailers(): readonly HeaderField[] {
+    return collectTrailers(this.relayClient.trailers, this.context.policy.requestTable) ?? []
   }
 
   peekBody(callback: (octet: number | undefined) => void): void {

@@ -222,6 +222,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       idleTimeoutMs: tunnelIdleTimeoutMs ?? streamIdleTimeoutMs,
       bufferBytesMax: this.#bufferBytesMax,
       protocol: upgradeProtocol,
+      onTraffic: () => this.#target.onTunnelTraffic?.(),
       onEnd: (end, isClean) => this.#onTunnelOver(end, isClean),
     })
     this.#client.openTunnel(head.render(this.#target), upgradeProtocol)

@@ -2,6 +2,9 @@ import type { EngineContext } from '../engine/engine-context.ts'
 import { type WebSocketEnd, WebSocketWatch } from '../websocket/web-socket-watch.ts'
 import type { RelayClient, RelayUpstream } from './sides.ts'
 
+/** How often the owner is notified of traffic. */
+const TRAFFIC_MS = 1_000
+
 /** Who ended a tunnel. */
 export type TunnelEnd = 'client' | 'upstream' | WebSocketEnd
 
@@ -15,6 +18,7 @@ export interface TunnelOptions {
   readonly bufferBytesMax: number
   /** What the two agreed to speak. */
   readonly protocol: string
+  readonly onTraffic: () => void
   /** @param isClean both directions ended by themselves */
   readonly onEnd: (end: TunnelEnd, isClean: boolean) => void
 }
@@ -28,6 +32,7 @@ export class Tunnel {
   readonly #watch: WebSocketWatch | null
   #firstEnd: TunnelEnd | null = null
   #isOver = false
+  #notifiedTick = Number.NEGATIVE_INFINITY
 
   constructor(options: TunnelOptions) {
     this.#options = options
@@ -60,6 +65,7 @@ export class Tunnel {
     else this.#watch.passToBackend(bytes, start, end)
     if (this.#isOver) return
     if (upstream.pendingBytes > bufferBytesMax) client.holdBody()
+    this.#noteTraffic()
     this.#armIdle()
   }
 
@@ -70,6 +76,7 @@ export class Tunnel {
     else this.#watch.passToClient(bytes, start, end)
     if (this.#isOver) return
     if (client.pendingBytes > bufferBytesMax) upstream.pause()
+    this.#noteTraffic()
     this.#armIdle()
   }
 
@@ -98,6 +105,13 @@ export class Tunnel {
     this.#isOver = true
     this.#watch?.finish()
     this.#options.onEnd(this.#firstEnd ?? end, isClean)
+  }
+
+  #noteTraffic(): void {
+    const { wheel } = this.#options.context
+    if (wheel.msSince(this.#notifiedTick) < TRAFFIC_MS) return
+    this.#notifiedTick = wheel.currentTick
+    this.#options.onTraffic()
   }
 
   /** While it is being closed, the time for that runs. */

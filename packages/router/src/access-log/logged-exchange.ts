@@ -88,6 +88,10 @@ export class LoggedExchange implements Exchange {
     return this.#inner.readBodyInPieces(limitBytes, take)
   }
 
+  requestTrailers(): readonly { readonly name: string; readonly value: string }[] {
+    return this.#inner.requestTrailers?.() ?? []
+  }
+
   peekBody(callback: (octet: number | undefined) => void): void {
     this.#inner.peekBody(callback)
   }

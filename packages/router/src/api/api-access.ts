@@ -1,6 +1,5 @@
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
-import type { Authentication } from '../auth/authenticator.ts'
 import type { Identity } from '../client/identity.ts'
 import type { RequestError } from '../errors/error-response.ts'
 import { isCorsByToken } from '../gates/cors-gate.ts'
@@ -20,12 +19,13 @@ type Access =
   | 'token'
 
 const OPEN = /^\/(?:|status|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/
-const BY_TOKEN: ReadonlySet<string> = new Set(['/service-id', '/app-name', '/waiter-ping'])
+/** Calls that only compute the id of a service. */
+export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
+const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
 /** Calls that start commands when their headers describe one. */
 const STARTING: ReadonlySet<string> = new Set(['/waiter-ping'])
 /** Its page is of the token's own host; it looks closer itself (`findConsentProblem`). */
 const CONSENT_PATH = '/waiter-consent'
-const COOKIE_PATH = '/waiter-auth'
 /** Only who was given one of these addresses knows it. */
 const BY_TICKET = /^\/waiter-async\/v2\//
 
@@ -57,18 +57,29 @@ export async function enterApi(
   const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
   const isOpen = access === 'ticket' && pipeline.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
-  if (access === 'token') {
-    const discovery = await pipeline.discoverAfresh(exchange, headers)
-    const early = discovery && pipeline.refuseEarly(exchange, discovery)
-    // A ping tells of maintenance in its own words.
-    const isReportedByPing = early !== undefined && early.status >= 400 && head.path === '/waiter-ping'
-    if (early !== undefined && !isReportedByPing) return { isRefused: true, error: early, answerHeaders: cors }
-    if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: cors }
+  const entry = await identify(pipeline, exchange, headers)
+  return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
+}
+
+async function identify(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): Promise<Entry> {
+  const { path } = exchange.head
+  const discovery = BY_TOKEN.has(path) ? await pipeline.discoverAfresh(exchange, headers) : undefined
+  const early = discovery && pipeline.refuseEarly(exchange, discovery)
+  // A ping reports maintenance and redirects in its own body.
+  if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
+  if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
+  // For an id, `x-waiter-authentication` is an ordinary parameter.
+  const relevant = ID_PATHS.includes(path)
+    ? new Map([...headers].filter(([name]) => name !== 'authentication'))
+    : headers
+  const authentication = await pipeline.authentication.authenticate(exchange, relevant, undefined)
+  if (authentication.kind === 'refused') {
+    // A token that wants HTTPS must not ask for credentials over HTTP.
+    const isRedirected = early !== undefined && early.status < 400
+    return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
   }
-  const authentication = await pipeline.authentication.authenticate(exchange, headers, undefined)
-  if (authentication.kind === 'refused') return { isRefused: true, error: authentication.error, answerHeaders: cors }
-  const cookies = cookiesFor(pipeline, exchange, authentication)
-  return { isRefused: false, identity: authentication.identity, answerHeaders: [...cors, ...cookies] }
+  const answerHeaders = pipeline.authentication.cookiesFor(authentication, pipeline.clientFacts.isHttps(exchange))
+  return { isRefused: false, identity: authentication.identity, answerHeaders }
 }
 
 async function refuseForeignCall(
@@ -102,18 +113,6 @@ async function corsHeaders(pipeline: Pipeline, exchange: Exchange): Promise<read
   const discovery = await pipeline.discoverAfresh(exchange, NO_HEADERS)
   const verdict = cors.judge(exchange, origin, discovery?.metadata['cors-rules'])
   return verdict.isAllowed ? cors.answerHeaders(origin, true) : []
-}
-
-/** Browsers get a cookie, and so do clients that ask for one. */
-function cookiesFor(
-  pipeline: Pipeline,
-  exchange: Exchange,
-  known: Extract<Authentication, { kind: 'known' }>,
-): readonly HeaderPair[] {
-  const { head } = exchange
-  const isBrowser = !pipeline.authentication.isOneUser && (head.get('accept') ?? '').includes('text/html')
-  if (head.path !== COOKIE_PATH && !isBrowser) return []
-  return pipeline.authentication.cookiesFor(known, pipeline.clientFacts.isHttps(exchange))
 }
 
 const NO_HEADERS: WaiterHeaders = new Map()

@@ -19,6 +19,7 @@ import type { SuspensionService } from '../services/suspension-service.ts'
 import type { Overview } from '../status/overview.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { TokenService } from '../tokens/token-service.ts'
+import { contentTypeOf, type HeaderPair } from '../http/headers.ts'
 
 /** What every API handler works with. */
 export interface ApiParts {
@@ -151,4 +152,14 @@ export function withIsoTime<Stored extends { readonly time: number }>(
 /** A JSON answer with a status that is an answer, not "no such path". */
 export function answer(call: ApiCall, status: number, body: unknown, headers: Record<string, string> = {}): Response {
   return call.json(body as never, status as never, { ...headers, 'x-waiter-answered': 'true' })
+}
+
+/** A successful response with a text of Waiter's own. */
+export function answerText(call: ApiCall, text: string, mediaType = 'text/plain'): Response {
+  return call.body(text, 200, { 'content-type': contentTypeOf(mediaType, text) })
+}
+
+/** Adds headers to the response that the handler returns. */
+export function addHeaders(call: ApiCall, headers: readonly HeaderPair[]): void {
+  for (const [name, value] of headers) call.header(name, value, { append: true })
 }

@@ -28,6 +28,7 @@ import { addInstanceWatchRoutes } from './apps/instance-watch-routes.ts'
 import { addMetricsRoutes } from './monitoring/metrics.ts'
 import { addOpenApiRoutes } from './general/openapi-routes.ts'
 import { addPingRoutes } from './apps/ping.ts'
+import { addServiceIdRoutes } from './apps/service-id.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
 import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
@@ -137,6 +138,7 @@ function addEndpoints(app: Hono<ApiEnvironment>, parts: ApiParts, watch: Instanc
   addSwitchRoutes(endpoints, parts)
   addStateRoutes(endpoints, parts, { instances: watch, tokens: tokenWatchers })
   addStatusRoutes(endpoints, parts)
+  addServiceIdRoutes(endpoints, parts)
   addPingRoutes(endpoints, parts)
   addAsyncRoutes(endpoints, parts)
   addMetricsRoutes(endpoints, parts)
@@ -208,7 +210,8 @@ const ENGINE_HEADERS: ReadonlySet<string> = new Set([
 ])
 
 async function toOwnResponse(response: Response, own: readonly HeaderPair[]): Promise<OwnResponse> {
-  const headers: HeaderPair[] = [...own]
+  // A handler may set a debug header itself.
+  const headers = own.filter(([name]) => !name.startsWith('x-waiter-') || !response.headers.has(name))
   response.headers.forEach((value, name) => {
     if (!ENGINE_HEADERS.has(name)) headers.push([name, value])
   })

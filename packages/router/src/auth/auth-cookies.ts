@@ -81,7 +81,12 @@ export class AuthCookies {
     return this.#render(this.#sealFor(principal, proof), { maxAgeSecs, sameSite, isHttps })
   }
 
-  /** The same for an OpenID login, which is over https: backends get its token as long as the cookie lasts. */
+  /** Makes the next `issue` seal a new cookie instead of repeating a recent one. */
+  forgetIssued({ principal }: Pick<Identity, 'principal'>, proof: string): void {
+    this.#issued.delete(`${proof} ${principal}`)
+  }
+
+  /** `set-cookie` fields for an OpenID login, which is over https: backends get its token as long as the cookie lasts. */
   issueForLogin(login: LoginCookie): readonly (readonly [name: string, value: string])[] {
     const { box, nowMs } = this.#options
     const maxAgeSecs = Math.min(login.maxAgeSecs, this.#options.maxAgeSecs)

@@ -44,8 +44,7 @@ export class RequestAuthentication {
     target: Target,
   ): Authentication | Promise<Authentication> {
     if (headers?.has('authentication')) return NO_SUCH_HEADER
-    // One user's cookie says what is known anyway.
-    if (this.isOneUser) return this.#authenticator.authenticate(exchange, headers)
+    if (this.isOneUser) return this.#authenticateOneUser(exchange, headers, target)
     const known = this.#readCookie(exchange)
     if (known === undefined) return this.anew(exchange, headers, target)
     const authorization = exchange.head.get('authorization')
@@ -57,6 +56,17 @@ export class RequestAuthentication {
     const choose = (isOurs: boolean) =>
       isOurs ? this.anew(exchange, headers, target) : this.#readShown(exchange, known)
     return typeof holds === 'boolean' ? choose(holds) : holds.then(choose)
+  }
+
+  /** The cookie changes only the reported method, so ordinary requests to services do not read it. */
+  #authenticateOneUser(
+    exchange: Exchange,
+    headers: WaiterHeaders | undefined,
+    target: Target,
+  ): Authentication | Promise<Authentication> {
+    const outcome = this.#authenticator.authenticate(exchange, headers)
+    if (target !== undefined && !headers?.has('debug')) return outcome
+    return outcome instanceof Promise || outcome.kind === 'refused' ? outcome : (this.#readCookie(exchange) ?? outcome)
   }
 
   /** A cookie may belong to an earlier user of the browser. */
@@ -108,6 +118,12 @@ export class RequestAuthentication {
   /** Cookies for a user who has just authenticated. None if the request has a cookie or a bearer token. */
   cookiesFor(known: Known, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
     return known.proof === undefined ? [] : this.#cookies.issue(known.identity, known.proof, isHttps)
+  }
+
+  /** The same, but always with a new value and the full lifetime. */
+  renewCookies(known: Known, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
+    if (known.proof !== undefined) this.#cookies.forgetIssued(known.identity, known.proof)
+    return this.cookiesFor(known, isHttps)
   }
 }
 

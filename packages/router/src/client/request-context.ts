@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import type { Exchange } from '@waiter/proxy'
 import type { Identity } from './identity.ts'
+import type { HeaderPair } from '../http/headers.ts'
+import { identityHeaders, toDebugHeaders } from './debug-headers.ts'
 
 /** What belongs to one request whatever becomes of it. */
 export interface RequestContext {
@@ -10,6 +12,8 @@ export interface RequestContext {
   readonly identity?: Identity | undefined
   /** Headers that its answer carries, whatever the answer is. */
   readonly answerHeaders?: readonly (readonly [name: string, value: string])[]
+  /** What the response says to `x-waiter-debug` so far, without user and service. Undefined without that header. */
+  readonly debugHeaders?: readonly HeaderPair[] | undefined
 }
 
 /** What a correlation id may look like; anything else is replaced, since it goes into logs and headers. */
@@ -22,6 +26,12 @@ let counter = 0
 export function contextOf(exchange: Exchange): RequestContext {
   const given = exchange.head.get('x-cid')
   return { cid: given !== undefined && CID.test(given) ? given : nextRequestId() }
+}
+
+/** All debug headers of a response. There are none unless the request has `x-waiter-debug`. */
+export function debugHeadersOf({ debugHeaders, identity }: RequestContext, serviceId?: string | null): HeaderPair[] {
+  if (debugHeaders === undefined) return []
+  return [...debugHeaders, ...identityHeaders(identity), ...toDebugHeaders({ 'service-id': serviceId })]
 }
 
 /** Unique for this process and, by its random base, in practice everywhere. */

@@ -2,6 +2,7 @@ import { escapeHtml, WaiterError } from '@waiter/base'
 import type { OwnResponse } from '@waiter/proxy'
 import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
+import { contentTypeOf } from '../http/headers.ts'
 
 /** The error that a user gets when Waiter itself ends a request. */
 export interface RequestError {
@@ -65,10 +66,11 @@ export function renderRequestError(error: RequestError, context: ErrorContext): 
   const format = chooseFormat(context)
   if (context.isGrpc === true && !PAGES.test(context.accept ?? '')) return renderGrpcError(error, context)
   const title = error.title ?? TITLES[error.errorClass ?? ''] ?? `Waiter Error ${error.status}`
+  const body = RENDERERS[format](error, context, title)
   return {
     status: error.status,
-    headers: [['content-type', CONTENT_TYPES[format]], ...context.own, ...headersOf(error)],
-    body: RENDERERS[format](error, context, title),
+    headers: [['content-type', contentTypeOf(CONTENT_TYPES[format], body)], ...context.own, ...headersOf(error)],
+    body,
   }
 }
 
@@ -110,8 +112,8 @@ function weightOf(range: string, type: string): number {
 
 const CONTENT_TYPES: Readonly<Record<Format, string>> = {
   json: 'application/json',
-  html: 'text/html;charset=utf-8',
-  text: 'text/plain;charset=utf-8',
+  html: 'text/html',
+  text: 'text/plain',
 }
 
 const RENDERERS: Readonly<Record<Format, (error: RequestError, context: ErrorContext, title: string) => string>> = {

@@ -1,3 +1,4 @@
+import { DEPLOYMENT_MESSAGES } from '@waiter/services'
 import type { RequestError } from './error-response.ts'
 
 /** Sentences that an administrator may replace, by key, as they are by default. */
@@ -9,23 +10,23 @@ const SENTENCES: Readonly<Record<string, string>> = {
   'invalid-service-description': 'Service description using waiter headers/token improperly configured',
   'not-found': 'Not found',
 }
-/** Why a service cannot start: their sentence follows `Deployment error: `. */
-const DEPLOYMENT_ERRORS = [
-  'bad-socket',
-  'bad-startup-command',
-  'cannot-connect',
-  'health-check-requires-authentication',
-  'health-check-timed-out',
-  'invalid-health-check-response',
-  'not-enough-memory',
-  'tls-error',
-] as const
+
+/** All sentences that `messages` can replace. */
+export const DEFAULT_MESSAGES: Readonly<Record<string, string>> = { ...DEPLOYMENT_MESSAGES, ...SENTENCES }
 
 /** Keys that `messages` may have. */
-export const MESSAGE_KEYS: [string, ...string[]] = [...DEPLOYMENT_ERRORS, ...Object.keys(SENTENCES)]
+export const MESSAGE_KEYS = Object.keys(DEFAULT_MESSAGES) as [string, ...string[]]
 
 /** By key: the sentence to say instead. */
 export type Messages = Readonly<Record<string, string | undefined>>
+
+/** The message of the 503 for a service that cannot start. */
+export function deploymentMessage(
+  { key, message }: { readonly key: string; readonly message: string },
+  messages: Messages,
+): string {
+  return `Deployment error: ${(Object.hasOwn(messages, key) ? messages[key] : undefined) ?? message}`
+}
 
 /** The error in the administrator's words; details that follow a sentence stay. */
 export function withMessages(error: RequestError, messages: Messages): RequestError {

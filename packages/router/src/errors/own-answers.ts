@@ -2,11 +2,12 @@ import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
 import type { HeaderPair } from '../http/headers.ts'
 import { isGrpcRequest } from './grpc.ts'
-import { nextRequestId, type RequestContext } from '../client/request-context.ts'
+import { debugHeadersOf, nextRequestId, type RequestContext } from '../client/request-context.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import { type ErrorContext, type RequestError, renderRequestError } from './error-response.ts'
 import { type Messages, withMessages } from './messages.ts'
 import type { SupportInfo } from './support-info.ts'
+import { arrivalHeaders } from '../client/debug-headers.ts'
 
 /** Caches must know that pages of other origins may get another answer. */
 export const VARY: HeaderPair = ['vary', 'origin']
@@ -23,6 +24,7 @@ export interface ErrorAbout {
 
 export interface OwnAnswersOptions {
   readonly version: string
+  readonly routerId: string
   readonly messages: Messages
   readonly supportInfo: readonly SupportInfo[]
   readonly tokens: Pick<TokenReplica, 'find'>
@@ -40,8 +42,14 @@ export class OwnAnswers {
     this.#serverHeader = ['server', `waiter/${options.version}`]
   }
 
-  headersOf(context: RequestContext): readonly HeaderPair[] {
-    return [['x-cid', context.cid], this.#serverHeader, VARY, ...(context.answerHeaders ?? [])]
+  headersOf(context: RequestContext, serviceId?: string | null): readonly HeaderPair[] {
+    return [
+      ['x-cid', context.cid],
+      this.#serverHeader,
+      VARY,
+      ...(context.answerHeaders ?? []),
+      ...debugHeadersOf(context, serviceId),
+    ]
   }
 
   answerError(exchange: Exchange, context: RequestContext, error: RequestError, about: ErrorAbout): void {
@@ -49,12 +57,25 @@ export class OwnAnswers {
       exchange.errorClass = error.errorClass
       exchange.identity = context.identity
     }
-    const own = this.headersOf(context)
-    const known = this.#errorContext(exchange, context, about)
-    const shown = withMessages(known.principal === null ? withoutOwner(error) : error, this.#options.messages)
+    const own = this.headersOf(context, about.serviceId)
     // A redirect says everything in its head.
     if (error.status < 400) exchange.respond({ status: error.status, headers: [...own, ...(error.headers ?? [])] })
-    else exchange.respond(renderError(exchange, shown, { ...known, own }))
+    else
+      exchange.respond(
+        renderError(exchange, this.asShown(error, context), { ...this.#errorContext(exchange, context, about), own }),
+      )
+  }
+
+  /** The body that a client which accepts JSON would get for this error. */
+  errorJson(exchange: Exchange, context: RequestContext, error: RequestError, about: ErrorAbout): string {
+    const known = { ...this.#errorContext(exchange, context, about), accept: 'application/json', own: [] }
+    return String(renderError(exchange, this.asShown(error, context), known).body)
+  }
+
+  /** The error with the configured message, and without the token's owner unless the client is authenticated. */
+  asShown(error: RequestError, { identity }: RequestContext): RequestError {
+    const isAuthenticated = identity !== undefined || this.#options.onlyPrincipal !== null
+    return withMessages(isAuthenticated ? error : withoutOwner(error), this.#options.messages)
   }
 
   /** The page for bytes that the engine refuses by itself. */
@@ -63,12 +84,17 @@ export class OwnAnswers {
     message: string,
     head: RequestHead | null,
   ): { readonly headers: readonly HeaderPair[]; readonly body: string } {
-    const own: readonly HeaderPair[] = [['x-cid', nextRequestId()], this.#serverHeader, VARY]
+    const cid = nextRequestId()
+    const isDebug = head?.get('x-waiter-debug') !== undefined
+    const debugHeaders = isDebug
+      ? arrivalHeaders(head, { routerId: this.#options.routerId, requestId: cid })
+      : undefined
+    const own = this.headersOf({ cid, debugHeaders })
     const { headers, body } = renderRequestError(
       { status, message, headers: status === 405 ? [['allow', ALL_METHODS]] : [] },
       {
         own,
-        cid: own[0]?.[1] ?? '',
+        cid,
         method: head?.method ?? '',
         host: head?.authority ?? '',
         path: head?.path ?? '',

@@ -106,14 +106,18 @@ export class AdmissionGates {
   #onAuthenticated(visit: Visit, authentication: Authentication): Admission {
     if (authentication.kind === 'refused') return refuse(authentication.error)
     const { identity } = authentication
-    const answerHeaders = this.#isNavigation(visit.exchange)
+    const answerHeaders = this.#getsCookie(visit)
       ? this.#options.authentication.cookiesFor(authentication, this.#options.clientFacts.isHttps(visit.exchange))
       : NO_HEADERS
     return this.#permit(visit, identity, answerHeaders)
   }
 
-  /** Browsers get a cookie, for what they cannot send a proof with (WebSockets); programs have no use for one. */
-  #isNavigation({ head }: Exchange): boolean {
+  /**
+   * Browsers need the cookie for WebSockets, and `x-waiter-debug` asks for everything. Other responses of services do not
+   * get it, because caches do not store a response that sets a cookie.
+   */
+  #getsCookie({ exchange: { head }, headers }: Visit): boolean {
+    if (headers?.has('debug')) return true
     return !this.#options.authentication.isOneUser && (head.get('accept') ?? '').includes('text/html')
   }
 

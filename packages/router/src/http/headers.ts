@@ -7,3 +7,13 @@ export function toHeaderValue(text: string): string {
     .trim()
     .replaceAll(/[^\x20-\x7e]+/g, encodeURIComponent)
 }
+
+/** This router's entry in `via` (RFC 9110 §7.6.3). Readers of logs find Waiter by the comment. */
+export function viaOf(httpVersion: string, router: { readonly routerId: string; readonly version: string }): string {
+  return `${httpVersion} ${router.routerId} (waiter/${router.version})`
+}
+
+/** Clients of the original Waiter compare the whole `content-type`, so only a text that is not ASCII gets a charset. */
+export function contentTypeOf(mediaType: string, body: string): string {
+  return mediaType.startsWith('text/') && /\P{ASCII}/u.test(body) ? `${mediaType};charset=utf-8` : mediaType
+}

@@ -26,7 +26,7 @@ import { type ErrorAbout, OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
 import { type Admission, AdmissionGates, type Visit } from '../gates/admission.ts'
 import { CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
-import type { HeaderPair } from '../http/headers.ts'
+import { type HeaderPair, viaOf } from '../http/headers.ts'
 import { BackendFields } from '../request/backend-fields.ts'
 import { classifyRequest } from './classify.ts'
 import { type ClientFacts, createClientFacts } from '../client/client-facts.ts'
@@ -55,6 +55,8 @@ import type { ServiceTable } from '../services/service-table.ts'
 import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { systemClocks } from '../util/system-clocks.ts'
+import { arrivalHeaders } from '../client/debug-headers.ts'
+import { schemeOf } from '../http/scheme.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()
 type Admitted = Extract<Admission, { kind: 'admitted' }>
@@ -154,7 +156,7 @@ export class Pipeline {
       interstitials: this.interstitials,
     })
     const responseLines = (version: string): string =>
-      options.renderHeader('via', `${version} ${options.routerId}`) + options.renderHeader(...VARY)
+      options.renderHeader('via', viaOf(version, options)) + options.renderHeader(...VARY)
     const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
     this.#environment = {
       nowMs: () => performance.now(),
@@ -165,7 +167,7 @@ export class Pipeline {
       renderHeader: options.renderHeader,
       connectTimeoutMs: options.connectTimeoutMs,
       routerId: options.routerId,
-      protocolOf: exchange => clientFacts.protocolOf(exchange),
+      apiUrlOf: exchange => this.apiUrlOf(exchange),
       accessLog: options.accessLog,
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
       requestLinesOf: request => this.backendFields.linesOf(request),
@@ -184,17 +186,37 @@ export class Pipeline {
   handle(exchange: Exchange): void {
     const { head } = exchange
     const { isApi, waiterHeaders } = classifyRequest(head, this.#isWaiterHost)
+    const context = waiterHeaders?.has('debug') ? this.#debugContextOf(exchange) : contextOf(exchange)
     const isShared = isApi && isSharedPath(head.path) && !this.#isWaiterHost(head.host) && !waiterHeaders?.has('token')
     if (head.method === 'OPTIONS' && this.cors.isPreflight(exchange)) {
       const { discovery } = this.#descriptors.select(head, undefined)
       const isApplications = isShared && this.#ownerOf(readSharedPreflight(head), discovery) !== 'waiter'
-      this.#answerPreflight(exchange, isApi && !isApplications)
+      this.#answerPreflight(exchange, context, isApi && !isApplications)
       return
     }
-    const context = contextOf(exchange)
     if (isShared) this.#serveShared(exchange, context, waiterHeaders)
     else if (isApi) this.#serveApi(exchange, context)
     else this.#serveByService(exchange, context, waiterHeaders)
+  }
+
+  #debugContextOf(exchange: Exchange): RequestContext {
+    const context = contextOf(exchange)
+    const debugHeaders = arrivalHeaders(exchange.head, {
+      routerId: this.#options.routerId,
+      requestId: `${context.cid}-${schemeOf(exchange)}`,
+      clientProtocol: this.clientFacts.protocolOf(exchange),
+    })
+    return { ...context, debugHeaders }
+  }
+
+  /** Where this client reaches Waiter's API. On the host of a service, the API's paths belong to the application. */
+  apiUrlOf(exchange: Exchange): string {
+    const { head } = exchange
+    const scheme = this.clientFacts.isHttps(exchange) ? 'https' : 'http'
+    if (head.host !== '' && this.#isWaiterHost(head.host)) return `${scheme}://${head.authority}`
+    const isDirect = (head.get('x-forwarded-proto') ?? head.get('x-forwarded-for')) === undefined
+    const port = /:\d+$/.exec(head.authority)?.[0] ?? (isDirect ? `:${exchange.localPort}` : '')
+    return `${scheme}://${this.#options.services.waiterHostnames[0]}${port}`
   }
 
   #serveApi(exchange: Exchange, context: RequestContext): void {
@@ -314,11 +336,13 @@ export class Pipeline {
     const context = { ...visit.context, identity, answerHeaders }
     const service = descriptor && this.#planOf(descriptor).logPart
     const own = this.#own(exchange, context, 'waiter-proxy', isToken ? { service, token } : { service })
-    this.answerError(own, context, error, isToken ? { token } : {})
+    this.answerError(own, context, error, {
+      serviceId: descriptor?.serviceId ?? null,
+      token: isToken ? token : undefined,
+    })
   }
 
-  #answerPreflight(original: Exchange, isApi: boolean): void {
-    const context = contextOf(original)
+  #answerPreflight(original: Exchange, context: RequestContext, isApi: boolean): void {
     const { head } = original
     const isToken = !isApi && !this.#isWaiterHost(head.host)
     const meant = isToken ? { token: head.host } : undefined
@@ -401,7 +425,7 @@ export class Pipeline {
         timeouts: timeoutsOf(plan, exchange.head, descriptor, headers),
         logPart: plan.logPart,
         cid: context.cid,
-        isDebug: headers?.has('debug') ?? false,
+        debugHeaders: context.debugHeaders,
         identity,
         authorization,
         answerHeaders,
@@ -451,7 +475,7 @@ export class Pipeline {
     const { exchange, runtime, descriptor, identity } = request.parts
     const isInsider = this.#mayLookInside(identity, runtime.definition.effective)
     const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
-    this.answerError(exchange, request.parts, shown, {
+    this.answerError(exchange, request.context, shown, {
       serviceId: runtime.id,
       instanceId: request.instanceId,
       token: descriptor.tokens[0]?.token,

@@ -6,6 +6,7 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { ForwardedFields } from './forwarded-fields.ts'
+import { viaOf } from '../http/headers.ts'
 
 const AUTHORIZATION = 'authorization'
 /** Where a service finds Waiter's credentials when `authorization` is the client's own. Clients cannot send such a field. */
@@ -17,6 +18,7 @@ export interface BackendFieldsOptions {
   readonly renderHeader: (name: string, value: string) => string
   readonly passwordFor: (serviceId: string) => string
   readonly routerId: string
+  readonly version: string
   readonly services: ServicesConfig
   readonly table: Pick<ServiceTable, 'get'>
   readonly tokens: Pick<TokenReplica, 'find'>
@@ -40,7 +42,7 @@ export class BackendFields {
 
   constructor(options: BackendFieldsOptions) {
     this.#options = options
-    const via = (version: string): string => options.renderHeader('via', `${version} ${options.routerId}`)
+    const via = (version: string): string => options.renderHeader('via', viaOf(version, options))
     this.#viaByVersion = { '1.0': via('1.0'), '1.1': via('1.1'), '2.0': via('2.0') }
   }
 
@@ -49,7 +51,7 @@ export class BackendFields {
    * Undefined: the service finds Waiter's credentials there.
    */
   authorizationFor(exchange: Exchange, descriptor: Descriptor): string | undefined | Promise<string> {
-    if (!this.forwards(descriptor)) return undefined
+    if (!this.#forwards(descriptor)) return undefined
     return exchange.hasWithheldFields ? this.clientAuthorization(exchange.head) : ''
   }
 
@@ -77,7 +79,7 @@ export class BackendFields {
   }
 
   /** @param isForwarding `authorization` is the client's own */
-  credentialsFor(runtime: ServiceRuntime, isForwarding: boolean): readonly [name: string, value: string] {
+  #credentialsFor(runtime: ServiceRuntime, isForwarding: boolean): readonly [name: string, value: string] {
     // Deriving a password costs more than everything else here.
     runtime.credentials ??= Buffer.from(`waiter:${this.#options.passwordFor(runtime.id)}`).toString('base64')
     return [isForwarding ? WAITER_AUTHORIZATION : AUTHORIZATION, `Basic ${runtime.credentials}`]
@@ -85,14 +87,14 @@ export class BackendFields {
 
   /** The same for every request of one user to a service. */
   #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, isForwarding: boolean): string {
-    const credentials = this.#options.renderHeader(...this.credentialsFor(runtime, isForwarding))
+    const credentials = this.#options.renderHeader(...this.#credentialsFor(runtime, isForwarding))
     const lines = credentials + (identity?.requestLines ?? '')
     runtime.requestLines = { identity, isForwarding, lines }
     return lines
   }
 
   /** Does the service get the client's own `authorization`? */
-  forwards(descriptor: Descriptor): boolean {
+  #forwards(descriptor: Descriptor): boolean {
     const { discovery, effective, serviceId } = descriptor
     if (!discovery.hasRawServiceId || discovery.records.length > 0) return descriptor.forwardsAuthorization
     // Asked for by its id, a service gets what it gets through its tokens.

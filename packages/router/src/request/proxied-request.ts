@@ -16,7 +16,9 @@ import {
 import { answeredRequest } from './answered-request.ts'
 import type { AsyncWork } from '../async/async-requests.ts'
 import type { RequestError } from '../errors/error-response.ts'
-import { debugRequestLines, debugResponseLines } from './debug-headers.ts'
+import { debugHeadersOf } from '../client/request-context.ts'
+import type { HeaderPair } from '../http/headers.ts'
+import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { afterFailureNews } from './failure-news.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
 import { hasLocation, locationForClient } from './instance-location.ts'
@@ -58,6 +60,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   readonly lateResponseHead: (() => string) | undefined
   readonly #deadlineMs: number
   #slot: Slot | undefined
+  /** Debug headers about the last instance that it was sent to. */
+  #instanceHeaders: readonly HeaderPair[] | undefined
   #isBusy = false
   /** The instance that it has a tunnel to. */
   #tunnelOn: InstanceId | undefined
@@ -81,7 +85,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.streamIdleTimeoutMs = timeouts.streamingTimeoutMs
     this.eventStreamIdleTimeoutMs = timeouts.eventStreamTimeoutMs
     this.tunnelIdleTimeoutMs = timeouts.socketTimeoutMs
-    this.lateResponseHead = parts.isDebug ? () => this.#lateDebugLines() : undefined
+    this.lateResponseHead = parts.debugHeaders && (() => this.#debugLines())
     this.protocol = parts.runtime.definition.effective['backend-proto']
     this.#deadlineMs = queueDeadlineMs(parts.exchange.arrivedAtMs, timeouts)
   }
@@ -117,7 +121,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   #forward(slot: Slot, nowMs: number): void {
-    const { exchange, runtime, cid, isDebug } = this.parts
+    const { exchange, runtime, cid, timeouts, debugHeaders } = this.parts
     const environment = this.environment
     const cidLine = `x-cid: ${cid}\r\n`
     this.#slot = slot
@@ -132,8 +136,15 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     for (const [name, value] of this.parts.answerHeaders)
       this.extraResponseHead += environment.renderHeader(name, value)
-    if (isDebug) {
-      this.extraResponseHead += debugRequestLines(this, environment, nowMs)
+    if (debugHeaders !== undefined) {
+      const waitedMs = nowMs - exchange.arrivedAtMs
+      this.#instanceHeaders = instanceHeaders({
+        runtime,
+        slot,
+        timeouts,
+        waitedMs,
+        apiUrl: environment.apiUrlOf(exchange),
+      })
     }
     exchange.forward(this)
   }
@@ -182,8 +193,21 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (isBusyStatus(status)) this.#isBusy = true
   }
 
-  #lateDebugLines(): string {
-    return debugResponseLines(this.environment, this.environment.nowMs() - this.grantedAtMs, this.retries)
+  /** Its parts, with the debug headers that are known by now. */
+  get context(): ProxiedRequestParts {
+    const { parts } = this
+    if (parts.debugHeaders === undefined || this.#instanceHeaders === undefined) return parts
+    const outcome = outcomeHeaders(this.environment.nowMs() - this.grantedAtMs, this.retries)
+    return { ...parts, debugHeaders: [...parts.debugHeaders, ...this.#instanceHeaders, ...outcome] }
+  }
+
+  #debugLines(): string {
+    const headers = debugHeadersOf(this.context, this.parts.runtime.id)
+    return headers.map(([name, value]) => this.environment.renderHeader(name, value)).join('')
+  }
+
+  onTunnelTraffic(): void {
+    this.parts.runtime.touch()
   }
 
   onProgress(): void {
@@ -464,7 +488,10 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#isOver = true
     this.#cancelTotalTimer?.()
     const { runtime, exchange } = this.parts
-    if (this.#tunnelOn !== undefined) runtime.tunnels.delete(this.#tunnelOn, exchange)
+    if (this.#tunnelOn !== undefined) {
+      runtime.tunnels.delete(this.#tunnelOn, exchange)
+      runtime.touch()
+    }
     runtime.metrics.onEnd(nowMs - exchange.arrivedAtMs)
   }
 

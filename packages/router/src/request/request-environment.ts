@@ -8,6 +8,7 @@ import type { RequestError } from '../errors/error-response.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { OutgoingParts } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
+import type { HeaderPair } from '../http/headers.ts'
 
 /** What every request of this router shares. */
 export interface RequestEnvironment {
@@ -17,8 +18,8 @@ export interface RequestEnvironment {
   after(delayMs: number, callback: () => void): () => void
   readonly connectTimeoutMs: number
   readonly routerId: string
-  /** As the client speaks it, perhaps to a proxy in front of us. */
-  readonly protocolOf: (exchange: Exchange) => string
+  /** Where this client reaches Waiter's API, for links. */
+  readonly apiUrlOf: (exchange: Exchange) => string
   /** Undefined when it is switched off. */
   readonly accessLog: AccessLog | undefined
   /** `via` and the like: the same for every response to this router by a protocol. */
@@ -40,7 +41,8 @@ export interface ProxiedRequestParts {
   /** What every line about this descriptor's requests has; undefined without a log. */
   readonly logPart: ServiceLogPart | undefined
   readonly cid: string
-  readonly isDebug: boolean
+  /** Undefined without `x-waiter-debug`. */
+  readonly debugHeaders: readonly HeaderPair[] | undefined
   /** Undefined when the token disables authentication. */
   readonly identity: Identity | undefined
   /** The client's own, as lines for the service; undefined: Waiter's credentials take its place. */

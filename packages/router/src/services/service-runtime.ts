@@ -170,7 +170,7 @@ export class ServiceRuntime implements SharedService {
     this.counts.outstanding += change
   }
 
-  /** A client polls an asynchronous request, so the service is in use. */
+  /** A client polls an asynchronous request or uses a WebSocket, so the service is in use. */
   touch(): void {
     this.lastRequestMs = this.#time.epochMs()
     this.#listener.onLoadChange(this)

@@ -51,6 +51,8 @@ export interface Requester {
   /** Undefined when the token disables authentication. */
   readonly principal: string | undefined
   readonly hasConsent?: boolean
+  /** The requester only asks for the id. It affects only description headers, which are never cached. */
+  readonly isIdOnly?: boolean
 }
 
 /**
@@ -115,8 +117,12 @@ export class DescriptorCache {
       findServiceDescription,
     }
     const isRemembered = place !== undefined
-    const resolve = (discovery: Discovery, { principal, hasConsent = false }: Requester, isLatest: boolean): Choice =>
-      this.#resolve(discovery, { ...input, requester: principal, hasConsent }, { isRemembered, isLatest })
+    const resolve = (
+      discovery: Discovery,
+      { principal, hasConsent = false, isIdOnly = false }: Requester,
+      isLatest: boolean,
+    ): Choice =>
+      this.#resolve(discovery, { ...input, requester: principal, hasConsent, isIdOnly }, { isRemembered, isLatest })
     // Failures are not remembered: a client that tries names at random must not push out what others use.
     const selection = new Selection(discoverService(input), resolve, () => {
       this.#entryCount += 1

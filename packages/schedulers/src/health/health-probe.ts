@@ -166,11 +166,19 @@ function askH1(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
       finish({ kind: 'hangup', host })
     }
   })
-  const authorization = target.authorization === undefined ? '' : `authorization: ${target.authorization}\r\n`
+  const authorization = Object.entries(credentialsOf(target))
+    .map(([name, value]) => `${name}: ${value}\r\n`)
+    .join('')
   socket.write(
     `GET ${escapePath(target.path)} HTTP/1.1\r\nhost: ${target.authority}\r\nuser-agent: waiter-health-check\r\naccept: */*\r\n` +
       `x-waiter-request-type: health-check\r\n${authorization}connection: close\r\n\r\n`,
   )
+}
+
+/** An authenticated check names its user as a request does. That user is Waiter itself. */
+function credentialsOf({ authorization }: { readonly authorization: string | undefined }): Record<string, string> {
+  if (authorization === undefined) return {}
+  return { authorization, 'x-waiter-auth-principal': 'waiter', 'x-waiter-authenticated-principal': 'waiter' }
 }
 
 /** Blanks and control characters would end the request line early. */
@@ -213,7 +221,7 @@ function askH2(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
     ':path': escapePath(target.path),
     'user-agent': 'waiter-health-check',
     'x-waiter-request-type': 'health-check',
-    ...(target.authorization === undefined ? {} : { authorization: target.authorization }),
+    ...credentialsOf(target),
   })
   const onReset = (): void => {
     // Of this stream only: what is no HTTP/2 ends the session.

@@ -1,6 +1,17 @@
+import { DEFAULT_MESSAGES } from '@waiter/router/settings'
 import { redactSettings } from './redact-settings.ts'
 import type { Settings } from './schema.ts'
 import { oneUserOf, toServicesConfig } from './services-config.ts'
+
+/**
+ * Clients of the original Waiter read these keys to know how long to wait. Waiter sends changes as they happen, so the
+ * intervals are upper bounds, and cannot be configured.
+ */
+const ORIGINAL_KEYS = {
+  'metrics-config': { 'metrics-sync-interval-ms': 250 },
+  'scheduler-syncer-interval-secs': 5,
+  statsd: 'disabled',
+}
 
 /** What `/settings` shows: what is in force, also where the configuration says nothing; secrets are hidden. */
 export function showSettings(settings: Settings): Readonly<Record<string, unknown>> {
@@ -9,6 +20,8 @@ export function showSettings(settings: Settings): Readonly<Record<string, unknow
   const authenticator = shown['authenticator-config'] as object
   return {
     ...shown,
+    ...ORIGINAL_KEYS,
+    messages: { ...DEFAULT_MESSAGES, ...settings.messages },
     'authenticator-config': { jwt: 'disabled', ...authenticator, 'one-user': { 'run-as-user': oneUserOf(settings) } },
     'service-description-defaults': defaults,
     'token-config': { ...(shown['token-config'] as object), 'token-defaults': token.defaults },

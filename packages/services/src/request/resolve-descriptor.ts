@@ -25,6 +25,8 @@ export interface ResolveInput extends DiscoveryInput {
   readonly isOneUser: boolean
   /** The requester agreed that a host token without run-as-user runs as the requester. */
   readonly hasConsent?: boolean
+  /** The request only asks for the id, so a header may set `authentication`. */
+  readonly isIdOnly?: boolean
   /** Decides who may read whose `env`. By default users read only their own. */
   readonly entitlements?: Entitlements
   /** Looks up the overrides of a service. */
@@ -45,7 +47,7 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const read = readHeaderParameters(input.headers)
   if (!read.ok) return err(headerError(read.error, {}))
   const headers = read.value
-  const refusal = refuseHeaders(discovery, headers)
+  const refusal = refuseHeaders(discovery, headers, input)
   if (refusal !== undefined) return err(refusal)
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const { env, foreign } = giveEnv(discovery.sources, headers, { requester, entitlements })
@@ -74,8 +76,12 @@ export function isExclusive(discovery: Discovery, config: ServicesConfig): boole
   return updatedMs > config.token.exclusivePromotionStartTimeMs
 }
 
-function refuseHeaders(discovery: Discovery, headers: HeaderParameters): DescriptorError | undefined {
-  if (Object.hasOwn(headers.parameters, 'authentication')) {
+function refuseHeaders(
+  discovery: Discovery,
+  headers: HeaderParameters,
+  { isIdOnly }: ResolveInput,
+): DescriptorError | undefined {
+  if (!isIdOnly && Object.hasOwn(headers.parameters, 'authentication')) {
     return headerError('An authentication parameter is not supported for on-the-fly headers', {})
   }
   if (discovery.isAuthenticationDisabled && headers.isPresent) {

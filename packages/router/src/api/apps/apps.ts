@@ -163,6 +163,7 @@ function contextOf(
     isCurrentVersion: (token, version) => parts.tokens.find(token)?.etag === version,
     mayLookInside: description => mayLookInside(call, parts, description),
     routerId: parts.options.routerId,
+    messages: parts.options.messages,
     findWithdrawals: serviceId => withdrawalsOf(serviceId, parts.withdrawals.entries()),
     findFallback: service =>
       findFallback(service, {

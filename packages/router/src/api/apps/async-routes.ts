@@ -9,6 +9,8 @@ import { InstanceAddresses, type InstancePlace } from '../../async/instance-addr
 import { VARY } from '../../errors/own-answers.ts'
 import { type ApiCall, type ApiParts, leaderOf, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
+import { debugHeadersOf } from '../../client/request-context.ts'
+import { viaOf } from '../../http/headers.ts'
 
 const TAG = 'asynchronous requests'
 const DESCRIPTION = 'The address is what a service’s answer 202 had as `location`; it is sealed, and cannot be made up.'
@@ -109,8 +111,9 @@ async function serveCall(
     requestLines,
     responseLines: [
       ...(context.answerHeaders ?? []),
+      ...debugHeadersOf(context, ticket.serviceId),
       ['x-cid', context.cid] as const,
-      ['via', `1.1 ${options.routerId}`] as const,
+      ['via', viaOf('1.1', options)] as const,
       VARY,
     ]
       .map(([name, value]) => options.renderHeader(name, value))

@@ -1,116 +1,116 @@
-import { computeHealthCheckTarget, type Descriptor, healthCheckHost } from '@waiter/services'
-import { QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
+import { type Discovery, mergeDefaults } from '@waiter/services'
+import { debugHeadersOf } from '../../client/request-context.ts'
 import type { RequestError } from '../../errors/error-response.ts'
 import { visibleDetails } from '../../errors/visible-details.ts'
 import { askRouters } from '../../questions/questions.ts'
-import type { Resolution } from '../../versions/descriptor-cache.ts'
-import {
-  queueTimeoutError,
-  requestErrorOf,
-  serviceFailureError,
-  suspendedError,
-} from '../../services/request-errors.ts'
+import { requestErrorOf } from '../../services/request-errors.ts'
 import type { ServiceRuntime } from '../../services/service-runtime.ts'
-import { type ApiCall, type ApiParts, mayLookInside, takenOver } from '../api-context.ts'
-import { askPageAt } from '../../http/ask-page.ts'
+import { type ApiCall, type ApiParts, addHeaders, answer, mayLookInside } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { flag, include, text } from '../contract/query.ts'
+import { include, text } from '../contract/query.ts'
 import { pingSchema } from '../schemas/ping.ts'
+import { type PingResult, pingService } from './ping-service.ts'
 import { visibleDescription } from './visible-description.ts'
 
-const PING_TIMEOUT_MS = 300_000
-const PING_TIMEOUT_MS_MAX = 3_600_000
-/** Before every ordinary request. */
-const PING_PRIORITY = 1_000_000
 /** After an answer, all routers get so long to agree about the service. */
 const AGREE_TIMEOUT_MS = 5_000
 /** A question needs a moment to get there and back. */
 const ROUND_TRIP_MS = 1_000
 
-interface PingResult {
-  readonly result: 'received-response' | 'timed-out' | 'waiter-response' | 'ping-internal-error'
-  readonly status: number
-  readonly body: string
-  readonly headers: Readonly<Record<string, string>>
-  readonly instance?: { readonly id: string; readonly host: string; readonly port: number }
-  /** What is known when Waiter itself answers. */
-  readonly details?: Readonly<Record<string, unknown>>
+const NO_SERVICE = {
+  'service-description': null,
+  'service-state': { 'exists?': false, 'healthy?': false, 'service-id': null, status: 'Inactive' },
 }
 
-/** `/waiter-ping`, `/service-id` and `/app-name`: what would serve this request, and does it? */
+/** `/waiter-ping`: does the service of this request answer its health check? */
 export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const resolve = (call: ApiCall, isLatest: boolean): Promise<Resolution> => {
-    const { exchange, identity, waiterHeaders } = call.env
-    return parts.pipeline().resolveAfresh(exchange, waiterHeaders, { principal: identity?.principal }, { isLatest })
-  }
-
-  for (const path of ['/service-id', '/app-name'])
-    endpoints.add(
-      {
-        method: 'get',
-        path,
-        summary: "The id of the service that the request's headers or host mean",
-        tag: 'services',
-        access: 'use',
-        query: { latest: flag('Never an older version.') },
-        answers: { 200: { description: 'The id.', media: ['text/plain'] } },
-      },
-      async ({ call, query }) => {
-        const resolution = await resolve(call, query.latest === true)
-        if (resolution.ok) {
-          // From now on the id alone names the service (`x-waiter-token: ^SERVICE-ID#…`).
-          parts.descriptions.remember(resolution.value.serviceId, resolution.value.core)
-          return call.text(resolution.value.serviceId)
-        }
-        const { exchange, context, waiterHeaders } = call.env
-        const about = { token: waiterHeaders.get('token') }
-        parts.pipeline().answerError(exchange, context, requestErrorOf(resolution.error), about)
-        return takenOver()
-      },
-    )
-
   for (const method of ['get', 'post'] as const)
     endpoints.add(
       {
         method,
         path: '/waiter-ping',
         summary: 'Does the service that the headers or host mean answer its health check? Starts it if needed',
-        description: 'Always 200. `x-waiter-timeout` (ms, 300000 when absent) limits the whole.',
+        description: '200 also if it does not. `x-waiter-timeout` (ms, 300000 when absent) limits the whole.',
         tag: 'services',
         access: 'use',
         query: {
           exclude: text('`service-state`: do not ask all routers.'),
           include: include('include', ['fallback']),
         },
-        answers: { 200: { description: 'What became of it.', json: pingSchema } },
+        answers: {
+          200: { description: 'What became of it.', json: pingSchema },
+          [method === 'get' ? 301 : 307]: { description: 'The token has `https-redirect`.', json: pingSchema },
+        },
       },
-      async ({ call, query }) => {
-        const resolution = await resolve(call, !query.include.has('fallback'))
-        if (!resolution.ok) {
-          const { status, message } = resolution.error
-          return call.json({
-            'ping-response': { result: 'descriptor-error', status, body: message, headers: {} },
-            'service-description': null,
-            'service-state': { 'exists?': false, 'healthy?': false, 'service-id': null, status: 'Inactive' },
-          })
-        }
-        const descriptor = resolution.value
-        const runtime = parts.table.open(descriptor.definition)
-        const result = await pingService(parts, call, runtime, descriptor)
-        const isExcluded = query.exclude === 'service-state'
-        const state = isExcluded
-          ? { result: 'excluded', 'service-id': runtime.id }
-          : await agree(parts, runtime, result)
-        const isInsider = mayLookInside(call, parts, descriptor.effective)
-        const body = {
-          'ping-response': result.details ? { ...result, details: visibleDetails(result.details, isInsider) } : result,
-          'service-description': visibleDescription(descriptor.core, isInsider),
-          'service-state': state,
-        }
-        const isDebug = call.env.waiterHeaders.has('debug')
-        return call.json(body, 200, isDebug ? { 'x-waiter-service-id': runtime.id } : {})
-      },
+      ({ call, query }) =>
+        ping(parts, call, { isLatest: !query.include.has('fallback'), hasState: query.exclude !== 'service-state' }),
     )
+}
+
+async function ping(
+  parts: ApiParts,
+  call: ApiCall,
+  { isLatest, hasState }: { readonly isLatest: boolean; readonly hasState: boolean },
+): Promise<Response> {
+  const { exchange, context, identity, waiterHeaders } = call.env
+  const pipeline = parts.pipeline()
+  const discovery = await pipeline.discoverAfresh(exchange, waiterHeaders)
+  const token = waiterHeaders.get('token') ?? discovery?.records[0]?.token
+  const refuse = (result: PingResult): Response =>
+    call.json({
+      'ping-response': renderResult(parts, call, result, { token, serviceId: null, isInsider: false }),
+      ...NO_SERVICE,
+    })
+  const early = discovery && pipeline.refuseEarly(exchange, discovery)
+  if (discovery !== undefined && early !== undefined)
+    return early.status < 400
+      ? redirect(parts, call, early, discovery)
+      : refuse({ result: 'waiter-response', error: early })
+  const resolution = await pipeline.resolveAfresh(
+    exchange,
+    waiterHeaders,
+    { principal: identity?.principal },
+    { isLatest },
+  )
+  if (!resolution.ok) return refuse({ result: 'descriptor-error', error: requestErrorOf(resolution.error) })
+  const descriptor = resolution.value
+  const runtime = parts.table.open(descriptor.definition)
+  const result = await pingService(parts, call, runtime, descriptor)
+  const isInsider = mayLookInside(call, parts, descriptor.effective)
+  addHeaders(call, debugHeadersOf(context, runtime.id))
+  return call.json({
+    'ping-response': renderResult(parts, call, result, { token, serviceId: runtime.id, isInsider }),
+    'service-description': visibleDescription(descriptor.core, isInsider),
+    'service-state': hasState ? await agree(parts, runtime, result) : { result: 'excluded', 'service-id': runtime.id },
+  })
+}
+
+/** Redirects the ping itself. The body shows the redirect that a request for the health check page would get. */
+function redirect({ options }: ApiParts, call: ApiCall, error: RequestError, { template }: Discovery): Response {
+  const { location = '' } = Object.fromEntries(error.headers ?? [])
+  const origin = location.split('/', 3).join('/')
+  const headers = { location: `${origin}${mergeDefaults(template, options.services)['health-check-url']}` }
+  const response = { result: 'waiter-response', status: 301, body: '', headers }
+  return answer(call, error.status, { 'ping-response': response, ...NO_SERVICE }, { location })
+}
+
+interface Pinged {
+  readonly token: string | undefined
+  readonly serviceId: string | null
+  /** The caller may see what instances write. */
+  readonly isInsider: boolean
+}
+
+/** An error of Waiter appears as the JSON response that a request would have got. */
+function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isInsider, ...about }: Pinged): object {
+  if (!('error' in result)) return result
+  const { error, ...rest } = result
+  const { exchange, context } = call.env
+  const { answers } = parts.pipeline()
+  const visible = { ...error, details: visibleDetails(error.details ?? {}, isInsider) }
+  const { status, message, details } = answers.asShown(visible, context)
+  const body = answers.errorJson(exchange, context, visible, { ...about, instanceId: rest.instance?.id ?? null })
+  return { ...rest, status, body, headers: { 'content-type': 'application/json' }, message, details }
 }
 
 /** What all routers say of the service; after an answer they get a moment to catch up. */
@@ -134,134 +134,5 @@ async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult)
     'healthy?': allHealthy,
     'service-id': runtime.id,
     status: ping.result === 'timed-out' && !allHealthy ? 'Starting' : status,
-  }
-}
-
-/** Takes a slot like any request, but before all others, and asks the instance how it is. */
-async function pingService(
-  parts: ApiParts,
-  call: ApiCall,
-  runtime: ServiceRuntime,
-  descriptor: Descriptor,
-): Promise<PingResult> {
-  if (runtime.suspension !== undefined) return toResult('waiter-response', suspendedError(runtime, runtime.suspension))
-  const timeoutMs = pingTimeoutOf(call)
-  const deadlineMs = performance.now() + timeoutMs
-  const waiter = new PingWaiter()
-  const { exchange } = call.env
-  runtime.accept()
-  exchange.onClientGone = () => {
-    if (runtime.machine.cancel(waiter)) waiter.failed({ kind: 'queue-timeout' })
-  }
-  try {
-    const slot = runtime.machine.reserve(performance.now())
-    if (slot !== undefined) waiter.granted(slot)
-    else {
-      const refusal = runtime.machine.enqueue(waiter, deadlineMs, PING_PRIORITY, performance.now())
-      if (refusal !== undefined) waiter.failed(refusal)
-      runtime.armTimer()
-      if (waiter.isWaiting && runtime.leases.size === 0) parts.table.need(runtime, descriptor.reference)
-    }
-    const outcome = await waiter.outcome
-    if (!('slot' in outcome)) return failureResult(runtime, outcome.failure, timeoutMs)
-    const { backendFields } = parts.pipeline()
-    const credentials = backendFields.credentialsFor(runtime, backendFields.forwards(descriptor))
-    return await askInstance(parts, runtime, outcome.slot, { deadlineMs, cid: call.env.context.cid, credentials })
-  } finally {
-    runtime.finish()
-  }
-}
-
-function pingTimeoutOf(call: ApiCall): number {
-  const given = call.env.waiterHeaders.get('timeout') ?? ''
-  const valueMs = /^\d{1,9}$/.test(given) ? Number(given) : 0
-  return valueMs > 0 ? Math.min(valueMs, PING_TIMEOUT_MS_MAX) : PING_TIMEOUT_MS
-}
-
-function failureResult(runtime: ServiceRuntime, failure: QueueFailure, timeoutMs: number): PingResult {
-  switch (failure.kind) {
-    case 'queue-timeout':
-      return toResult('timed-out', queueTimeoutError(runtime, timeoutMs))
-    case 'service-failure':
-      return toResult('received-response', serviceFailureError(runtime, failure.failure))
-    default:
-      return toResult('waiter-response', { status: 503, message: 'Max queue length exceeded' })
-  }
-}
-
-function toResult(
-  result: PingResult['result'],
-  { status, message, details }: Pick<RequestError, 'status' | 'message' | 'details'>,
-): PingResult {
-  return { result, status, body: message, headers: {}, ...(details && { details }) }
-}
-
-interface PingDetails {
-  readonly deadlineMs: number
-  readonly cid: string
-  readonly credentials: readonly [name: string, value: string]
-}
-
-async function askInstance(
-  parts: ApiParts,
-  runtime: ServiceRuntime,
-  slot: Slot,
-  { deadlineMs, cid, credentials: [credentialsField, credentials] }: PingDetails,
-): Promise<PingResult> {
-  const target = computeHealthCheckTarget(runtime.definition.effective)
-  const lease = runtime.leaseOf(slot)
-  const port = target.portIndex === 0 ? slot.port : (lease?.extraPorts[target.portIndex - 1] ?? slot.port)
-  const instance = { id: slot.instanceId, host: slot.host, port }
-  let status: ReleaseStatus = 'instance-error'
-  try {
-    const page = await askPageAt(port === slot.port ? [slot.host] : pageHosts(slot.host), {
-      proto: target.proto,
-      port,
-      path: target.url,
-      authority: healthCheckHost(runtime.definition.effective, port),
-      headers: {
-        [credentialsField]: credentials,
-        'user-agent': 'waiter-ping',
-        'x-cid': cid,
-        'x-waiter-request-type': 'ping',
-      },
-      timeoutMs: Math.max(1, deadlineMs - performance.now()),
-    })
-    status = page.status === 503 ? 'instance-busy' : 'success'
-    return { result: 'received-response', ...page, instance }
-  } catch (error) {
-    parts.options.log.info({ err: error, instanceId: slot.instanceId }, 'a ping got no answer')
-    const isTimeout = performance.now() >= deadlineMs
-    return isTimeout
-      ? { ...toResult('timed-out', { status: 504, message: 'Request to service backend timed out' }), instance }
-      : { ...toResult('received-response', { status: 502, message: 'Request to service backend failed' }), instance }
-  } finally {
-    runtime.release(slot, status)
-  }
-}
-
-/** A page with a port of its own may listen at any address of the machine, also where clients are not sent to. */
-function pageHosts(host: string): readonly string[] {
-  return host.startsWith('127.') || host === '::1' ? [...new Set([host, '127.0.0.1', '::1'])] : [host]
-}
-
-/** A ping in the queue. */
-class PingWaiter extends QueuedRequest {
-  readonly outcome: Promise<{ slot: Slot } | { failure: QueueFailure }>
-  #resolve: (outcome: { slot: Slot } | { failure: QueueFailure }) => void = () => undefined
-
-  constructor() {
-    super()
-    this.outcome = new Promise(resolve => {
-      this.#resolve = resolve
-    })
-  }
-
-  granted(slot: Slot): void {
-    this.#resolve({ slot })
-  }
-
-  failed(failure: QueueFailure): void {
-    this.#resolve({ failure })
   }
 }

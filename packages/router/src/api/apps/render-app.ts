@@ -4,6 +4,7 @@ import type { ServiceDescription, Withdrawal } from '@waiter/services'
 import { startFacts, visibleDetails } from '../../errors/visible-details.ts'
 import { renderReferences, renderVersionFields } from './render-versions.ts'
 import { visibleDescription } from './visible-description.ts'
+import { deploymentMessage, type Messages } from '../../errors/messages.ts'
 
 /** What rendering a service needs beside the leader's view of it. */
 export interface RenderAppContext {
@@ -16,6 +17,7 @@ export interface RenderAppContext {
   /** May the requester look inside this service? */
   readonly mayLookInside: (description: ServiceDescription) => boolean
   readonly routerId: string
+  readonly messages: Messages
   /** Withdrawn versions that are this service. */
   readonly findWithdrawals: (serviceId: string) => readonly Withdrawal[]
   /** What answers for a service while it is not healthy. */
@@ -84,7 +86,7 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
     ...(summary.problem === null
       ? {}
       : {
-          'deployment-error-message': summary.problem.message,
+          'deployment-error-message': deploymentMessage(summary.problem, context.messages),
           'deployment-error-details': visibleDetails(summary.problem.details, isInsider),
         }),
     ...visibleDetails(startFacts(summary), isInsider),

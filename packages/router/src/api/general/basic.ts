@@ -1,13 +1,17 @@
 import { escapeHtml } from '@waiter/base'
+import type { Exchange } from '@waiter/proxy'
 import { localAddress } from '@waiter/services'
 import { z } from 'zod'
 import { chooseFormat } from '../../errors/error-response.ts'
 import { supportLinksFor } from '../../errors/support-info.ts'
 import { schemeOf } from '../../http/scheme.ts'
-import { type ApiParts, answer } from '../api-context.ts'
+import { type ApiParts, answer, answerText } from '../api-context.ts'
 import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
+
+/** `/status` needs no login, so it does not read an endless body. */
+export const STATUS_BODY_BYTES_MAX: number = 16 * 1024 * 1024
 
 const supportInfoSchema = z.array(
   z.strictObject({ label: z.string(), link: z.strictObject({ type: z.string(), value: z.string() }) }),
@@ -37,6 +41,7 @@ const statusSchema = z.strictObject({
       'request-time': z.string(),
       'router-id': z.string(),
       scheme: z.string(),
+      trailers: z.record(z.string(), z.string()).optional(),
       uri: z.string(),
     })
     .optional(),
@@ -110,8 +115,8 @@ function addWelcome(endpoints: Endpoints, { options }: ApiParts): void {
       const { head } = exchange
       const format = chooseFormat({ accept: head.get('accept'), contentType: head.get('content-type') })
       const address = exchange.isSecure ? undefined : localAddress('NAME', `http://${head.authority}`)
-      if (format === 'text') return call.text(welcomeText(address))
-      if (format === 'html') return call.html(welcomeHtml(address))
+      if (format === 'text') return answerText(call, welcomeText(address))
+      if (format === 'html') return answerText(call, welcomeHtml(address), 'text/html')
       return call.json({
         cid: context.cid,
         host: head.authority,
@@ -139,7 +144,7 @@ function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: A
         503: { description: 'It is draining.', json: z.strictObject({ message: z.string() }) },
       },
     },
-    ({ call, query }) => {
+    async ({ call, query }) => {
       if (drain.since !== undefined) return answer(call, 503, { message: 'Router is in drain mode.' })
       const { exchange, context } = call.env
       const { head } = exchange
@@ -161,6 +166,7 @@ function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: A
         'request-time': new Date().toISOString(),
         'router-id': options.routerId,
         scheme: clientFacts.isHttps(exchange) ? 'https' : 'http',
+        ...(query.include.has('request-info') ? await readTrailers(exchange) : {}),
         uri: head.path,
       }
       const warnings = [...options.warnings(), ...describeOutages(leader())]
@@ -172,6 +178,15 @@ function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: A
       })
     },
   )
+}
+
+/** Trailers follow the body, so the body is read and dropped. */
+async function readTrailers(exchange: Exchange): Promise<{ readonly trailers?: Record<string, string> }> {
+  await exchange.readBodyInPieces(STATUS_BODY_BYTES_MAX, async () => undefined)
+  const trailers = new Map<string, string>()
+  for (const { name, value } of exchange.requestTrailers?.() ?? [])
+    trailers.set(name, trailers.has(name) ? `${trailers.get(name)},${value}` : value)
+  return trailers.size === 0 ? {} : { trailers: Object.fromEntries(trailers) }
 }
 
 const PAGES: readonly (readonly [path: string, name: string])[] = [

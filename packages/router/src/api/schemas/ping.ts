@@ -9,6 +9,10 @@ export const pingSchema: z.ZodType = z.strictObject({
     body: z.string(),
     headers: z.record(z.string(), z.string()),
     instance: z.strictObject({ id: z.string(), host: z.string(), port: z.int() }).optional(),
+    message: z
+      .string()
+      .optional()
+      .meta({ description: 'Of an error of Waiter itself: its message. `body` has the whole error as JSON.' }),
     details: z
       .looseObject({})
       .optional()

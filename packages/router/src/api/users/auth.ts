@@ -2,11 +2,12 @@ import { WaiterError } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import { type Discovery, decideKeepAlive } from '@waiter/services'
 import { z } from 'zod'
-import { toHeaderValue } from '../../http/headers.ts'
+import { identityHeaders } from '../../client/debug-headers.ts'
 import { targetOf } from '../../http/own-targets.ts'
-import { type ApiCall, type ApiParts, answer, takenOver } from '../api-context.ts'
+import { type ApiCall, type ApiParts, addHeaders, answer, answerText, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { text } from '../contract/query.ts'
+import type { Identity } from '../../client/identity.ts'
 
 const MS_PER_S = 1000
 const NOT_IMPLEMENTED = 501
@@ -20,7 +21,7 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/waiter-auth',
-      summary: 'Who am I? Also gives browsers their cookie',
+      summary: 'Who am I? Also sets the login cookie',
       tag: 'authentication',
       access: 'user',
       answers: { 200: { description: 'The user name.', media: ['text/plain'] } },
@@ -28,11 +29,8 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
     call => {
       const { identity } = call.env
       if (identity === undefined) throw new Error('an authenticated path without an identity')
-      return call.text(identity.user, 200, {
-        'x-waiter-auth-method': identity.method,
-        'x-waiter-auth-principal': toHeaderValue(identity.principal),
-        'x-waiter-auth-user': toHeaderValue(identity.user),
-      })
+      addHeaders(call, identityHeaders(identity))
+      return answerText(call, identity.user)
     },
   )
 
@@ -115,7 +113,7 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
         if (!exchange.isFinished) parts.pipeline().answerError(exchange, context, completed.error)
         return takenOver()
       }
-      for (const [name, value] of completed.value.headers) call.header(name, value, { append: true })
+      addHeaders(call, completed.value.headers)
       return call.redirect(completed.value.location, FOUND)
     },
   )
@@ -144,12 +142,16 @@ async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
   const discovery = await discover(call, parts)
   if (discovery?.source === 'host' && discovery.records.length === 0)
     throw new WaiterError('Unknown token', { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
-  const expiresAtMs = pipeline.authentication.byCookie(exchange)?.expiresAtMs
+  const login = pipeline.authentication.byCookie(exchange)
+  const done = (identity: Identity | undefined): Response => {
+    if (context.debugHeaders !== undefined) addHeaders(call, identityHeaders(identity))
+    return call.body(null, 204)
+  }
   const query = { offset: call.req.query('offset'), done: call.req.query('done') }
-  const decision = decideKeepAlive(query, Date.now(), expiresAtMs)
+  const decision = decideKeepAlive(query, Date.now(), login?.expiresAtMs)
   if (decision.kind === 'refused')
     throw new WaiterError(decision.message, { code: 'WTR_BAD_REQUEST', status: 400, details: query })
-  if (decision.kind === 'done' || discovery?.isAuthenticationDisabled) return call.body(null, 204)
+  if (decision.kind === 'done' || discovery?.isAuthenticationDisabled) return done(login?.identity)
   const outcome = await pipeline.authentication.anew(
     exchange,
     waiterHeaders,
@@ -160,9 +162,8 @@ async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
     if (!exchange.isFinished) pipeline.answerError(exchange, context, outcome.error)
     return takenOver()
   }
-  for (const [name, value] of pipeline.authentication.cookiesFor(outcome, pipeline.clientFacts.isHttps(exchange)))
-    call.header(name, value, { append: true })
-  return call.body(null, 204)
+  addHeaders(call, pipeline.authentication.renewCookies(outcome, pipeline.clientFacts.isHttps(exchange)))
+  return done(outcome.identity)
 }
 
 /** Where a login in between comes back to. */

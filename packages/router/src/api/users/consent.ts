@@ -5,7 +5,7 @@ import { CONSENT_COOKIE, CONSENT_PATH } from '../../gates/consents.ts'
 import type { Identity } from '../../client/identity.ts'
 import { INTERSTITIAL_PATH } from '../../gates/interstitials.ts'
 import { localPath, targetOf } from '../../http/own-targets.ts'
-import type { ApiCall, ApiParts } from '../api-context.ts'
+import type { ApiCall, ApiParts, answerText } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { renderConsent, renderInterstitial } from './pages.ts'
 
@@ -126,7 +126,8 @@ async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
       ? { mode: 'token', issuedAtMs, token: found.token, owner: found.record.owner }
       : { mode: 'service', issuedAtMs, serviceId: descriptor.serviceId }
   const [name, value] = pipeline.consents.issue(grant, identity, isHttps)
-  return call.text(`Added cookie ${CONSENT_COOKIE}`, 200, { [name]: value })
+  call.header(name, value)
+  return answerText(call, `Added cookie ${CONSENT_COOKIE}`)
 }
 
 /** The service of the host's token, as it would run as the user. */

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { escapeHtml } from '@waiter/base'
+import { contentTypeOf } from '../../http/headers.ts'
 
 const STYLE =
   'body{font:15px/1.5 system-ui,sans-serif;margin:3rem auto;max-width:40rem;padding:0 1rem;color:#222}' +
@@ -49,6 +50,7 @@ export function renderConsent(about: {
     body: `<h1>Run web app?</h1><p>This application runs with your rights, as <b>${escapeHtml(about.user)}</b>.</p>
 <table>${rows.join('')}</table>
 <p ${data} id="consent"><button data-mode="token">Run web app</button><button data-mode="service">Run only this version</button></p>
+<input type="hidden" name="service-id" value="${escapeHtml(about.serviceId)}">
 <p id="problem" role="alert"></p>`,
     script: CONSENT_SCRIPT,
   })
@@ -73,13 +75,14 @@ consent.addEventListener('click', async event => {
 function page(parts: { title: string; head?: string; body: string; script?: string }): OwnPage {
   const nonce = randomBytes(16).toString('base64')
   const script = parts.script === undefined ? '' : `<script nonce="${nonce}">${parts.script}</script>`
-  return {
-    html: `<!DOCTYPE html>
+  const html = `<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><title>${parts.title}</title>${parts.head ?? ''}<style nonce="${nonce}">${STYLE}</style></head>
 <body>${parts.body}${script}</body></html>
-`,
+`
+  return {
+    html,
     headers: {
-      'content-type': 'text/html;charset=utf-8',
+      'content-type': contentTypeOf('text/html', html),
       'cache-control': 'no-store',
       'content-security-policy': `default-src 'none'; style-src 'nonce-${nonce}'; script-src 'nonce-${nonce}'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`,
       'referrer-policy': 'same-origin',

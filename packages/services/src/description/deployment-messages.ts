@@ -1,0 +1,11 @@
+/** Why a service cannot start, by key of the setting `messages`. Clients see them after `Deployment error: `. */
+export const DEPLOYMENT_MESSAGES = {
+  'bad-socket': 'The connection was closed before the health check was answered',
+  'bad-startup-command': 'Invalid startup command',
+  'cannot-connect': 'Unable to connect to run health checks',
+  'health-check-requires-authentication': 'The health check requires authentication',
+  'health-check-timed-out': 'Health check timed out',
+  'invalid-health-check-response': 'The health check never answered with a 2xx status',
+  'not-enough-memory': 'Not enough memory allocated',
+  'tls-error': 'TLS error during health checks',
+} as const
