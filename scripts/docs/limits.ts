@@ -16,7 +16,12 @@ import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { ANSWER_BYTES_MAX } from '../../packages/router/src/api/apps/app-logs.ts'
 import { BODY_BYTES_MAX } from '../../packages/router/src/api/contract/endpoint.ts'
 import { VALUES_MAX } from '../../packages/router/src/api/contract/query.ts'
-import { ROWS_MAX } from '../../packages/router/src/api/monitoring/external-metrics.ts'
+import { STATUS_BODY_BYTES_MAX } from '../../packages/router/src/api/general/basic.ts'
+import {
+  REMEMBERED_TOKEN_SETS_MAX,
+  TOKEN_SETS_PER_SERVICE_MAX,
+} from '../../packages/services/src/versions/reference-history.ts'
+import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/router/src/api/monitoring/external-metrics.ts'
 import { STREAM_PENDING_MAX } from '../../packages/router/src/api/tokens/json-stream.ts'
 import { SNAPSHOT_BYTES_MAX } from '../../packages/router/src/api/cluster/snapshot-routes.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
@@ -238,6 +243,15 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
         FIXED,
       ],
       ['instances in one report to `/metrics/external`', count(ROWS_MAX), '400', FIXED],
+      [
+        'characters in the report of one instance',
+        count(KEPT_REPORT_CHARS_MAX),
+        '`/state` shows only its figures',
+        FIXED,
+      ],
+      ['body of `/status?include=request-info`', bytes(STATUS_BODY_BYTES_MAX), '413', FIXED],
+      ['`source-tokens` of one service', count(TOKEN_SETS_PER_SERVICE_MAX), 'the oldest are forgotten', FIXED],
+      ['`source-tokens` of all stopped services', count(REMEMBERED_TOKEN_SETS_MAX), 'the oldest are forgotten', FIXED],
       ['snapshot to restore', bytes(SNAPSHOT_BYTES_MAX), '413', FIXED],
       ['tokens in one `waiter apply`', count(TOKENS_MAX), 'nothing is changed', FIXED],
       ['`--timeout` of the `waiter` command', duration(TIMEOUT_S_MAX * 1000), 'this value is used', FIXED],

@@ -102,7 +102,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     clocks: systemClocks,
   })
   const asyncRequests = createAsyncRequests(options)
-  const descriptions = new KnownDescriptions({ ...options, table, leader: () => link })
+  const descriptions = new KnownDescriptions({ ...options, table, history: references.history, leader: () => link })
   const measures = {
     options,
     table,
@@ -154,6 +154,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       gossip,
       asyncRequests,
       findDescription: id => descriptions.find(id),
+      findReferences: id => references.history.find(id),
       refresh: id => refresh(options.store, { overrides, suspensions }, id),
     }),
     listen: async listenOptions => (await server.listen(listenOptions)).port,

@@ -152,6 +152,12 @@ export {
   type StalenessInput,
 } from './versions/references.ts'
 export {
+  joinTokenSets,
+  ReferenceHistory,
+  TOKEN_SETS_PER_SERVICE_MAX,
+  type TokenSets,
+} from './versions/reference-history.ts'
+export {
   computeRequestTimeouts,
   DEFAULT_REQUEST_TIMEOUT_LIMITS,
   parseGrpcTimeout,

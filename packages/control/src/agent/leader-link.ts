@@ -98,6 +98,8 @@ export interface ServiceSummary {
   readonly startOutput?: string | null
   /** How an instance that served has failed lately: requests were cut with it. */
   readonly recentFailure?: string | null
+  /** Since when it has no healthy instance, by the leader's wall clock. Absent or 0: it has one, or the leader is of 0.1.0. */
+  readonly startingSinceMs?: Millis
   readonly sourceTokens: readonly (readonly SourceToken[])[]
   /** Reached without any token at least once. */
   readonly isOnTheFly: boolean
@@ -217,6 +219,10 @@ export interface ServiceView {
   readonly summary: ServiceSummary
   readonly instances: readonly InstanceRecord[]
   readonly scaling: Readonly<Record<string, unknown>>
+  /** Tokens of earlier runs, and its own id if a request named that. They do not count for staleness. */
+  readonly otherReferences?: readonly (readonly SourceToken[])[]
+  /** The newest report of each running instance. */
+  readonly externalMetrics?: readonly ExternalMetricsRow[]
 }
 
 /** The leader's answer to "what runs?". */
@@ -255,6 +261,8 @@ export interface ExternalMetricsRow {
   readonly instanceId: InstanceId
   readonly updatedAtMs: Millis
   readonly activeRequests: number
+  /** The report as it came. Absent or empty if it was not kept. */
+  readonly reportJson?: string
   /** 0: it said nothing of that. */
   readonly lastRequestMs: Millis
 }

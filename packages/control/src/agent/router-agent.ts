@@ -306,7 +306,7 @@ export class RouterAgent implements LeaderLink {
 
   async reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }> {
     const response = await this.#call<ReportExternalMetricsResponse>((client, ...rest) =>
-      client.reportExternalMetrics({ instances: rows.map(row => ({ ...row })) }, ...rest),
+      client.reportExternalMetrics({ instances: rows.map(row => ({ reportJson: '', ...row })) }, ...rest),
     )
     return { isUsed: response.used }
   }

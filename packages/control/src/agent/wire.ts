@@ -102,6 +102,10 @@ export function toServiceView(message: proto.ServiceView): ServiceView {
     summary: toSummary(message.summary),
     instances: JSON.parse(message.instancesJson) as InstanceRecord[],
     scaling: JSON.parse(message.scalingJson) as Record<string, unknown>,
+    ...(message.otherReferencesJson !== '' && {
+      otherReferences: JSON.parse(message.otherReferencesJson) as SourceToken[][],
+    }),
+    ...(message.externalMetrics.length > 0 && { externalMetrics: message.externalMetrics }),
   }
 }
 
@@ -112,6 +116,8 @@ export function fromServiceView(view: ServiceView): proto.ServiceView {
     summary: fromSummary(view.summary),
     instancesJson: JSON.stringify(view.instances),
     scalingJson: JSON.stringify(view.scaling),
+    otherReferencesJson: view.otherReferences === undefined ? '' : JSON.stringify(view.otherReferences),
+    externalMetrics: (view.externalMetrics ?? []).map(row => ({ reportJson: '', ...row })),
   }
 }
 
@@ -218,6 +224,7 @@ function toSummary(message: proto.ServiceSummary | undefined): ServiceSummary {
     startProgress: message?.startProgress || null,
     startOutput: message?.startOutput || null,
     recentFailure: message?.recentFailure || null,
+    startingSinceMs: message?.startingSinceMs ?? 0,
     sourceTokens: JSON.parse(message?.sourceTokensJson || '[]') as SourceToken[][],
     isOnTheFly: message?.onTheFly ?? false,
     isStale: message?.stale ?? false,
@@ -246,6 +253,7 @@ function fromSummary(summary: ServiceSummary): proto.ServiceSummary {
     startProgress: summary.startProgress ?? '',
     startOutput: summary.startOutput ?? '',
     recentFailure: summary.recentFailure ?? '',
+    startingSinceMs: Math.round(summary.startingSinceMs ?? 0),
     sourceTokensJson: renderOnce(summary.sourceTokens),
     onTheFly: summary.isOnTheFly,
     stale: summary.isStale,

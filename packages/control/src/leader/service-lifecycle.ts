@@ -128,7 +128,8 @@ export class ServiceLifecycle implements ServiceCommands {
   reference(rows: readonly ReferenceRow[]): void {
     for (const { serviceId, sourceTokens } of rows) {
       const service = this.#state.services.get(serviceId)
-      if (service !== undefined) this.#versions.addReference(service, sourceTokens, false)
+      if (service === undefined) this.#versions.history.add(serviceId, [sourceTokens])
+      else this.#versions.addReference(service, sourceTokens, false)
     }
   }
 
@@ -160,6 +161,7 @@ export class ServiceLifecycle implements ServiceCommands {
     { expected, sourceTokens }: { expected?: ExpectedRouters; sourceTokens?: readonly SourceToken[] },
   ): ManagedService {
     const service = new ManagedService(definition, this.#state.clock.nowMs(), expected)
+    service.startingSinceMs = this.#state.clock.wallMs()
     this.#state.services.set(service.id, service)
     if (sourceTokens !== undefined) service.references.add(sourceTokens)
     if (this.#overrides.isSynced) this.redefine(service.id)

@@ -8,11 +8,11 @@ export function applyExternalMetrics(service: ManagedService, row: ExternalMetri
   const record = service.instances.get(row.instanceId)
   if (record === undefined || isEnded(record)) return false
   const before = service.externalMetrics.get(row.instanceId)
-  // A report from the future was made before the clock was set back. Any current one is newer.
-  const known = before !== undefined && before.updatedAtMs <= clocks.wallMs() ? before : undefined
+  // If the clock was set back since the last report, any current report is newer.
+  const known = before !== undefined && before.receivedAtMs <= clocks.wallMs() ? before : undefined
   if (known !== undefined && known.updatedAtMs >= row.updatedAtMs) return false
   const lastRequestMs = Math.max(row.lastRequestMs, known?.lastRequestMs ?? 0)
-  service.externalMetrics.set(row.instanceId, { ...row, lastRequestMs })
+  service.externalMetrics.set(row.instanceId, { ...row, lastRequestMs, receivedAtMs: clocks.wallMs() })
   const isNews = row.activeRequests !== (known?.activeRequests ?? 0) || lastRequestMs !== known?.lastRequestMs
   if (isNews) service.noteUse(clocks.nowMs())
   return true

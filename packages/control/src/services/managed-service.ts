@@ -67,12 +67,14 @@ export class ManagedService {
   readonly #fresh: Set<InstanceId> = new Set()
   readonly #expireRequests = new Set<InstanceId>()
   /** What instances of a bypass service say of themselves. */
-  readonly externalMetrics: Map<InstanceId, ExternalMetricsRow> = new Map()
+  readonly externalMetrics: Map<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = new Map()
   readonly references: ServiceReferences = new ServiceReferences()
   readonly journal: ServiceJournal = new ServiceJournal()
   /** Set by the leader: nothing leads to it any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
+  /** When it was created, or last lost a healthy instance, by the wall clock. */
+  startingSinceMs: Millis = 0
   /** The log says that it does not start, or not further. */
   isFailureLogged = false
   readonly traffic: TrafficTotals = new TrafficTotals()
@@ -289,6 +291,8 @@ export class ManagedService {
 
   #follow(record: TrackedInstance, clocks: Clocks): void {
     this.#change()
+    if (record.state !== 'healthy' && this.#instances.get(record.instanceId)?.state === 'healthy')
+      this.startingSinceMs = clocks.wallMs()
     this.#instances.set(record.instanceId, record)
     if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
     this.#unanswering.observe(record)
@@ -509,6 +513,7 @@ export class ManagedService {
       startProgress: this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,
+      startingSinceMs: healthy === 0 ? this.startingSinceMs : 0,
       sourceTokens: this.references.sourceTokens,
       isOnTheFly: this.references.isOnTheFly,
       isStale: this.staleness !== undefined,

@@ -1,8 +1,11 @@
-import { RAW_SERVICE_ID_PREFIX, type ServiceReference } from '@waiter/services'
+import {
+  joinTokenSets,
+  RAW_SERVICE_ID_PREFIX,
+  type ServiceReference,
+  TOKEN_SETS_PER_SERVICE_MAX,
+  type TokenSets,
+} from '@waiter/services'
 import type { SourceToken } from '../agent/leader-link.ts'
-
-/** Beyond this number, the oldest reference is dropped. */
-const SOURCES_MAX = 100
 
 /** The ways in which requests have reached a service: through tokens, or on the fly. */
 export class ServiceReferences {
@@ -11,6 +14,11 @@ export class ServiceReferences {
   #tokenNames: readonly string[] | undefined
   /** Reached without any token at least once. */
   isOnTheFly = false
+  /**
+   * Tokens of earlier runs, and the service's own id. They are only shown: if they counted for staleness, an old version
+   * that a user starts by its id would be stopped at once.
+   */
+  others: TokenSets | undefined
 
   get sourceTokens(): readonly (readonly SourceToken[])[] {
     this.#sourceTokensNow ??= [...this.#sourceTokens.values()]
@@ -30,14 +38,22 @@ export class ServiceReferences {
       return isNew
     }
     // A request by service id does not show that the service is still current.
-    if (tokens.every(source => source.token.startsWith(RAW_SERVICE_ID_PREFIX))) return false
+    if (tokens.every(source => source.token.startsWith(RAW_SERVICE_ID_PREFIX))) {
+      this.addOthers([tokens])
+      return false
+    }
     const key = JSON.stringify(tokens)
     if (this.#sourceTokens.has(key)) return false
-    if (this.#sourceTokens.size >= SOURCES_MAX) this.#sourceTokens.delete(this.#sourceTokens.keys().next().value ?? '')
+    if (this.#sourceTokens.size >= TOKEN_SETS_PER_SERVICE_MAX)
+      this.#sourceTokens.delete(this.#sourceTokens.keys().next().value ?? '')
     this.#sourceTokens.set(key, tokens)
     this.#sourceTokensNow = undefined
     this.#tokenNames = undefined
     return true
+  }
+
+  addOthers(sets: TokenSets): void {
+    if (sets.length > 0) this.others = joinTokenSets(this.others ?? [], sets)
   }
 
   all(): readonly ServiceReference[] {

@@ -17,6 +17,8 @@ export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
   return {
     definition: service.definition,
     summary: service.summary(),
+    ...(service.references.others && { otherReferences: service.references.others }),
+    ...(service.externalMetrics.size > 0 && { externalMetrics: [...service.externalMetrics.values()] }),
     instances: [...service.instances.values()]
       .map(recordOf)
       .map(record =>

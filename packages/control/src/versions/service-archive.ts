@@ -1,5 +1,5 @@
 import type { Logger, ServiceId } from '@waiter/base'
-import type { ServiceDescription } from '@waiter/services'
+import type { ServiceDescription, TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { SourceToken } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -12,6 +12,7 @@ interface ArchivedService {
   readonly core: ServiceDescription
   readonly 'source-tokens': readonly (readonly SourceToken[])[]
   readonly 'on-the-fly'?: boolean
+  readonly 'other-references'?: TokenSets | undefined
 }
 
 /**
@@ -33,6 +34,7 @@ export class ServiceArchive {
     const value: ArchivedService = {
       core: service.definition.core,
       'source-tokens': service.references.sourceTokens,
+      'other-references': service.references.others,
       ...(service.references.isOnTheFly ? { 'on-the-fly': true } : {}),
     }
     this.#enqueue(service.id, JSON.stringify(value))
@@ -72,6 +74,7 @@ export class ServiceArchive {
       const archived = JSON.parse(value) as ArchivedService
       for (const tokens of archived['source-tokens']) service.references.add(tokens)
       if (archived['on-the-fly'] === true) service.references.add([])
+      service.references.addOthers(archived['other-references'] ?? [])
     } catch (error) {
       this.#log.warn({ err: error, serviceId: service.id }, 'could not read what is recorded about a service')
     }

@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { RAW_SERVICE_ID_PREFIX, type StatusPage, type TokenRecord } from '@waiter/services'
+import { RAW_SERVICE_ID_PREFIX, ReferenceHistory, type StatusPage, type TokenRecord } from '@waiter/services'
 import type { SourceToken, SuccessionRequest } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
@@ -16,6 +16,8 @@ import { TokenKnowledge } from './token-knowledge.ts'
  */
 export class ServiceVersions {
   readonly successions: SuccessionController
+  /** Tokens of services that do not run. */
+  readonly history: ReferenceHistory = new ReferenceHistory()
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #archive: ServiceArchive
@@ -79,6 +81,7 @@ export class ServiceVersions {
 
   /** A service was reached through these tokens, or on the fly. */
   addReference(service: ManagedService, sourceTokens: readonly SourceToken[], isNewService: boolean): void {
+    if (isNewService) service.references.addOthers(this.history.take(service.id))
     const isNews = service.references.add(sourceTokens)
     if (!isNews && !isNewService) return
     this.#follow(service)
@@ -110,6 +113,8 @@ export class ServiceVersions {
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
     this.#archive.remove(service.id)
+    const { references } = service
+    this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
   }
 
   /** Has a service that is gone started anew, with all that led to it. */

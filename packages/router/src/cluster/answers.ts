@@ -1,5 +1,5 @@
 import type { AnswerQuestion } from '@waiter/control'
-import type { ServiceDescription } from '@waiter/services'
+import type { ServiceDescription, TokenSets } from '@waiter/services'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import type { GoalState, Questions, UsageRow } from '../questions/questions.ts'
 import type { Drain } from './drain.ts'
@@ -19,6 +19,7 @@ export interface QuestionParts {
   readonly drain: Drain
   readonly asyncRequests: Pick<AsyncRequests, 'isHeld' | 'complete'>
   readonly findDescription: (serviceId: string) => ServiceDescription | undefined
+  readonly findReferences: (serviceId: string) => TokenSets
   /** Undefined: this router does not gossip. */
   readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
 }
@@ -35,6 +36,7 @@ export function createAnswers({
   drain,
   asyncRequests,
   findDescription,
+  findReferences,
   gossip,
 }: QuestionParts): AnswerQuestion {
   const answers: Answers = {
@@ -58,6 +60,7 @@ export function createAnswers({
       return runtime === undefined ? null : renderServiceMetrics(runtime, performance.now())
     },
     description: async ({ serviceId }) => findDescription(serviceId) ?? null,
+    references: async ({ serviceId }) => findReferences(serviceId),
     usage: async () => usageOf(table),
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),

@@ -10,7 +10,7 @@ export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
 /** Services whose start a user watches; the oldest are forgotten, and their users wait without a page. */
 const SERVICES_MAX = 10_000
-/** A service whose page timed out this long ago is shown as starting again. */
+/** Without a time from the leader, a service whose page timed out this long ago is shown as starting again. */
 const FORGET_MS = 600_000
 const MS_PER_S = 1_000
 const SEE_OTHER = 303
@@ -23,12 +23,20 @@ export interface InterstitialOutcome {
   readonly requestTarget?: string
 }
 
+interface Start {
+  /** By this router's monotonic clock. */
+  readonly startedAtMs: number
+  readonly timeoutMs: number
+  /** The leader's time that `startedAtMs` was computed from. 0 if this router chose the start itself. */
+  readonly leaderSinceMs: number
+}
+
 /** While a service starts, browsers see a page instead of nothing. */
 export class Interstitials {
   readonly #table: Pick<ServiceTable, 'get' | 'announce' | 'isInformed'>
   readonly #clocks: Clocks
-  /** When the first request met the service without a healthy instance. */
-  readonly #starts = new BoundedMap<string, { readonly startedAtMs: number; readonly timeoutMs: number }>(SERVICES_MAX)
+  /** When each service began to start. Until the leader has said so, the first request counts. */
+  readonly #starts = new BoundedMap<string, Start>(SERVICES_MAX)
 
   constructor(table: Pick<ServiceTable, 'get' | 'announce' | 'isInformed'>, clocks: Clocks) {
     this.#table = table
@@ -68,7 +76,7 @@ export class Interstitials {
   }
 
   #stateOf(serviceId: string): string {
-    if ((this.#table.get(serviceId)?.leases.size ?? 0) > 0) return 'healthy-instance-found'
+    if (this.#isHealthy(serviceId)) return 'healthy-instance-found'
     const { startedAtMs = 0, timeoutMs = 0 } = this.#starts.get(serviceId) ?? {}
     return this.#clocks.nowMs() > startedAtMs + timeoutMs ? 'interstitial-timeout' : 'not-realized'
   }
@@ -76,15 +84,23 @@ export class Interstitials {
   #isStarting(serviceId: string, timeoutMs: number): boolean {
     if (!this.#table.isInformed) return false
     const nowMs = this.#clocks.nowMs()
-    if ((this.#table.get(serviceId)?.leases.size ?? 0) > 0) {
+    if (this.#isHealthy(serviceId)) {
       this.#starts.delete(serviceId)
       return false
     }
-    const startedAtMs = this.#starts.get(serviceId)?.startedAtMs
-    if (startedAtMs === undefined || nowMs > startedAtMs + timeoutMs + FORGET_MS) {
-      this.#starts.set(serviceId, { startedAtMs: nowMs, timeoutMs })
-      return true
+    const leaderSinceMs = this.#table.get(serviceId)?.summary?.startingSinceMs ?? 0
+    let start = this.#starts.get(serviceId)
+    if (start?.leaderSinceMs !== leaderSinceMs || nowMs > start.startedAtMs + timeoutMs + FORGET_MS) {
+      const elapsedMs = leaderSinceMs === 0 ? 0 : Math.max(0, this.#clocks.wallMs() - leaderSinceMs)
+      start = { startedAtMs: nowMs - elapsedMs, timeoutMs, leaderSinceMs }
+      this.#starts.set(serviceId, start)
     }
-    return nowMs <= startedAtMs + timeoutMs
+    return nowMs <= start.startedAtMs + timeoutMs
+  }
+
+  /** Other routers may have all slots of a healthy service. */
+  #isHealthy(serviceId: string): boolean {
+    const runtime = this.#table.get(serviceId)
+    return runtime !== undefined && (runtime.leases.size > 0 || (runtime.summary?.healthy ?? 0) > 0)
   }
 }

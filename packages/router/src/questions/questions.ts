@@ -1,5 +1,5 @@
 import type { LeaderLink, LeaderQuestions, RouterAnswers } from '@waiter/control'
-import type { ServiceDescription } from '@waiter/services'
+import type { ServiceDescription, TokenSets } from '@waiter/services'
 
 /** What a service is waited for to be. */
 export type GoalState = 'deleted' | 'exist' | 'healthy'
@@ -14,6 +14,8 @@ export interface Questions extends LeaderQuestions {
   metrics: { readonly argument: { readonly serviceId: string }; readonly answer: Record<string, unknown> | null }
   /** The core description of a service; null: this router does not know it. */
   description: { readonly argument: { readonly serviceId: string }; readonly answer: ServiceDescription | null }
+  /** By which tokens this router was asked for a service. Routers of 0.1.0 answer null. */
+  references: { readonly argument: { readonly serviceId: string }; readonly answer: TokenSets | null }
   /** Row per service of what this router counts. */
   usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }
   /** Does this router keep the slot of this asynchronous request? */

@@ -1,6 +1,6 @@
 import type { Logger, ServiceId } from '@waiter/base'
 import type { LeaderLink } from '@waiter/control'
-import type { ServiceDescription } from '@waiter/services'
+import { joinTokenSets, type ReferenceHistory, type ServiceDescription, type TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { askRouters } from '../questions/questions.ts'
 import type { ServiceTable } from './service-table.ts'
@@ -15,6 +15,7 @@ const SERVICE_ID = /^[a-z0-9-]{1,256}$/
 
 export interface KnownDescriptionsOptions {
   readonly table: ServiceTable
+  readonly history: ReferenceHistory
   readonly store: KeyValueStore
   readonly leader: () => LeaderLink | undefined
   readonly log: Logger
@@ -37,11 +38,21 @@ export class KnownDescriptions {
     return this.#options.table.get(id)?.definition.core ?? this.#remembered.get(id)
   }
 
-  remember(id: ServiceId, core: ServiceDescription): void {
+  remember(id: ServiceId, core: ServiceDescription, references: TokenSets = []): void {
+    this.#options.history.add(id, references)
     this.#remembered.delete(id)
     if (this.#remembered.size >= REMEMBERED_MAX)
       this.#remembered.delete(this.#remembered.keys().next().value as ServiceId)
     this.#remembered.set(id, core)
+  }
+
+  /** By which tokens any router was asked for a service. Without a leader, only this router is counted. */
+  async gatherReferences(id: ServiceId): Promise<TokenSets> {
+    const { history, leader } = this.#options
+    const link = leader()
+    const asked =
+      link && (await askRouters(link, 'references', { serviceId: id }, ASK_TIMEOUT_MS).catch(() => undefined))
+    return joinTokenSets(...[...(asked?.answers.values() ?? [])].map(sets => sets ?? []), history.find(id))
   }
 
   /** Asks the store, then the other routers. @returns true when it is known now */

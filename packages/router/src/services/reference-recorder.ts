@@ -1,6 +1,6 @@
 import type { ServiceId } from '@waiter/base'
 import type { ReferenceRow } from '@waiter/control'
-import type { Descriptor } from '@waiter/services'
+import { type Descriptor, ReferenceHistory } from '@waiter/services'
 
 /** How many sent references are remembered. Beyond that, all are forgotten and sent again on their next use. */
 const REFERENCES_MAX = 20_000
@@ -10,6 +10,8 @@ const REFERENCES_MAX = 20_000
  * selection is remembered: it is noted when it is made.
  */
 export class ReferenceRecorder {
+  /** Also has the references of services that are gone. */
+  readonly history: ReferenceHistory = new ReferenceHistory()
   readonly #rowsByService = new Map<ServiceId, Map<string, ReferenceRow>>()
   #size = 0
   #news: ReferenceRow[] = []
@@ -24,6 +26,7 @@ export class ReferenceRecorder {
     const row = { serviceId, sourceTokens: reference }
     this.#rowsByService.set(serviceId, rows.set(key, row))
     this.#size += 1
+    this.history.add(serviceId, [reference])
     this.#news.push(row)
     this.onNews()
   }

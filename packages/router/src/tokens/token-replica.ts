@@ -26,6 +26,8 @@ export type TokenListener = (name: string, before: KnownToken | undefined, after
  * nothing; when the store is away it keeps what it had.
  */
 export class TokenReplica extends StoreMirror<KnownToken> {
+  /** When a token last changed here, by the wall clock. */
+  updatedAtMs: number = Date.now()
   #generation = 0
   readonly #usages = new Map<string, OwnerUsage>()
   readonly #listeners: Set<TokenListener>
@@ -53,6 +55,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       },
       onChange: (name, before, after) => {
         this.#generation += 1
+        this.updatedAtMs = Date.now()
         if (before !== undefined) this.#count(before, -1)
         if (after !== undefined) this.#count(after, 1)
         hostNames.note(name, after !== undefined && after.record.deleted !== true)

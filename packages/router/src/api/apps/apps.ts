@@ -22,7 +22,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, integer } from '../contract/query.ts'
 import { viewInactive } from './inactive-service.ts'
 import { type RenderAppContext, renderApp, renderAppDetails } from './render-app.ts'
-import { findFallback, withdrawalsOf } from './render-versions.ts'
+import { findFallback, tokenSetsOf, withdrawalsOf } from './render-versions.ts'
 import { appDetailsSchema, appSchema, deletionSchema } from '../schemas/service.ts'
 import { visibleDescription } from './visible-description.ts'
 
@@ -61,7 +61,7 @@ export function addAppRoutes(endpoints: Endpoints, parts: ApiParts): void {
         const { effective } = service.definition
         if (!filters.namesUser && !mayManage(call, parts, effective['run-as-user'])) return false
         const visible = visibleDescription(effective, context.mayLookInside(effective))
-        return filters.selects(service, visible, service.summary.sourceTokens.flat())
+        return filters.selects(service, visible, tokenSetsOf(service).flat())
       })
       return call.json(selected.map(service => renderApp(service, context)))
     },
@@ -126,7 +126,7 @@ function addDeletion(endpoints: Endpoints, parts: ApiParts): void {
       requireManager(call, parts, service.definition.effective['run-as-user'])
       if (!(await leaderOf(parts).deleteService(id)).isDeleted) return noSuchService(call, id)
       // It can still be looked at, and the next request that means it starts it again.
-      parts.descriptions.remember(id, service.definition.core)
+      parts.descriptions.remember(id, service.definition.core, tokenSetsOf(service))
       return call.json({
         message: `Deleted ${id}`,
         result: 'deleted',

@@ -30,6 +30,7 @@ export async function viewInactive(parts: ApiParts, id: string): Promise<Service
       lastRequestMs: 0,
     },
     instances: [],
+    otherReferences: await descriptions.gatherReferences(id),
     scaling: { target: 0, reason: 'Nothing has asked for it since it was described or deleted.' },
   }
 }

@@ -2,7 +2,7 @@ import type { ServiceView } from '@waiter/control'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDescription, Withdrawal } from '@waiter/services'
 import { startFacts, visibleDetails } from '../../errors/visible-details.ts'
-import { renderReferences, renderVersionFields } from './render-versions.ts'
+import { renderReferences, renderVersionFields, tokenSetsOf } from './render-versions.ts'
 import { visibleDescription } from './visible-description.ts'
 import { deploymentMessage, type Messages } from '../../errors/messages.ts'
 
@@ -79,7 +79,8 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
   const { definition, summary, instances } = service
   const fallback = context.include.has('token-fallback') ? context.findFallback(service) : undefined
   const running = instances.filter(record => !isEnded(record)).length
-  const current = currentTokens(summary.sourceTokens, context)
+  const sourceTokens = tokenSetsOf(service).filter(set => set.length > 0)
+  const current = currentTokens(sourceTokens, context)
   const isInsider = context.mayLookInside(definition.effective)
   return {
     ...(current.length === 0 ? {} : { 'current-for-tokens': current }),
@@ -99,7 +100,7 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
     'resource-usage': { cpus: running * definition.effective.cpus, mem: running * definition.effective.mem },
     'scaling-state': summary.scalingState,
     'service-description': visibleDescription(definition.core, isInsider),
-    ...(summary.sourceTokens.length === 0 ? {} : { 'source-tokens': summary.sourceTokens }),
+    ...(sourceTokens.length === 0 ? {} : { 'source-tokens': sourceTokens }),
     status: summary.status,
     ...(fallback === undefined ? {} : { 'token-fallback': { 'service-id': fallback } }),
     ...renderVersionFields(service, context.findWithdrawals(definition.id)),

@@ -1,9 +1,11 @@
 import type { ServiceView } from '@waiter/control'
 import {
   formerVersions,
+  joinTokenSets,
   type ResolveInput,
   renderReference,
   resolveDescriptor,
+  type TokenSets,
   type Withdrawal,
   type WithdrawalRecord,
 } from '@waiter/services'
@@ -52,18 +54,27 @@ export function renderWithdrawal(withdrawal: Withdrawal): Json {
   }
 }
 
+/** All sets of tokens by which a service was asked for, also before this run. */
+export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSets {
+  const sets = summary.isOnTheFly ? [[], ...summary.sourceTokens] : summary.sourceTokens
+  if (otherReferences === undefined) return sets
+  // Clients take the first set for the service's token, so raw ids, which have no version, come last.
+  const rank = ([first]: TokenSets[number]): number => (first?.version === '' ? 1 : 0)
+  return joinTokenSets(otherReferences, sets).toSorted((a, b) => rank(a) - rank(b))
+}
+
 /** How a service was reached. */
-export function renderReferences({ summary }: ServiceView): readonly Json[] {
-  const sources = summary.isOnTheFly ? [[], ...summary.sourceTokens] : summary.sourceTokens
-  return sources.map(one => renderReference({ sources: one }))
+export function renderReferences(service: ServiceView): readonly Json[] {
+  return tokenSetsOf(service).map(sources => renderReference({ sources }))
 }
 
 /** What answers for a service while it is not healthy: the version before it of the tokens that mean it now. */
 export function findFallback(
-  { definition, summary }: ServiceView,
+  service: ServiceView,
   parts: Pick<ResolveInput, 'findToken' | 'config' | 'entitlements'>,
 ): string | undefined {
-  for (const sources of summary.sourceTokens) {
+  const { definition } = service
+  for (const sources of tokenSetsOf(service)) {
     const input = {
       ...parts,
       headers: new Map([['token', sources.map(source => source.token).join(',')]]),

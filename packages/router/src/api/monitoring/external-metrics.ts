@@ -7,12 +7,16 @@ import { badRequest } from '../contract/query.ts'
 
 /** Instances of one report. */
 export const ROWS_MAX = 10_000
+/** The leader keeps only the figures of a longer report of one instance. */
+export const KEPT_REPORT_CHARS_MAX = 1_024
 
 const bodySchema = z.object({
   cluster: z.string({ error: "Invalid 'cluster' field. Must be a string." }),
-  'service-metrics': z.record(z.string(), z.unknown(), {
-    error: "Invalid 'service-metrics' field. Must be an object.",
-  }),
+  'service-metrics': z
+    .record(z.string(), z.unknown(), {
+      error: "Invalid 'service-metrics' field. Must be an object.",
+    })
+    .nullish(),
 })
 
 /** `/metrics/external`: what instances of bypass services say of their own load. */
@@ -38,7 +42,8 @@ export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts):
     async ({ call, body }) => {
       if (body.cluster !== parts.options.services.clusterName)
         throw badRequest('Metrics are for a different cluster.', { cluster: parts.options.services.clusterName })
-      const rows = parseRows(body['service-metrics'])
+      const rows = parseRows(body['service-metrics'] ?? {})
+      if (rows.length === 0) return call.json({ 'no-op': true })
       await requireManagerOfAll(call, parts, rows)
       const { isUsed } = await leaderOf(parts).reportExternalMetrics(rows)
       return call.json({ 'no-op': !isUsed })
@@ -62,7 +67,6 @@ export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts):
 
 async function requireManagerOfAll(call: ApiCall, parts: ApiParts, rows: readonly ExternalMetricsRow[]): Promise<void> {
   const wanted = new Set(rows.map(row => row.serviceId))
-  if (wanted.size === 0) return
   const { services } = await leaderOf(parts).viewServices()
   for (const { definition } of services)
     if (wanted.has(definition.id)) requireManager(call, parts, definition.effective['run-as-user'])
@@ -74,7 +78,7 @@ type Fields = Readonly<Record<string, unknown>>
 function parseRows(services: Fields): ExternalMetricsRow[] {
   const rows: ExternalMetricsRow[] = []
   for (const [serviceId, instances] of Object.entries(services))
-    for (const [instanceId, given] of Object.entries(fieldsOf(instances, `service-metrics.${serviceId}`))) {
+    for (const [instanceId, given] of Object.entries(fieldsOf(instances, serviceId))) {
       if (rows.length >= ROWS_MAX) throw badRequest(`A report has at most ${ROWS_MAX} instances`)
       rows.push(parseRow(serviceId, instanceId, given))
     }
@@ -82,14 +86,16 @@ function parseRows(services: Fields): ExternalMetricsRow[] {
 }
 
 function parseRow(serviceId: string, instanceId: string, given: unknown): ExternalMetricsRow {
-  const place = `service-metrics.${serviceId}.${instanceId}`
+  const place = `${serviceId}.${instanceId}`
   const row = fieldsOf(given, place)
   const metrics = fieldsOf(row['metrics'], `${place}.metrics`)
   const active = metrics['active-request-count']
   const lastRequest = metrics['last-request-time']
+  const report = JSON.stringify(row)
   return {
     serviceId,
     instanceId,
+    reportJson: report.length > KEPT_REPORT_CHARS_MAX ? '' : report,
     updatedAtMs: timeOf(row['updated-at'], `${place}.updated-at`),
     activeRequests: active === undefined ? 0 : countOf(active, `${place}.metrics.active-request-count`),
     lastRequestMs: lastRequest === undefined ? 0 : timeOf(lastRequest, `${place}.metrics.last-request-time`),

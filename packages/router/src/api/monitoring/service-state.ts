@@ -2,8 +2,9 @@ import type { ServiceView } from '@waiter/control'
 import { startFacts, visibleDetails } from '../../errors/visible-details.ts'
 import type { ServiceRuntime } from '../../services/service-runtime.ts'
 import { renderInstance } from '../apps/render-app.ts'
-import { countsOf, isoOrNull, type SectionRequest, scaleStateOf } from './state-sections.ts'
+import { countsOf, isoOrNull, scaleStateOf } from './state-sections.ts'
 import { visibleDescription } from '../apps/visible-description.ts'
+import type { SectionRequest } from './section-request.ts'
 
 type Json = Record<string, unknown>
 
@@ -48,7 +49,7 @@ function autoscalerStateOf(view: ServiceView): Json {
 function responderStateOf(runtime: ServiceRuntime, view: ServiceView | undefined, request: SectionRequest): Json {
   const states = runtime.machine.instanceStates()
   const isInsider = request.mayLookInside(runtime.definition.effective)
-  const records = (view?.instances ?? []).filter(record => runtime.leases.has(record.instanceId))
+  const records = (view?.instances ?? []).filter(record => record.endedAtMs === null)
   return {
     'deployment-error': runtime.summary?.problem?.key ?? null,
     ...visibleDetails(startFacts(runtime.summary), isInsider),

@@ -1,5 +1,4 @@
 import type { ClusterView, ServiceView } from '@waiter/control'
-import type { ServiceDescription } from '@waiter/services'
 import type { BorrowedUse } from '@waiter/slots'
 import type { InstanceWatch } from '../../cluster/instance-watch.ts'
 import { usageOf } from '../../cluster/answers.ts'
@@ -9,6 +8,8 @@ import type { TokenWatchers } from '../../tokens/token-watchers.ts'
 import type { ApiParts } from '../api-context.ts'
 import { renderMembers } from '../cluster/cluster-routes.ts'
 import { renderInstance } from '../apps/render-app.ts'
+import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from './tracker-states.ts'
+import type { SectionRequest } from './section-request.ts'
 
 type Json = Record<string, unknown>
 
@@ -17,17 +18,11 @@ const USAGE_TIMEOUT_MS = 2_000
 /** Hosts that are listed with their tokens; all are counted. */
 const COLLISIONS_MAX = 1_000
 
-/** What a section of `/state` is made from. */
-export interface SectionRequest {
-  readonly include: ReadonlySet<string>
-  readonly baseUrl: string
-  /** May the requester look inside this service? */
-  readonly mayLookInside: (description: ServiceDescription) => boolean
-}
-
 export interface Section {
   /** Values of `include` that it knows. */
   readonly include: readonly string[]
+  /** It has no `supported-include-params`, as in the original Waiter. */
+  readonly hidesIncludes?: boolean
   readonly read: (request: SectionRequest) => Json | Promise<Json>
 }
 
@@ -73,7 +68,18 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
       },
     ],
     ['host-names', plain(() => readHostNames(parts))],
-    ['instance-tracker', plain(() => ({ 'watch-count': watches.instances.count }))],
+    [
+      'instance-tracker',
+      {
+        include: ['id->failed-instance', 'id->healthy-instance', 'instance-failure-handler'],
+        read: async request => ({
+          ...(request.include.size > 0 && renderTrackedInstances((await viewOf(parts)).services, request)),
+          // Instances are read from the leader for each call.
+          'last-update-time': new Date().toISOString(),
+          'watch-count': watches.instances.count,
+        }),
+      },
+    ],
     ['tls', plain(() => ({ ...(options.tlsState?.() ?? { disabled: true }) }))],
     ['request-log', plain(() => ({ ...(options.accessLog?.stats() ?? { disabled: true }) }))],
     [
@@ -104,13 +110,22 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
       ),
     ],
     ['maintainer', plain(request => readMaintainer(parts, request))],
-    ['router-metrics', plain(() => readRouterMetrics(parts))],
+    ['router-metrics', plain(request => readRouterMetrics(parts, request))],
     ['scheduler', plain(async () => readScheduler(await viewOf(parts)))],
     ['service-description-builder', plain(() => ({}))],
     ['service-maintainer', plain(() => ({ 'service-ids': [...table.values()].map(runtime => runtime.id) }))],
+    ['statsd', plain(() => ({}))],
     [
       'token-watch-maintainer',
-      plain(() => ({ 'token-count': tokens.size, 'synced?': tokens.isSynced, 'watch-count': watches.tokens.size })),
+      {
+        include: ['token->index'],
+        hidesIncludes: true,
+        read: ({ include }) => ({
+          'last-update-time': isoOrNull(tokens.updatedAtMs),
+          ...(include.has('token->index') && { 'token->index': renderTokenIndex(tokens) }),
+          'watch-count': watches.tokens.size,
+        }),
+      },
     ],
     ['versions', plain(() => ({ withdrawals: Object.fromEntries(parts.withdrawals.entries()) }))],
     ['work-stealing', plain(() => readBorrowing(parts))],
@@ -205,7 +220,6 @@ export function countsOf({ instances }: ServiceView): Json {
   }
 }
 
-/** The last decision under the original's names. */
 /** Slots lent and borrowed; `global-offers` is the original's way, in which a router is given slots unasked. */
 function readBorrowing({ table, options }: ApiParts): Json {
   const counts = table.exchangeCounts()
@@ -229,6 +243,7 @@ function readBorrowing({ table, options }: ApiParts): Json {
   }
 }
 
+/** The last decision under the original's names. */
 export function scaleStateOf(scaling: ServiceView['scaling']): Json {
   return {
     'scale-amount': scaling['amount'] ?? 0,
@@ -326,7 +341,7 @@ function routerDetailsOf(routerId: string, httpUrl: string): Json {
 }
 
 /** What every router counts of every service; asked for now, not synchronised. */
-async function readRouterMetrics(parts: ApiParts): Promise<Json> {
+async function readRouterMetrics(parts: ApiParts, request: SectionRequest): Promise<Json> {
   const { routerId } = parts.options
   const own: [string, Record<string, UsageRow>] = [routerId, usageOf(parts.table)]
   const link = parts.leader()
@@ -336,7 +351,7 @@ async function readRouterMetrics(parts: ApiParts): Promise<Json> {
   const now = new Date().toISOString()
   const routers = new Map<string, unknown>([own, ...(asked?.answers ?? [])])
   return {
-    'external-metrics': {},
+    'external-metrics': renderExternalMetrics((await viewOf(parts)).services, request),
     'last-update-times': Object.fromEntries([...routers.keys()].map(id => [id, now])),
     metrics: { routers: Object.fromEntries(routers) },
     'router-id': routerId,

@@ -318,6 +318,8 @@ export interface ServiceSummary {
   startOutput: string;
   /** How an instance that served has failed lately; empty: none has. */
   recentFailure: string;
+  /** Since when it has no healthy instance, by the leader's wall clock. 0 if it has one. */
+  startingSinceMs: number;
 }
 
 /** Why no instance of a service comes up. */
@@ -364,6 +366,10 @@ export interface ServiceView {
   instancesJson: string;
   /** JSON of the last scaling decision with its reason. */
   scalingJson: string;
+  /** JSON of the token sets that are only shown: those of earlier runs, and its own id. Empty if there are none. */
+  otherReferencesJson: string;
+  /** The newest report of each running instance. */
+  externalMetrics: ExternalInstanceMetrics[];
 }
 
 export interface DeleteServiceRequest {
@@ -468,6 +474,8 @@ export interface ExternalInstanceMetrics {
   updatedAtMs: number;
   activeRequests: number;
   lastRequestMs: number;
+  /** The report as it came. Empty if it is too long. */
+  reportJson: string;
 }
 
 export interface ReportExternalMetricsResponse {
@@ -2692,6 +2700,7 @@ function createBaseServiceSummary(): ServiceSummary {
     startProgress: "",
     startOutput: "",
     recentFailure: "",
+    startingSinceMs: 0,
   };
 }
 
@@ -2747,6 +2756,9 @@ export const ServiceSummary: MessageFns<ServiceSummary> = {
     }
     if (message.recentFailure !== "") {
       writer.uint32(210).string(message.recentFailure);
+    }
+    if (message.startingSinceMs !== 0) {
+      writer.uint32(320).uint64(message.startingSinceMs);
     }
     return writer;
   },
@@ -2898,6 +2910,14 @@ export const ServiceSummary: MessageFns<ServiceSummary> = {
             }
 
             message.recentFailure = reader.string();
+            continue;
+          }
+          case 40: {
+            if (tag !== 320) {
+              break;
+            }
+
+            message.startingSinceMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3197,7 +3217,15 @@ export const RouterView: MessageFns<RouterView> = {
 };
 
 function createBaseServiceView(): ServiceView {
-  return { serviceId: "", definitionJson: "", summary: undefined, instancesJson: "", scalingJson: "" };
+  return {
+    serviceId: "",
+    definitionJson: "",
+    summary: undefined,
+    instancesJson: "",
+    scalingJson: "",
+    otherReferencesJson: "",
+    externalMetrics: [],
+  };
 }
 
 export const ServiceView: MessageFns<ServiceView> = {
@@ -3216,6 +3244,12 @@ export const ServiceView: MessageFns<ServiceView> = {
     }
     if (message.scalingJson !== "") {
       writer.uint32(42).string(message.scalingJson);
+    }
+    if (message.otherReferencesJson !== "") {
+      writer.uint32(242).string(message.otherReferencesJson);
+    }
+    for (const v of message.externalMetrics) {
+      ExternalInstanceMetrics.encode(v!, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -3271,6 +3305,22 @@ export const ServiceView: MessageFns<ServiceView> = {
             }
 
             message.scalingJson = reader.string();
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.otherReferencesJson = reader.string();
+            continue;
+          }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.externalMetrics.push(ExternalInstanceMetrics.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -4188,7 +4238,7 @@ export const ReportExternalMetricsRequest: MessageFns<ReportExternalMetricsReque
 };
 
 function createBaseExternalInstanceMetrics(): ExternalInstanceMetrics {
-  return { serviceId: "", instanceId: "", updatedAtMs: 0, activeRequests: 0, lastRequestMs: 0 };
+  return { serviceId: "", instanceId: "", updatedAtMs: 0, activeRequests: 0, lastRequestMs: 0, reportJson: "" };
 }
 
 export const ExternalInstanceMetrics: MessageFns<ExternalInstanceMetrics> = {
@@ -4207,6 +4257,9 @@ export const ExternalInstanceMetrics: MessageFns<ExternalInstanceMetrics> = {
     }
     if (message.lastRequestMs !== 0) {
       writer.uint32(40).uint64(message.lastRequestMs);
+    }
+    if (message.reportJson !== "") {
+      writer.uint32(50).string(message.reportJson);
     }
     return writer;
   },
@@ -4262,6 +4315,14 @@ export const ExternalInstanceMetrics: MessageFns<ExternalInstanceMetrics> = {
             }
 
             message.lastRequestMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.reportJson = reader.string();
             continue;
           }
         }
