@@ -9,6 +9,7 @@ t.test('what a backend is told of a request, and what it is not', async t => {
   t.teardown(() => waiter.stop())
   await postToken(waiter, 'told', describeService(kitchenCommand(), { name: 'told' }))
   const { principal, routerId } = await whoAnswers()
+  const product = (await waiter.request({ path: '/status' })).headers.server
 
   async function whoAnswers() {
     const login = await waiter.request({ path: '/waiter-auth' })
@@ -42,16 +43,16 @@ t.test('what a backend is told of a request, and what it is not', async t => {
 
   t.test('the name of the router is added to via, in both directions', async t => {
     const { answer, told } = await ask({ via: '1.0 in-front' })
-    t.equal(told.headers.via, `1.0 in-front, 1.1 ${routerId}`)
-    t.match(answer.headers.via, `1.1 ${routerId}`)
-    t.equal((await ask()).told.headers.via, `1.1 ${routerId}`)
+    t.equal(told.headers.via, `1.0 in-front, 1.1 ${routerId} (${product})`)
+    t.match(answer.headers.via, `1.1 ${routerId} (${product})`)
+    t.equal((await ask()).told.headers.via, `1.1 ${routerId} (${product})`)
   })
 
   t.test('via says by which protocol a request came', async t => {
     const session = connect(`http://127.0.0.1:${waiter.port}`)
     t.teardown(() => session.destroy())
     const stream = session.request({ ':path': '/request-info', 'x-waiter-token': 'told' })
-    t.equal(JSON.parse(await text(stream)).headers.via, `2.0 ${routerId}`)
+    t.equal(JSON.parse(await text(stream)).headers.via, `2.0 ${routerId} (${product})`)
   })
 
   t.test('a backend hears where a request came from', async t => {

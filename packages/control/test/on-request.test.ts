@@ -110,6 +110,46 @@ t.test('unknown services and instances have nothing to signal', async t => {
     t.equal(w.leader.signal({ serviceId, instanceId: instance, kind: 'expire', drainTimeoutMs: 0 }), false)
 })
 
+t.test('the tokens of an earlier run are shown, but do not make a service stale', async t => {
+  const { w, router, instanceId } = await serving(t, hello)
+  const earlier = w.view(hello.id)!.summary.sourceTokens
+  router.finish(hello.id, instanceId)
+  await w.pass(3_600_000)
+  t.equal(w.view(hello.id), undefined, 'it has stopped')
+  const deleted = [{ token: 'deleted', version: 'E-1' }]
+  const raw = [{ token: `^SERVICE-ID#${hello.id}`, version: '' }]
+  w.leader.reference([{ serviceId: hello.id, sourceTokens: deleted }])
+  const startingSinceMs = w.clock.wallMs()
+  w.leader.need(hello, raw)
+  t.hasStrict(w.view(hello.id)?.summary, { startingSinceMs })
+  await w.pass(5_000)
+  t.same(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted])
+  t.equal(w.view(hello.id)?.summary.isStale, false)
+  await w.stop()
+  await w.start()
+  await w.clock.settle()
+  t.same(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted], 'the next leader knows them')
+})
+
+t.test('a report from a clock that is ahead is the newest for a minute', async t => {
+  const { w, instanceId } = await serving(t, hello)
+  const report = (aheadMs: number, reportJson: string): boolean =>
+    w.leader.reportExternalMetrics([
+      {
+        serviceId: hello.id,
+        instanceId,
+        updatedAtMs: w.clock.wallMs() + aheadMs,
+        activeRequests: 1,
+        lastRequestMs: 0,
+        reportJson,
+      },
+    ])
+  t.same([report(3_600_000, '"first"'), report(0, '"second"')], [true, false])
+  t.match(w.view(hello.id)?.externalMetrics, [{ instanceId, reportJson: '"first"' }])
+  await w.pass(61_000)
+  t.equal(report(0, '"third"'), true)
+})
+
 t.test('load that instances of a bypass service report themselves', async t => {
   const bypass = service('bypass', { 'routing-mode': 'headless', 'scale-up-factor': 0.9 })
   const { w, router, instanceId } = await serving(t, bypass)

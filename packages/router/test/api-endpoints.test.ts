@@ -117,10 +117,10 @@ t.test('errors of the API come as JSON, a page or text', async t => {
   const { call } = await startTestRouter(t)
   for (const [headers, type] of [
     [{ accept: 'application/json' }, 'application/json'],
-    [{ accept: 'text/html,*/*' }, 'text/html;charset=utf-8'],
-    [{ accept: 'text/plain' }, 'text/plain;charset=utf-8'],
+    [{ accept: 'text/html,*/*' }, 'text/html'],
+    [{ accept: 'text/plain' }, 'text/plain'],
     [{ 'content-type': 'application/json' }, 'application/json'],
-    [{}, 'text/plain;charset=utf-8'],
+    [{}, 'text/plain'],
   ] as const)
     for (const path of ['/nothing', '/apps/absent', '/token?token=absent', '/apps/instances']) {
       const answer = await call({ path, headers })

@@ -115,7 +115,7 @@ t.test('HTML: hostile values stay text', async t => {
   t.notMatch(html, /href="[^"]*"(?!>)/, 'no value leaves its attribute')
   t.ok(html.split('&lt;script&gt;').length - 1 >= 14, 'every value is there, escaped')
   t.match(html, '<a href="https://e.com/">https://e.com/</a>&quot;onmouseover=1')
-  t.equal(headerOf(response, 'content-type'), 'text/html;charset=utf-8')
+  t.equal(headerOf(response, 'content-type'), 'text/html')
 })
 
 t.test('HTML: links of the message and of the footer', async t => {

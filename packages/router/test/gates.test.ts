@@ -157,7 +157,7 @@ t.test('maintenance and https come before any question', async t => {
   t.match(await get(router, 'down', {}, '/service-id'), { status: 503 })
   const ping = await router.call({ path: '/waiter-ping', headers: { host: 'down', ...as('alice') } })
   t.equal(ping.status, 200)
-  t.match(JSON.parse(ping.text)['ping-response'], { result: 'descriptor-error', status: 503, body: 'back <soon>' })
+  t.match(JSON.parse(ping.text)['ping-response'], { result: 'waiter-response', status: 503, message: 'back <soon>' })
 
   t.match(await get(router, 'secure', {}, '/a?b=c'), { status: 301, headers: { location: 'https://secure/a?b=c' } })
   const post = await router.call({ method: 'POST', path: '/a', headers: { host: 'secure:9091' } })

@@ -113,6 +113,15 @@ t.test('health checks ask for localhost, or for the host that the service names'
   await view.untilHealthy('named', 1)
 })
 
+t.test('an authenticated health check names Waiter as its user', async t => {
+  const { scheduler, view } = await openScheduler(t)
+  const cmd = nodeCommand(
+    'require("node:http").createServer((q,r)=>r.writeHead(["auth","authenticated"].every(n=>q.headers["x-waiter-"+n+"-principal"]==="waiter")?200:500).end()).listen(process.env.PORT0)',
+  )
+  await scheduler.create(createExampleDefinition('s', cmd, { 'health-check-authentication': 'standard' }), 1, FENCE)
+  await t.resolves(view.untilHealthy('s', 1))
+})
+
 t.test('clients are sent to where the service listens, wherever its health page is', async t => {
   const { scheduler, view } = await openScheduler(t)
   const serve = (port: string, host: string): string =>

@@ -11,7 +11,7 @@ t.test('what is in force is shown, also where the configuration says nothing', a
   t.match(showSettings(settings)['token-config'], { 'history-length': 5, 'token-defaults': token.defaults })
   const authenticator = { kind: 'one-user', jwt: 'disabled', 'one-user': { 'run-as-user': userInfo().username } }
   t.match(showSettings(settings)['authenticator-config'], authenticator)
-  t.same(Object.keys(showSettings(settings)), Object.keys(settings), 'and nothing is left out')
+  t.hasProps(showSettings(settings), Object.keys(settings), 'and nothing is left out')
 })
 
 t.test('what the configuration says is shown, without secrets', async t => {
@@ -23,4 +23,14 @@ t.test('what the configuration says is shown, without secrets', async t => {
   const shown = showSettings(settings)
   t.match(shown['service-description-defaults'], { 'max-instances': 7, 'min-instances': 1 })
   t.notMatch(JSON.stringify(shown), 'a-secret-of-this-test')
+})
+
+t.test('clients of the original Waiter find their intervals, and all messages', async t => {
+  const shown = showSettings({ ...loadSettings(undefined), messages: { 'not-found': 'Nothing here' } })
+  t.hasStrict(shown, {
+    messages: { 'bad-startup-command': 'Invalid startup command', 'not-found': 'Nothing here' },
+    'metrics-config': { 'metrics-sync-interval-ms': 250 },
+    'scheduler-syncer-interval-secs': 5,
+    statsd: 'disabled',
+  })
 })

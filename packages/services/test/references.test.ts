@@ -13,6 +13,7 @@ import {
 import fc from 'fast-check'
 import t from 'tap'
 import { complete, config, record } from './fixtures.ts'
+import { ReferenceHistory } from '../src/versions/reference-history.ts'
 
 const KEEP_MS = 300_000 + 15 * 60_000
 
@@ -211,4 +212,15 @@ t.test('B3 withdrawals go with the versions that they are about', async t => {
   t.same(pruneWithdrawals(stored, two), { withdrawals: [about(two), about(one)] })
   t.same(pruneWithdrawals(stored, one), { withdrawals: [about(one)] })
   t.equal(pruneWithdrawals(stored, undefined), undefined)
+})
+
+t.test('the history of references is limited for each service and in total', async t => {
+  const history = new ReferenceHistory()
+  const sets = Array.from({ length: 101 }, (_, index) => [{ token: 'app', version: `E-${index}` }])
+  for (let index = 0; index < 100; index++) history.add(`s${index}`, sets)
+  history.add('s0', sets.slice(-1))
+  history.add('new', [[]])
+  t.same(history.find('s0'), sets.slice(1))
+  t.same(history.find('s1'), [], 'the least recently updated service is forgotten')
+  t.same([history.take('new'), history.find('new')], [[[]], []])
 })

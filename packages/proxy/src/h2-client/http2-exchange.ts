@@ -3,12 +3,12 @@ import type { EngineContext } from '../engine/engine-context.ts'
 import { BodyReader, type TakePiece } from '../exchanges/body-reader.ts'
 import { PieceWriter } from '../exchanges/piece-writer.ts'
 import { FieldCode } from '../h1/field-table.ts'
-import { ErrorCode, type Http2RequestHead, type Http2Stream, type StreamReset } from '../h2/index.ts'
+import { ErrorCode, type HeaderField, type Http2RequestHead, type Http2Stream, type StreamReset } from '../h2/index.ts'
+import { collectTrailers } from '../relay/fields.ts'
 import { openUpstreamSide } from '../relay/open-upstream-side.ts'
 import { Relay, type RelayOwner } from '../relay/relay.ts'
 import { type ClientStreamOwner, Http2ClientStream } from './http2-client-stream.ts'
 import { renderOwnFields } from './own-fields.ts'
-import { collectTrailers } from '../relay/fields.ts'
 
 const NO_BODY = Buffer.alloc(0)
 

@@ -166,7 +166,6 @@ export class Pipeline {
       },
       renderHeader: options.renderHeader,
       connectTimeoutMs: options.connectTimeoutMs,
-      routerId: options.routerId,
       apiUrlOf: exchange => this.apiUrlOf(exchange),
       accessLog: options.accessLog,
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),

@@ -1,5 +1,4 @@
 import type { InstanceId } from '@waiter/base'
-import type { InstanceLease } from '@waiter/control'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
@@ -91,10 +90,6 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   /** The instance that serves it, once there is one. */
-  get lease(): InstanceLease | undefined {
-    return this.#slot && this.parts.runtime.leaseOf(this.#slot)
-  }
-
   get instanceId(): string | null {
     return this.#slot?.instanceId ?? null
   }

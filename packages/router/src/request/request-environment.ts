@@ -17,7 +17,6 @@ export interface RequestEnvironment {
   /** Calls back once, unless the function that it returns is called before. */
   after(delayMs: number, callback: () => void): () => void
   readonly connectTimeoutMs: number
-  readonly routerId: string
   /** Where this client reaches Waiter's API, for links. */
   readonly apiUrlOf: (exchange: Exchange) => string
   /** Undefined when it is switched off. */

@@ -5,7 +5,7 @@ import { CONSENT_COOKIE, CONSENT_PATH } from '../../gates/consents.ts'
 import type { Identity } from '../../client/identity.ts'
 import { INTERSTITIAL_PATH } from '../../gates/interstitials.ts'
 import { localPath, targetOf } from '../../http/own-targets.ts'
-import type { ApiCall, ApiParts, answerText } from '../api-context.ts'
+import { type ApiCall, type ApiParts, answerText } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { renderConsent, renderInterstitial } from './pages.ts'
 
