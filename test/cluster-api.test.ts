@@ -149,3 +149,34 @@ t.test('a watch through any router sees the end of the service, and all routers 
   t.equal(messages[0].type, 'initial')
   t.ok(last.object['healthy-instances'].removed.length > 0, 'its instances are told as removed')
 })
+
+t.test('a deleted service that is started by its id is still found by its token', async t => {
+  t.match(await details(second), { status: 'Inactive', 'current-for-tokens': ['everywhere'] })
+  await waiter.request({ port: third, path: '/waiter-ping', headers: { 'x-waiter-token': `^SERVICE-ID#${id}` } })
+  t.match(await waiter.api('/apps?token=everywhere'), [{ 'service-id': id, 'current-for-tokens': ['everywhere'] }])
+})
+
+t.test('every router shows the external metrics that one of them got', async t => {
+  const [instance] = (await details()).instances['active-instances']
+  const reports = { [id]: { [instance.id]: { 'updated-at': '2020-01-01T00:00:00.000Z', metrics: { own: 1 } } } }
+  const body = JSON.stringify({ cluster: 'waiter', 'service-metrics': reports })
+  await waiter.request({ method: 'POST', path: '/metrics/external', body })
+  t.same((await waiter.api('/state/router-metrics', third)).state['external-metrics'], reports)
+})
+
+t.test('the starting page ends for all routers at once', async t => {
+  const user = (await waiter.request({ path: '/waiter-auth' })).text
+  await postToken(
+    waiter,
+    'slow',
+    helloService('slow', { cmd: 'sleep 600', 'interstitial-secs': 1, 'run-as-user': user }),
+  )
+  const headers = { host: 'slow', accept: 'text/html', 'x-waiter-queue-timeout': '1' }
+  const statusAt = async (port: number) => (await waiter.request({ port, headers })).status
+  t.equal(await statusAt(first), 303)
+  const slowId = await serviceIdOf(waiter, { host: 'slow' })
+  for (const port of [first, second]) await waiter.api(`/apps/${slowId}/await/exist?timeout=30000`, port)
+  const latestEndMs = Date.now() + 1_001
+  await eventually(() => Date.now() > latestEndMs || undefined, 'the end of the period')
+  t.same([await statusAt(first), await statusAt(second)], [503, 503])
+})

@@ -182,11 +182,7 @@ for (const { failure, answer } of asked) {
     }
     const serviceId = response.headers['x-waiter-service-id'] ?? error['service-id']
     const app = await waiter.api(`/apps/${serviceId}`)
-    t.match(
-      app['deployment-error-message'],
-      failure.message.replace('Deployment error: ', ''),
-      '/apps tells it as well',
-    )
+    t.match(app['deployment-error-message'], failure.message, '/apps tells it as well')
     await expectNothingLeft(t, serviceId)
   })
 }

@@ -93,7 +93,7 @@ async function fill(dataDirectory: string): Promise<Answers> {
 
 async function writeTokens(waiter: StartedWaiter): Promise<void> {
   const shop = { ...SERVER, owner: 'anna', editor: 'ben', env: { GREETING: 'Grüß Gott' }, metadata: { team: 'shop' } }
-  await postToken(waiter, 'shop', shop)
+  await waiter.request({ method: 'POST', path: '/token?token=shop&update-mode=admin', body: JSON.stringify(shop) })
   await postToken(waiter, 'shop', { ...shop, version: '2', 'max-instances': 3 })
   const corsRules = [{ 'origin-regex': 'https://pay\\.example', 'target-path-regex': '/paid', methods: ['POST'] }]
   await postToken(waiter, 'shop', { ...shop, version: '3', 'max-instances': 3, 'cors-rules': corsRules })

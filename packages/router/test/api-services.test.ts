@@ -135,10 +135,10 @@ t.test('reports of load from outside', async t => {
   const answer = await report({ 'updated-at': time, metrics: { 'active-request-count': 3, 'last-request-time': time } })
   t.same(JSON.parse(answer.text), { 'no-op': false })
   const atMs = Date.parse(time)
-  t.same(link.externalRows, [
+  t.hasStrict(link.externalRows, [
     { serviceId: ID, instanceId: `${ID}.1`, updatedAtMs: atMs, activeRequests: 3, lastRequestMs: atMs },
   ])
-  const place = `service-metrics.${ID}.${ID}.1`
+  const place = `${ID}.${ID}.1`
   for (const [row, message] of [
     [{ metrics: {} }, `Invalid '${place}.updated-at' field. Must be ISO-8601 time.`],
     [{ 'updated-at': 'now', metrics: {} }, `Invalid '${place}.updated-at' field. Must be ISO-8601 time.`],

@@ -177,7 +177,7 @@ t.test('operators hear of names that have several owners already', async t => {
 
   await write('blog', 'bob')
   await log.records.waitFor(({ fields }) => fields['host'] === 'blog')
-  const body = JSON.stringify({ ...DESCRIPTION, version: '2', 'run-as-user': 'bob' })
+  const body = JSON.stringify({ ...DESCRIPTION, version: '2', 'run-as-user': '*' })
   t.equal((await router.call({ method: 'POST', path: '/token?token=SHOP', body })).status, 200, 'it can be changed')
   t.equal((await router.json({ path: '/state/host-names' })).state['collision-count'], 2)
   t.equal(log.records.items.filter(({ fields }) => fields['host'] === 'shop').length, 1, 'once')

@@ -80,7 +80,8 @@ async function start(t: Test, { authenticator, identityProvider, as }: Way): Pro
     trustedProxies: ['127.0.0.1'],
   })
   const headers = { host: HOST, ...HTTPS, ...as('alice') }
-  const posted = await router.call({ method: 'POST', path: '/token?token=hers', headers, body: JSON.stringify(TOKEN) })
+  const path = `/token?token=hers${authenticator.kind === 'one-user' ? '&update-mode=admin' : ''}`
+  const posted = await router.call({ method: 'POST', path, headers, body: JSON.stringify(TOKEN) })
   t.equal(posted.status, 200, posted.text)
   const view = exampleView(SERVICE)
   const { core, effective } = view.definition

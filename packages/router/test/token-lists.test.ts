@@ -177,7 +177,7 @@ t.test('what to include may be said at once or one by one', async t => {
 t.test('the small endpoints', async t => {
   const router = await startTestRouter(t)
   await post(router, 'app')
-  await post(router, 'bobs', { ...TOKEN, owner: 'bob', 'run-as-user': 'bob' })
+  await post(router, 'bobs&update-mode=admin', { ...TOKEN, owner: 'bob', 'run-as-user': 'bob' })
   await t.test('GET /tokens/owners', async t => {
     t.match(await router.json({ path: '/tokens/owners' }), { alice: /^\^TOKEN_OWNERS_/, bob: /^\^TOKEN_OWNERS_/ })
   })

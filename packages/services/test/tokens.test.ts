@@ -153,7 +153,9 @@ t.test('W1 creating', async t => {
   ]
   for (const [title, body, message] of rows) t.match(postRefused({ body }), { status: 403, message }, title)
   t.equal(posted({ body: { ...complete, 'run-as-user': '*' } }).kind, 'created')
-  t.equal(posted({ body: { ...complete, owner: 'bob', 'run-as-user': 'bob' }, requester: root }).record.owner, 'bob')
+  const forBob = { body: { ...complete, owner: 'bob', 'run-as-user': 'bob' }, requester: root }
+  t.equal(postRefused(forBob).status, 403)
+  t.equal(posted({ ...forBob, updateMode: 'admin' }).record.owner, 'bob')
 })
 
 t.test('W16 parameters without effect are named', async t => {
@@ -421,10 +423,13 @@ t.test('W10 the owner must be able to run the token', async t => {
     status: 403,
     message: "Owner 'alice' cannot run as user 'bob'",
   })
-  t.match(postRefused({ body: { ...complete, owner: 'bob' }, requester: root }), {
-    status: 403,
-    message: "Owner 'bob' cannot run as user 'alice'",
-  })
+  t.match(
+    postRefused({ body: { ...complete, owner: 'bob' }, existing: posted({ body: complete }).record, requester: root }),
+    {
+      status: 403,
+      message: "Owner 'bob' cannot run as user 'alice'",
+    },
+  )
   t.equal(posted({ existing: owned, body: { ...complete, 'run-as-user': '*' } }).kind, 'updated')
 })
 

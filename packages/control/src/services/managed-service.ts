@@ -73,7 +73,7 @@ export class ManagedService {
   /** Set by the leader: nothing leads to it any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
-  /** When it was created, or last lost a healthy instance, by the wall clock. */
+  /** When it began to start, or last lost a healthy instance, by the wall clock. 0 while it is scaled to zero. */
   startingSinceMs: Millis = 0
   /** The log says that it does not start, or not further. */
   isFailureLogged = false
@@ -174,6 +174,7 @@ export class ManagedService {
   set requested(requested: number) {
     if (requested === this.#requested) return
     this.#requested = requested
+    if (requested === 0) this.startingSinceMs = 0
     this.#changeFigures()
   }
 
@@ -291,8 +292,9 @@ export class ManagedService {
 
   #follow(record: TrackedInstance, clocks: Clocks): void {
     this.#change()
-    if (record.state !== 'healthy' && this.#instances.get(record.instanceId)?.state === 'healthy')
-      this.startingSinceMs = clocks.wallMs()
+    const isLost = record.state !== 'healthy' && this.#instances.get(record.instanceId)?.state === 'healthy'
+    const isFirst = record.state === 'starting' && this.startingSinceMs === 0
+    if (isFirst || (isLost && this.#requested > 0)) this.startingSinceMs = clocks.wallMs()
     this.#instances.set(record.instanceId, record)
     if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
     this.#unanswering.observe(record)

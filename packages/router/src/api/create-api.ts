@@ -213,7 +213,9 @@ async function toOwnResponse(response: Response, own: readonly HeaderPair[]): Pr
   // A handler may set a debug header itself.
   const headers = own.filter(([name]) => !name.startsWith('x-waiter-') || !response.headers.has(name))
   response.headers.forEach((value, name) => {
-    if (!ENGINE_HEADERS.has(name)) headers.push([name, value])
+    if (name !== 'set-cookie' && !ENGINE_HEADERS.has(name)) headers.push([name, value])
   })
+  // Simple clients read only the first cookie, so the handler's cookies come before the login cookie.
+  headers.unshift(...response.headers.getSetCookie().map((value): HeaderPair => ['set-cookie', value]))
   return { status: response.status, headers, body: new Uint8Array(await response.arrayBuffer()) }
 }

@@ -66,7 +66,9 @@ export class RequestAuthentication {
   ): Authentication | Promise<Authentication> {
     const outcome = this.#authenticator.authenticate(exchange, headers)
     if (target !== undefined && !headers?.has('debug')) return outcome
-    return outcome instanceof Promise || outcome.kind === 'refused' ? outcome : (this.#readCookie(exchange) ?? outcome)
+    if (outcome instanceof Promise || outcome.kind === 'refused') return outcome
+    const byCookie = this.#readCookie(exchange)
+    return byCookie?.identity.principal === outcome.identity.principal ? byCookie : outcome
   }
 
   /** A cookie may belong to an earlier user of the browser. */

@@ -84,6 +84,10 @@ function refuseHeaders(
   if (!isIdOnly && Object.hasOwn(headers.parameters, 'authentication')) {
     return headerError('An authentication parameter is not supported for on-the-fly headers', {})
   }
+  const { authentication = 'standard' } = headers.parameters
+  if (authentication !== 'standard' && authentication !== 'disabled') {
+    return headerError("authentication must be one of: 'disabled', 'standard'", {})
+  }
   if (discovery.isAuthenticationDisabled && headers.isPresent) {
     return headerError('An authentication disabled token may not be combined with on-the-fly headers', {})
   }
