@@ -1,4 +1,4 @@
-import { startWaiter, type TestRequest, type TestResponse } from '@waiter/testkit'
+import { eventually, startWaiter, type TestRequest, type TestResponse } from '@waiter/testkit'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import t, { type Test } from 'tap'
 import { helloService, postToken } from './support/services.ts'
@@ -171,9 +171,14 @@ t.test('a service from its start to its end', async t => {
   await check(t, { path: '/state/absent' })
   await check(t, { path: '/state/gc-services', status: 404 })
 
-  await check(t, { method: 'POST', path: `/apps/${id}/instance/${instance.id}/expire` })
   await check(t, { method: 'POST', path: `/apps/${id}/instance/absent/kill`, status: 404 })
   await check(t, { method: 'POST', path: `/apps/${id}/instance/${instance.id}/kill?force=true` })
+  const nextId = await eventually(async () => {
+    const ping = JSON.parse((await waiter.request({ path: '/waiter-ping', headers: token })).text)
+    const pingedId: string | undefined = ping['ping-response'].instance?.id
+    return pingedId === instance.id ? undefined : pingedId
+  }, 'another instance')
+  await check(t, { method: 'POST', path: `/apps/${id}/instance/${nextId}/expire` })
   await check(t, { method: 'DELETE', path: `/apps/${id}?timeout=10000` })
   await check(t, { method: 'DELETE', path: `/apps/${id}`, status: 404 })
 })
