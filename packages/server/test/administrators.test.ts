@@ -2,6 +2,7 @@ import { userInfo } from 'node:os'
 import t from 'tap'
 import { findIdleAdministrators, toEntitlements } from '../src/config/administrators.ts'
 import { loadSettings } from '../src/config/load-settings.ts'
+import { settingsSchema } from '../src/config/schema.ts'
 
 const keys = `{ keys: [{ user: ada, sha256: ${'a'.repeat(64)} }] }`
 const KINDS = {
@@ -56,5 +57,13 @@ t.test('entries that nobody is are told', async t => {
     const found = findIdleAdministrators(load(kind, entries, more))
     t.equal(found.length, problem === undefined ? 0 : 1, `${kind} ${entries}`)
     if (problem !== undefined) t.match(found[0], problem)
+  }
+})
+
+t.test('administrators choose other users only if that is configured', async t => {
+  for (const isSet of [false, true]) {
+    const simple = { administrators: ['ada'], ...(isSet && { 'administrators-act-for-others': true }) }
+    const { mayChooseUser } = toEntitlements(settingsSchema.parse({ 'entitlement-config': { simple } }))
+    t.same([mayChooseUser('ada', 'bob'), mayChooseUser('eve', 'bob')], [isSet, false])
   }
 })

@@ -1,5 +1,6 @@
 import { z } from 'zod'
 
+export const userName = z.string().min(1).max(256)
 export const ms = (fallback: number, meaning: string) => z.int().min(0).default(fallback).describe(meaning)
 export const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
 

@@ -2,13 +2,12 @@ import { findAddressProblem, MESSAGE_KEYS, SUPPORT_FIELDS } from '@waiter/router
 import { HISTORY_LENGTH_MAX } from '@waiter/services'
 import { z } from 'zod'
 import { AUTO_WORKERS_MAX, WORKERS_MAX } from '../count-workers.ts'
+import { entitlementConfig } from './entitlement-schema.ts'
 import { identityProvider } from './identity-provider-schema.ts'
 import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
-import { ms, positive, section } from './schema-parts.ts'
+import { ms, positive, section, userName } from './schema-parts.ts'
 import { instanceLogs } from './telemetry-schema.ts'
-
-const userName = z.string().min(1).max(256)
 
 const TOKEN_DEFAULT_KEYS = [
   ...(['fallback-period-secs', 'https-redirect', 'service-mapping', 'stale-timeout-mins'] as const),
@@ -396,27 +395,7 @@ export const settingsSchema = z.strictObject({
   'cluster-config': cluster,
   'router-id-prefix': z.string().max(64).default('').describe('Ids of routers begin with this.'),
   'authenticator-config': authenticator,
-  'entitlement-config': section('Permissions ([security.md](security.md#who-may-do-what)).', {
-    kind: z
-      .literal('simple')
-      .default('simple')
-      .describe('Users manage their own services and tokens, and administrators manage all.'),
-    simple: section('For the kind `simple`.', {
-      administrators: z
-        .array(userName)
-        .max(1_024)
-        .default([])
-        .describe(
-          'Administrators, by their whole names (`alice@example.com`). Users of `trusted-domain` may stand without it. With `one-user` the one user is an administrator, too, and with `api-keys` the user who started Waiter.',
-        ),
-      'administrators-act-for-others': z
-        .boolean()
-        .default(false)
-        .describe(
-          'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`.',
-        ),
-    }),
-  }),
+  'entitlement-config': entitlementConfig,
   'consent-expiry-days': z
     .int()
     .min(1)

@@ -1,0 +1,24 @@
+import { z } from 'zod'
+import { section, userName } from './schema-parts.ts'
+
+export const entitlementConfig = section('Permissions ([security.md](security.md#who-may-do-what)).', {
+  kind: z
+    .literal('simple')
+    .default('simple')
+    .describe('Users manage their own services and tokens, and administrators manage all.'),
+  simple: section('For the kind `simple`.', {
+    administrators: z
+      .array(userName)
+      .max(1_024)
+      .default([])
+      .describe(
+        'Administrators, by their whole names (`alice@example.com`). Users of `trusted-domain` may stand without it. With `one-user` the one user is an administrator, too, and with `api-keys` the user who started Waiter.',
+      ),
+    'administrators-act-for-others': z
+      .boolean()
+      .default(false)
+      .describe(
+        'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`.',
+      ),
+  }),
+})
