@@ -38,6 +38,18 @@ async function expectScaling(t: Test, all: readonly StartedWaiter[], token: stri
   t.equal(hosts.size, all.length, `${leads}: instances run on every host`)
 }
 
+/** A new router shows what runs, whichever release leads. */
+async function expectOverview(t: Test, upgraded: StartedWaiter, leads: string): Promise<void> {
+  for (const path of ['/overview?name=before', '/explain?name=before']) {
+    const row = await eventually(async () => {
+      const answer = await upgraded.api(path)
+      const found = answer.status ?? answer.services[0]
+      return found.state === 'running' ? found : undefined
+    }, `${leads}: ${path}`)
+    t.equal(row['serving-version'], row['wanted-version'], `${leads}: ${path}`)
+  }
+}
+
 interface Pair {
   readonly lender: StartedWaiter
   readonly borrower: StartedWaiter
@@ -121,6 +133,7 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
         const leads = `${who} programs lead`
         await transferTo(t, leader, leads)
         await expectScaling(t, all, `scaled-by-${who}`, leads)
+        await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
         await expectBorrowing(t, { lender: upgraded, borrower: old }, `from-new-to-released-${who}`, leads)
       }

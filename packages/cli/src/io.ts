@@ -26,6 +26,8 @@ export interface Io {
   readonly isInteractive: boolean
   /** How wide the terminal is that stdout is; undefined when it is none. */
   readonly columns: number | undefined
+  /** The terminal's size now, because windows are resized. */
+  screenSize?(): { readonly columns: number; readonly rows: number } | undefined
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly workingDirectory: string
   readonly homeDirectory: string
@@ -55,6 +57,7 @@ export function createProcessIo(homeDirectory: string): Io {
     },
     isInteractive: isatty(0) && isatty(2),
     columns: process.stdout.isTTY ? process.stdout.columns : undefined,
+    screenSize: () => (process.stdout.rows > 0 ? process.stdout : undefined),
     environment: process.env,
     workingDirectory: process.cwd(),
     homeDirectory,

@@ -9,6 +9,7 @@ import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
 import { addServerCommands } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
+import { addStatusCommands, withWait } from './status-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
 import { addMaintenance, addTokenCommands } from './token-commands.ts'
 import { VERSION } from './version.ts'
@@ -78,6 +79,7 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   addApply(add)
   addImport(add)
   addCompare(add)
+  addStatusCommands(add)
   addReading(add)
   addDelete(add)
   addKill(add)
@@ -246,12 +248,14 @@ function addOwnLogs(program: Command, io: Io, finish: (exitCode: number) => void
 
 function addApply(add: AddCommand): void {
   withFormats(
-    add('apply [token]', 'create or change tokens as files describe them', async (context, token, options) => {
-      const { apply } = await import('./commands/apply.ts')
-      return await apply(context, token, options)
-    })
-      .requiredOption('-f, --filename <file>', 'YAML or JSON; - is standard input; may be repeated', collect)
-      .option('-n, --dry-run', 'only print what would change'),
+    withWait(
+      add('apply [token]', 'create or change tokens as files describe them', async (context, token, options) => {
+        const { apply } = await import('./commands/apply.ts')
+        return await apply(context, token, options)
+      })
+        .requiredOption('-f, --filename <file>', 'YAML or JSON; - is standard input; may be repeated', collect)
+        .option('-n, --dry-run', 'only print what would change'),
+    ),
   )
 }
 

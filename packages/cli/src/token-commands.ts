@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander'
 import { type AddCommand, seconds, wholeNumber } from './add-command.ts'
+import { withWait } from './status-commands.ts'
 
 const TIMEOUT_S = 300
 const KILL_S = 10
@@ -25,7 +26,7 @@ export function addTokenCommands(add: AddCommand): void {
       const { writeToken } = await import('./commands/write-token.ts')
       return await writeToken(context, kind, wordsOf(token, rest), { ...options, parameters: parametersOf(options) })
     })
-    addParameters(command)
+    withWait(addParameters(command))
       .option('--json <file>', 'parameters from JSON; - is standard input')
       .option('--yaml <file>', 'parameters from YAML')
       .option('--input <file>', 'parameters from JSON or YAML')

@@ -9,10 +9,11 @@ import { cliError, EXIT } from '../errors.ts'
 import { isJson, type StoredToken } from '../http/waiter-api.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
+import { areServing, followAll, type WaitOptions } from '../status/wait.ts'
 import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing } from './token-hints.ts'
 
-export interface ApplyOptions extends FormatOptions {
+export interface ApplyOptions extends FormatOptions, WaitOptions {
   readonly filename: readonly string[]
   readonly dryRun?: boolean
 }
@@ -56,9 +57,22 @@ export async function apply(
     if (result.missing !== undefined) context.io.err(renderMissing(document.token, result.missing))
     for (const warning of result.warnings ?? []) context.io.err(`waiter: ${document.token}: ${warning}`)
   }
-  if (format !== 'text')
-    await print(context.io, { results: results.map(one => ({ ...one, changes: one.changes.map(hideValues) })) }, format)
-  return results.some(({ result }) => result === 'failed') ? EXIT.failed : EXIT.ok
+  const writes = results.flatMap(({ token, cluster, etag }) => {
+    const api = context.apis.find(one => one.cluster.name === cluster)
+    return api === undefined || etag === undefined || options.dryRun ? [] : [{ api, token, etag }]
+  })
+  const outcomes = await followAll(
+    format === 'text' ? context.io : { ...context.io, out: context.io.err },
+    writes,
+    options,
+  )
+  const shown = results.map(one => ({
+    ...one,
+    changes: one.changes.map(hideValues),
+    ...(outcomes.has(one.token) && { deployment: outcomes.get(one.token) }),
+  }))
+  if (format !== 'text') await print(context.io, { results: shown }, format)
+  return results.some(({ result }) => result === 'failed') || !areServing(outcomes) ? EXIT.failed : EXIT.ok
 }
 
 async function readAll(

@@ -14,11 +14,12 @@ import { labelOf } from '../http/problems.ts'
 import { renderData, sortKeys } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
 import { isOn } from '../yes-or-no.ts'
+import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
 import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing, withSuggestions } from './token-hints.ts'
 
 /** Flags of `create` and `update` that are not parameters by their own name. */
-export interface WriteOptions {
+export interface WriteOptions extends WaitOptions {
   readonly json?: string
   readonly yaml?: string
   readonly input?: string
@@ -53,9 +54,11 @@ export async function writeToken(
       : mergeDeep({ ...kept, ...wanted.file }, wanted.flags)
   if (options.output !== undefined) return await writeOutput(context, options.output, name, body)
   const mode = options.admin === true ? 'admin' : undefined
-  const { result, warnings } = await api.writeToken(name, body, stored?.etag ?? '', mode).catch((error: unknown) => {
-    throw withSuggestions(error, body)
-  })
+  const { result, warnings, etag } = await api
+    .writeToken(name, body, stored?.etag ?? '', mode)
+    .catch((error: unknown) => {
+      throw withSuggestions(error, body)
+    })
   const done =
     result === 'token-no-op' ? 'No change to' : `Successfully ${stored === undefined ? 'created' : 'updated'}`
   context.io.out(printable(`${done} ${name} in ${labelOf(api.cluster)}.`))
@@ -68,7 +71,7 @@ export async function writeToken(
   const address = localAddress(name, api.cluster.url)
   if (missing.length > 0) context.io.err(renderMissing(name, missing))
   else if (address !== undefined) context.io.out(printable(`It answers at ${address}`))
-  return EXIT.ok
+  return await waitIfWanted(context.io, { api, token: name, etag }, options)
 }
 
 async function readWanted(context: CommandContext, words: readonly string[], options: WriteOptions) {

@@ -71,6 +71,11 @@ export class WaiterApi {
     return { etag: answer.header('etag') ?? '', body: this.#json(request, answer) }
   }
 
+  /** Any call that answers with JSON. */
+  async call(request: ApiRequest): Promise<unknown> {
+    return this.#parse(request, await this.#client.send(request))
+  }
+
   /** The configuration in force. */
   async readSettings(): Promise<Json> {
     const request: ApiRequest = { method: 'GET', path: '/settings' }

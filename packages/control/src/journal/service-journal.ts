@@ -62,6 +62,7 @@ export class ServiceJournal {
     const isInherited = this.#state === undefined && !this.isComplete
     const sinceMs = isInherited ? null : clocks.wallMs()
     this.#sinceMs = state === 'failing' ? (this.#firstFailureMs ?? sinceMs) : sinceMs
+    if (state === 'idle') this.#unreplaced = 0
     this.#state = state
     this.revision += 1
   }
@@ -128,8 +129,8 @@ export class ServiceJournal {
   }
 
   #takeStartCause(): string {
-    if (this.#unreplaced === 0) return this.orderCause
-    this.#unreplaced -= 1
+    if (this.#unreplaced === 0 && this.#state !== 'failing') return this.orderCause
+    this.#unreplaced = Math.max(0, this.#unreplaced - 1)
     return 'It replaces an instance that failed.'
   }
 

@@ -283,7 +283,12 @@ export class ManagedService {
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh.add(record.instanceId)
     const before = this.#instances.get(record.instanceId)
-    this.journal.observe(record, before, this.definition)
+    const isReplaced = record.state === 'killed' && this.#expireRequests.has(record.instanceId)
+    this.journal.observe(
+      isReplaced ? { ...record, message: 'A user asked to replace it' } : record,
+      before,
+      this.definition,
+    )
     this.journal.observeNow(record, before, clocks)
     const tracked = trackInstance(record, clocks, before)
     if (before?.healthyAtMs == null) this.scaler.noteStarted(tracked)

@@ -57,7 +57,9 @@ export class StatusReporter {
     const { journal, healthyCount, lastDecision } = service
     const state = stateOf(healthyCount, service.requested, service.problem !== null)
     journal.noteState(state, this.#state.clock)
-    if (lastDecision?.label === 'scale-up') journal.orderCause = lastDecision.reason
+    if (lastDecision?.label === 'scale-up')
+      journal.orderCause =
+        (service.expireRequests.size > 0 ? 'A user asked to replace instances. ' : '') + lastDecision.reason
     if (healthyCount === 0 && service.loads.waiting > 0) journal.coldStarts.begin(nowMs, service.staying().length > 0)
     else if (state !== 'starting' && state !== 'failing') journal.coldStarts.cancel()
   }

@@ -1,0 +1,53 @@
+import type { Command } from 'commander'
+import { type AddCommand, wholeNumber, withFormats } from './add-command.ts'
+
+const DAY_S = 86_400
+const INTERVAL_S = 2
+const ENTRIES = 10
+const ENTRIES_MAX = 100
+
+/** Commands that show what runs and why, and that act on the versions of a token. */
+export function addStatusCommands(add: AddCommand): void {
+  withFormats(
+    add('status [tokens...]', 'show what runs, and what needs attention', async (context, names, options) => {
+      const { status } = await import('./status/status.ts')
+      return await status(context, names, options)
+    })
+      .alias('ps')
+      .option('-a, --all', 'of all users')
+      .option('-o, --owner <user>', 'of this user')
+      .option('-w, --watch', 'keep it up to date until Ctrl-C')
+      .option('--interval <seconds>', 'time between two updates', wholeNumber(1, DAY_S), INTERVAL_S),
+  )
+  withFormats(
+    add(
+      'explain <token|service-id>',
+      'show scaling decisions, starts, stops and cold starts',
+      async (context, name, options) => {
+        const { explain } = await import('./status/explain.ts')
+        return await explain(context, name, options)
+      },
+    )
+      .alias('describe')
+      .option('-n, --entries <count>', 'entries of each list', wholeNumber(1, ENTRIES_MAX), ENTRIES),
+  )
+  const addAction = (name: 'history' | 'rollback' | 'retry' | 'restart', meaning: string): Command =>
+    add(`${name} <token>`, meaning, async (context, token, options) =>
+      (await import('./status/versions.ts'))[name](context, token, options),
+    )
+  withFormats(addAction('history', 'list the versions of a token, and what became of them'))
+  withWait(
+    addAction('rollback', 'go back to the last good version').option(
+      '--to <version>',
+      'to this version or etag of waiter history',
+    ),
+  )
+  withWait(addAction('retry', 'try a withdrawn version again'))
+  withWait(addAction('restart', 'replace the instances of a token'), 'wait until new instances have replaced all')
+}
+
+export function withWait(command: Command, meaning = 'start the version, and report whether it serves'): Command {
+  return command
+    .option('--wait', meaning)
+    .option('--wait-timeout <seconds>', 'the same, with a limit other than 300', wholeNumber(1, DAY_S))
+}

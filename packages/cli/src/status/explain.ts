@@ -1,0 +1,122 @@
+import type { EventKind, ExplainedColdStart, ExplainedEvent, Occurrence } from '@waiter/services/status'
+import { findDestination } from '../commands/find.ts'
+import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { EXIT } from '../errors.ts'
+import type { Io } from '../io.ts'
+import { countOf, renderAge } from '../output/format.ts'
+import { ask, type ShownExplanation } from './status-api.ts'
+import { renderMs, renderTime, widthOf, wrap } from './text.ts'
+
+const LABEL_WIDTH = 11
+const HAPPENINGS: Readonly<Record<EventKind, string>> = {
+  'service-started': 'started',
+  'service-stopped': 'stopped',
+  'instance-started': 'started',
+  'instance-healthy': 'became healthy',
+  'instance-unhealthy': 'became unhealthy',
+  'instance-stopped': 'stopped',
+  'instance-failed': 'failed',
+  'took-over': 'took over',
+  withdrawn: 'was withdrawn',
+}
+/** Equal events of several instances share a line if they are this close. */
+const TOGETHER_MS = 2_000
+
+/** `waiter explain`. */
+export async function explain(
+  context: CommandContext,
+  name: string,
+  options: FormatOptions & { readonly entries: number },
+): Promise<number> {
+  const { io } = context
+  const format = formatOf(options)
+  const { api } = await findDestination(context, name, false)
+  const explanation = await ask(api, 'GET /explain', { name })
+  for (const warning of explanation.warnings) io.err(`waiter: ${warning}`)
+  if (format !== 'text') await print(io, explanation, format)
+  else io.out([...renderSummary(io, explanation), ...renderLists(io, explanation, options.entries)].join('\n'))
+  return EXIT.ok
+}
+
+function renderSummary(io: Io, { status, deployment, advice, output }: ShownExplanation): readonly string[] {
+  const { since, requests, 'median-latency-ms': medianMs, 'last-request': last } = status
+  const nowMs = Date.now()
+  const median = medianMs === null ? '' : `, median ${renderMs(medianMs)}`
+  const outcome = deployment?.state === 'probation' ? 'serving, on probation' : deployment?.state
+  const instead = deployment?.instead ? `; requests go to version ${deployment.instead}` : ''
+  const fields: (readonly [string, string | null])[] = [
+    [status.kind === 'token' ? 'Token' : 'Service', status.name],
+    ['URL', status.url],
+    [
+      'State',
+      since === null ? status.state : `${status.state} since ${renderTime(since, nowMs)} (${renderAge(since, nowMs)})`,
+    ],
+    ['Reason', status.reason],
+    ['Advice', advice],
+    ...output.map((line, index) => [index === 0 ? 'Output' : '', line] as const),
+    ['Version', `${status['wanted-version'] ?? '-'}${outcome ? ` (${outcome})` : ''}${instead}`],
+    ['Instances', `${status.instances} healthy, ${status['wanted-instances']} wanted`],
+    [
+      'Requests',
+      `${status['running-requests']} running, ${status['waiting-requests']} waiting${last ? `; the last came ${renderAge(last, nowMs)}` : ''}`,
+    ],
+    ['', requests ? `${requests} in the last minute, ${countOf(status.errors ?? 0, 'error')}${median}` : null],
+  ]
+  return fields.flatMap(([label, text]) => (text === null ? [] : wrap(label.padEnd(LABEL_WIDTH), text, widthOf(io))))
+}
+
+function renderLists(
+  io: Io,
+  { decisions, events, status, ...rest }: ShownExplanation,
+  count: number,
+): readonly string[] {
+  const isMixed = events.some(({ version }) => version !== status['wanted-version'])
+  const of = ({ version }: Occurrence): string => (isMixed ? ` of version ${version}` : '')
+  const list = <Entry extends Occurrence>(
+    title: string,
+    entries: readonly Entry[],
+    describe: (entry: Entry) => string,
+  ): readonly string[] => [
+    '',
+    io.style('bold', entries.length > count ? `${title} (the latest ${count} of ${entries.length})` : title),
+    ...(entries.length === 0 ? ['  None are recorded.'] : []),
+    ...entries
+      .slice(0, count)
+      .flatMap(entry => wrap(`  ${renderTime(entry.time, Date.now())}  `, describe(entry), widthOf(io))),
+  ]
+  return [
+    ...list(
+      'Scaling decisions',
+      decisions,
+      one => `From ${one.from} to ${countOf(one.to, 'instance')}${of(one)}. ${one.reason}`,
+    ),
+    ...list(
+      'Starts and stops',
+      groupEvents(events),
+      one => `${subjectOf(one, of(one))} ${HAPPENINGS[one.kind] ?? one.kind}. ${one.cause}`,
+    ),
+    ...list('Cold starts', rest['cold-starts'], describeColdStart),
+  ]
+}
+
+type EventGroup = ExplainedEvent & { count: number }
+
+function groupEvents(events: readonly ExplainedEvent[]): readonly EventGroup[] {
+  const groups: EventGroup[] = []
+  for (const event of events) {
+    const last = groups.at(-1)
+    const isSame = last?.kind === event.kind && last.cause === event.cause && last['service-id'] === event['service-id']
+    if (isSame && Date.parse(last.time) - Date.parse(event.time) <= TOGETHER_MS) last.count += 1
+    else groups.push({ ...event, count: 1 })
+  }
+  return groups
+}
+
+function subjectOf({ count, version, 'instance-id': id, 'service-id': serviceId }: EventGroup, of: string): string {
+  if (id === null) return `Version ${version}`
+  return (count > 1 ? `${count} instances` : `Instance ${id.replace(`${serviceId}.`, '')}`) + of
+}
+
+function describeColdStart({ phases, 'total-ms': totalMs }: ExplainedColdStart): string {
+  return `${renderMs(totalMs)}: ${phases.map(({ phase, ms }) => `${phase} ${renderMs(ms)}`).join(', ')}`
+}

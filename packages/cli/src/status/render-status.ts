@@ -1,0 +1,88 @@
+import type { StatusState } from '@waiter/services/status'
+import type { Io, Style } from '../io.ts'
+import { renderAge } from '../output/format.ts'
+import type { Overview, ShownRow } from './status-api.ts'
+import { clip, clipMiddle, renderMs, renderTime, widthOf, wrap } from './text.ts'
+
+const HEAD = ['STATE', 'VERSION', 'INST', 'RUN', 'WAIT', 'P50', 'ERR', 'LAST']
+const GAP = '  '
+const STYLES: Readonly<Record<StatusState, Style>> = {
+  failing: 'red',
+  starting: 'yellow',
+  running: 'green',
+  idle: 'dim',
+}
+/** A reason gets one line, or so many if the service needs attention. */
+const TROUBLE_LINES_MAX = 3
+/** One version gets this part of the width. */
+const VERSION_SHARE = 0.1
+
+export interface Screen extends Pick<Io, 'columns' | 'style'> {
+  readonly nowMs: number
+  readonly linesMax: number
+}
+
+/** A line of figures for each service, and below it its URL and the reason for its state. */
+export function renderStatus({ services, total }: Overview, screen: Screen): readonly string[] {
+  const width = widthOf(screen)
+  const cells = services.map(row => cellsOf(row, Math.floor(width * VERSION_SHARE), screen.nowMs))
+  const widths = HEAD.map((head, index) => cells.reduce((most, row) => Math.max(most, row[index]!.length), head.length))
+  const room = widths.reduce((left, one) => left - one - GAP.length, width)
+  const nameWidth = services.reduce(
+    (most, { name }) => (name.length > room ? most : Math.max(most, name.length)),
+    'NAME'.length,
+  )
+  const lineOf = (name: string, row: readonly string[]): string =>
+    clip([name.padEnd(nameWidth), ...row.map((cell, index) => cell.padEnd(widths[index]!))].join(GAP).trimEnd(), width)
+  const lines = [screen.style('bold', lineOf('NAME', HEAD))]
+  let shown = 0
+  for (const row of services) {
+    // A long name gets a line of its own, so that it can be copied.
+    const isLong = row.name.length > nameWidth
+    const line = lineOf(isLong ? '' : row.name, cells[shown]!)
+    const figures =
+      line.slice(0, nameWidth) + line.slice(nameWidth).replace(row.state, screen.style(STYLES[row.state], row.state))
+    const details = detailsOf(row, width, screen.nowMs).map(text =>
+      screen.style(row['needs-attention'] ? 'yellow' : 'dim', text),
+    )
+    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...details]
+    if (lines.length + block.length >= screen.linesMax) break
+    lines.push(...block)
+    shown += 1
+  }
+  return shown < total ? [...lines, `… and ${total - shown} more`] : lines
+}
+
+function cellsOf(row: ShownRow, versionWidth: number, nowMs: number): readonly string[] {
+  const {
+    'serving-version': serving,
+    'wanted-version': wanted,
+    'median-latency-ms': medianMs,
+    'last-request': last,
+  } = row
+  const versions = serving === null || serving === wanted ? [wanted] : [serving, wanted]
+  return [
+    row.state,
+    versions.map(version => clipMiddle(version ?? '-', (versionWidth * 2) / versions.length)).join('→'),
+    `${row.instances}/${row['wanted-instances']}`,
+    String(row['running-requests']),
+    String(row['waiting-requests']),
+    medianMs === null ? '-' : renderMs(medianMs).replace(' ', ''),
+    String(row.errors ?? '-'),
+    // The router's clock may be ahead of this one.
+    last === null ? '-' : renderAge(last, Math.max(nowMs, Date.parse(last))).replaceAll(/ ago| /g, ''),
+  ]
+}
+
+function detailsOf(row: ShownRow, width: number, nowMs: number): readonly string[] {
+  const { url, state, since } = row
+  const reason = state === 'failing' && since !== null ? `Since ${renderTime(since, nowMs)}: ${row.reason}` : row.reason
+  const address = url === null ? [] : [clip(GAP + url, width)]
+  if (row['needs-attention']) {
+    const lines = wrap(`${GAP}! `, reason, width)
+    const rest = lines.splice(TROUBLE_LINES_MAX).map(line => line.trim())
+    return [...address, ...lines.slice(0, -1), clip([lines.at(-1), ...rest].join(' '), width)]
+  }
+  const both = [...address, GAP + reason]
+  return (both.join('').length <= width ? [both.join('')] : both).map(line => clip(line, width))
+}

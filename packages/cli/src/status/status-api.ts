@@ -1,0 +1,62 @@
+import { WaiterError } from '@waiter/base'
+import type {
+  DeploymentReport,
+  Explanation,
+  HistoryEntry,
+  Restart,
+  StatusRow,
+  VersionWritten,
+} from '@waiter/services/status'
+import { cliError, ERRORS } from '../errors.ts'
+import { labelOf } from '../http/problems.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+
+export type ShownRow = StatusRow & { readonly url: string | null }
+export type ShownExplanation = Explanation & { readonly status: ShownRow }
+
+export interface Overview {
+  readonly services: readonly ShownRow[]
+  readonly total: number
+  readonly warnings: readonly string[]
+}
+
+interface Answers {
+  'GET /overview': Overview
+  'GET /explain': ShownExplanation
+  'GET /token-versions': readonly HistoryEntry[]
+  'POST /token-deploy': DeploymentReport
+  'POST /token-rollback': VersionWritten
+  'POST /token-retry': VersionWritten
+  'POST /token-restart': Restart
+}
+
+/** These calls may stop instances first, which have up to 300 s to end. */
+const SLOW_CALLS: readonly (keyof Answers)[] = ['POST /token-retry', 'POST /token-restart']
+const SLOW_CALL_MS = 340_000
+const PASSING_STATUSES = [502, 503, 504]
+
+export async function ask<Call extends keyof Answers>(
+  api: WaiterApi,
+  call: Call,
+  query: Readonly<Record<string, string | undefined>>,
+): Promise<Answers[Call]> {
+  const [method, path] = call.split(' ') as ['GET' | 'POST', string]
+  const search = new URLSearchParams(
+    Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined),
+  )
+  const limit = SLOW_CALLS.includes(call) ? { readTimeoutMs: SLOW_CALL_MS } : {}
+  try {
+    return (await api.call({ method, path: `${path}?${search}`, ...limit })) as Answers[Call]
+  } catch (error) {
+    if (!(error instanceof WaiterError && error.status === 404 && error.message.endsWith(': Not found'))) throw error
+    throw cliError(
+      'refused',
+      `${labelOf(api.cluster)} runs an earlier release, which lacks ${path}. Upgrade it, or name an upgraded router with --url.`,
+    )
+  }
+}
+
+/** A router restarts, or a leader is being elected. */
+export function mayPass(error: unknown): error is WaiterError {
+  return error instanceof WaiterError && (error.code === ERRORS.unreachable || PASSING_STATUSES.includes(error.status))
+}

@@ -1,0 +1,96 @@
+import { setTimeout as wait } from 'node:timers/promises'
+import { askAll, type ClusterAnswer, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { cliError, EXIT } from '../errors.ts'
+import { labelOf } from '../http/problems.ts'
+import type { Io } from '../io.ts'
+import { printable } from '../output/printable.ts'
+import { renderStatus } from './render-status.ts'
+import { ask, mayPass, type Overview } from './status-api.ts'
+import { clip, renderTime, widthOf, wrap } from './text.ts'
+
+export interface StatusOptions extends FormatOptions {
+  readonly all?: boolean
+  readonly owner?: string
+  readonly watch?: boolean
+  readonly interval: number
+}
+
+type Overviews = readonly ClusterAnswer<Overview>[]
+type Query = Parameters<typeof ask>[2]
+
+/** Moves the cursor to the top, and erases the screen from there. No mode changes, so Ctrl-C leaves nothing to restore. */
+const REDRAW = '\u001b[H\u001b[J'
+const MS_PER_SECOND = 1_000
+
+/** `waiter status`. */
+export async function status(
+  context: CommandContext,
+  names: readonly string[],
+  options: StatusOptions,
+): Promise<number> {
+  const { io } = context
+  const format = formatOf(options)
+  const query = { owner: options.owner ?? (options.all ? '*' : undefined), name: names.join(',') || undefined }
+  if (options.watch) return await watch(context, query, options)
+  const { answers } = await askAll(context, api => ask(api, 'GET /overview', query))
+  const data = dataOf(answers)
+  const missing = names.filter(name => !data.services.some(row => row.name === name))
+  for (const warning of data.warnings) io.err(`waiter: ${warning}`)
+  if (format !== 'text') await print(io, data, format)
+  else if (data.services.length > 0 || names.length === 0)
+    io.out(linesOf(context, answers, Number.POSITIVE_INFINITY).join('\n'))
+  if (missing.length > 0) throw cliError('notFound', `no token or running service is named ${missing.join(', ')}`)
+  return EXIT.ok
+}
+
+/** Runs until the process is interrupted. A Waiter that has answered once may be away for any time. */
+async function watch(context: CommandContext, query: Query, options: StatusOptions): Promise<never> {
+  const { io } = context
+  const format = formatOf(options)
+  let answers: Overviews = []
+  for (;;) {
+    const size = format === 'text' ? io.screenSize?.() : undefined
+    const problems: string[] = []
+    const quiet: Io = { ...io, columns: size?.columns, err: text => void problems.push(text) }
+    const framed = { ...context, io: quiet }
+    try {
+      answers = (await askAll(framed, api => ask(api, 'GET /overview', { ...query, limit: size?.rows.toString() })))
+        .answers
+    } catch (error) {
+      if (answers.length === 0 || !mayPass(error)) throw error
+      problems.push(`This is out of date. ${error.message}`)
+    }
+    const data = dataOf(answers, problems)
+    if (format === 'json') io.out(printable(JSON.stringify(data)))
+    else if (format === 'yaml') {
+      io.out('---')
+      await print(io, data, format)
+    } else {
+      const title = `${renderTime(Date.now(), Date.now())}, every ${options.interval} s. Ctrl-C ends.`
+      const top = [title, ...data.warnings.flatMap(warning => wrap('! ', warning, widthOf(quiet)))]
+      const lines = linesOf(framed, answers, (size?.rows ?? Number.POSITIVE_INFINITY) - top.length - 1)
+      io.out((size === undefined ? '' : REDRAW) + [...top, ...lines].join('\n'))
+    }
+    await wait(options.interval * MS_PER_SECOND)
+  }
+}
+
+function dataOf(answers: Overviews, problems: readonly string[] = []) {
+  return {
+    services: answers.flatMap(({ api, value }) => value.services.map(row => ({ ...row, cluster: api.cluster.name }))),
+    warnings: [
+      ...problems,
+      ...answers.flatMap(({ api, value }) => value.warnings.map(text => `${api.cluster.name}: ${text}`)),
+    ],
+  }
+}
+
+function linesOf({ io, apis }: CommandContext, answers: Overviews, linesMax: number): readonly string[] {
+  return answers.flatMap(({ api, value }) => {
+    const title = apis.length > 1 ? [clip(`=== ${labelOf(api.cluster)}`, widthOf(io))] : []
+    if (value.total === 0)
+      return [...title, 'No tokens. `waiter create` makes one, and --all shows those of other users.']
+    const screen = { ...io, nowMs: Date.now(), linesMax: Math.floor(linesMax / answers.length) - title.length }
+    return [...title, ...renderStatus(value, screen)]
+  })
+}

@@ -1,0 +1,41 @@
+import type { Io } from '../io.ts'
+import { printableLine } from '../output/printable.ts'
+
+const COLUMNS = 80
+const COLUMNS_MIN = 40
+
+export function widthOf({ columns }: Pick<Io, 'columns'>): number {
+  return Math.max(COLUMNS_MIN, columns || COLUMNS)
+}
+
+/** One printable line of at most `width` characters. */
+export function clip(text: string, width: number): string {
+  const characters = [...printableLine(text)]
+  return characters.length <= width ? characters.join('') : `${characters.slice(0, width - 1).join('')}…`
+}
+
+/** Keeps both ends: commit hashes differ at the beginning, dates and build numbers at the end. */
+export function clipMiddle(text: string, width: number): string {
+  const characters = [...printableLine(text)]
+  if (characters.length <= width) return characters.join('')
+  const head = Math.floor(width / 2)
+  return [...characters.slice(0, head), '…', ...characters.slice(head + 1 - width)].join('')
+}
+
+/** Printable lines. The first one begins with `lead`, and the others are indented as far. */
+export function wrap(lead: string, text: string, width: number): string[] {
+  const room = Math.max(COLUMNS_MIN / 2, width - lead.length)
+  const lines = printableLine(text).match(new RegExp(`\\S.{0,${room - 1}}(?= |$)|\\S{1,${room}}`, 'gu')) ?? ['']
+  return lines.map((line, index) => ((index === 0 ? lead : ' '.repeat(lead.length)) + line).trimEnd())
+}
+
+export function renderMs(ms: number): string {
+  return ms < 1_000 ? `${ms} ms` : `${Number((ms / 1_000).toFixed(1))} s`
+}
+
+/** Local time, with the date unless it is today's. */
+export function renderTime(time: string | number, nowMs: number): string {
+  const date = new Date(time)
+  const clock = date.toTimeString().slice(0, 8)
+  return date.toDateString() === new Date(nowMs).toDateString() ? clock : `${date.toDateString().slice(4, 10)} ${clock}`
+}

@@ -1,0 +1,107 @@
+import type { HistoryEntry } from '@waiter/services/status'
+import { findToken } from '../commands/find.ts'
+import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { cliError, EXIT } from '../errors.ts'
+import type { Io } from '../io.ts'
+import { countOf } from '../output/format.ts'
+import { printable } from '../output/printable.ts'
+import { renderTable } from '../output/table.ts'
+import { ask } from './status-api.ts'
+import { renderTime, widthOf, wrap } from './text.ts'
+import { poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
+
+/** Enough to tell a token's few versions apart. */
+const ETAG_CHARS = 8
+/** A restart stops a failing service first, so it is idle for a moment. One that stays idle was scaled to zero. */
+const IDLE_POLLS_MAX = 5
+
+/** `waiter history`. */
+export async function history(context: CommandContext, token: string, options: FormatOptions): Promise<number> {
+  const format = formatOf(options)
+  const { api } = await findToken(context, token)
+  const versions = await ask(api, 'GET /token-versions', { token })
+  if (format === 'text') context.io.out(renderHistory(context.io, versions))
+  else await print(context.io, { token, cluster: api.cluster.name, versions }, format)
+  return EXIT.ok
+}
+
+function renderHistory(io: Io, versions: readonly HistoryEntry[]): string {
+  const rows = versions.map(({ version, state, time, user, etag, changes }) => [
+    version ?? '-',
+    state,
+    time === null ? '-' : renderTime(time, Date.now()),
+    user ?? '-',
+    etag.slice(0, ETAG_CHARS),
+    changes.join(', '),
+  ])
+  const [head, ...lines] = renderTable(['VERSION', 'STATE', 'WRITTEN', 'BY', 'ETAG', 'CHANGED'], rows).split('\n')
+  const explained = versions.flatMap(({ reason }, index) => [
+    lines[index],
+    ...(reason === null ? [] : wrap('  ! ', reason, widthOf(io))),
+  ])
+  return [head, ...explained].join('\n')
+}
+
+/** `waiter rollback`. */
+export async function rollback(
+  context: CommandContext,
+  token: string,
+  options: WaitOptions & { readonly to?: string },
+): Promise<number> {
+  const { api } = await findToken(context, token)
+  const { etag, version } = await ask(api, 'POST /token-rollback', { token, to: options.to })
+  context.io.out(printable(`Successfully rolled ${token} back to version ${version ?? '-'}.`))
+  return await waitIfWanted(context.io, { api, token, etag }, options)
+}
+
+/** `waiter retry`. */
+export async function retry(context: CommandContext, token: string, options: WaitOptions): Promise<number> {
+  const { api } = await findToken(context, token)
+  const { etag, version } = await ask(api, 'POST /token-retry', { token })
+  context.io.out(printable(`Successfully wrote version ${version} of ${token} again.`))
+  return await waitIfWanted(context.io, { api, token, etag }, options)
+}
+
+/** `waiter restart`. */
+export async function restart(context: CommandContext, token: string, options: WaitOptions): Promise<number> {
+  const { io } = context
+  const { api } = await findToken(context, token)
+  const { 'service-ids': serviceIds, 'instance-ids': oldIds } = await ask(api, 'POST /token-restart', { token })
+  if (serviceIds.length === 0) {
+    io.out(printable(`${token} is idle. The next request starts a new instance.`))
+    return EXIT.ok
+  }
+  io.out(printable(`Successfully began to restart ${token}.`))
+  if (!wantsWait(options)) return EXIT.ok
+  const tell = progressOf(io, token)
+  let idlePolls = 0
+  let knownFailures: ReadonlySet<unknown> | undefined
+  for await (const { status, instances, events } of poll(
+    () => ask(api, 'GET /explain', { name: token }),
+    tell,
+    options,
+  )) {
+    const left = instances.filter(instance => oldIds.includes(instance['instance-id'])).length
+    idlePolls = status.state === 'idle' ? idlePolls + 1 : 0
+    if (left === 0 && (status.instances > 0 || idlePolls > IDLE_POLLS_MAX)) {
+      const result = idlePolls > 0 ? 'has become idle' : `runs on ${countOf(status.instances, 'new instance')}`
+      io.out(printable(`${token} ${result}.`))
+      return EXIT.ok
+    }
+    const failures = events.filter(
+      event => event.kind === 'instance-failed' && serviceIds.includes(event['service-id']),
+    )
+    knownFailures ??= new Set(failures.map(event => event['instance-id']))
+    const [, second] = failures.filter(event => !knownFailures?.has(event['instance-id']))
+    if (second !== undefined || (status.state === 'failing' && status.instances === 0))
+      throw cliError(
+        'notDone',
+        `New instances of ${token} fail. ${second?.cause ?? status.reason} Old instances left: ${left}.`,
+      )
+    tell(left === 0 ? 'Waiting for a healthy instance.' : `${countOf(left, 'old instance')} left.`)
+  }
+  throw cliError(
+    'notDone',
+    `The restart of ${token} did not end before the time-out (--wait-timeout). See: waiter explain ${token}`,
+  )
+}

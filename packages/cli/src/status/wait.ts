@@ -1,0 +1,148 @@
+import { setTimeout as wait } from 'node:timers/promises'
+import { WaiterError } from '@waiter/base'
+import type { DeploymentReport } from '@waiter/services/status'
+import { EXIT } from '../errors.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
+import { printable } from '../output/printable.ts'
+import { ask, mayPass } from './status-api.ts'
+
+export interface WaitOptions {
+  readonly wait?: boolean
+  readonly waitTimeout?: number
+}
+
+/** A write whose result is awaited. */
+export interface Written {
+  readonly api: WaiterApi
+  readonly token: string
+  readonly etag: string
+}
+
+export interface Outcome extends Partial<Omit<DeploymentReport, 'state'>> {
+  /** `superseded`: the token was written again. `unknown`: Waiter refused to tell. */
+  readonly state: 'serving' | 'withdrawn' | 'failed' | 'blocked' | 'superseded' | 'timed-out' | 'unknown'
+  readonly reason: string
+}
+
+const TIMEOUT_S = 300
+const MS_PER_SECOND = 1_000
+/** The pause between two calls doubles up to the maximum. */
+const PAUSE_MS_FIRST = 50
+const PAUSE_MS_MAX = 500
+/** A version that has taken over is watched for so long. Under load, a bad one is withdrawn sooner. */
+const OBSERVE_MS = 5_000
+/** Deployments that are followed at the same time. */
+const PARALLEL_MAX = 16
+
+export function wantsWait({ wait, waitTimeout }: WaitOptions): boolean {
+  return wait === true || waitTimeout !== undefined
+}
+
+/** Answers until the time-out. Errors that may pass, such as an election, are reported and skipped. */
+export async function* poll<Answer>(
+  read: () => Promise<Answer>,
+  tell: (text: string) => void,
+  { waitTimeout = TIMEOUT_S }: WaitOptions,
+): AsyncGenerator<Answer> {
+  const deadlineMs = performance.now() + waitTimeout * MS_PER_SECOND
+  for (let pauseMs = PAUSE_MS_FIRST; performance.now() < deadlineMs; pauseMs = Math.min(PAUSE_MS_MAX, pauseMs * 2)) {
+    try {
+      yield await read()
+    } catch (error) {
+      if (!mayPass(error)) throw error
+      tell(error.message)
+    }
+    await wait(pauseMs)
+  }
+}
+
+/** Prints progress, but no line twice in a row. */
+export function progressOf(io: Io, token: string): (text: string) => void {
+  let last = ''
+  return text => {
+    if (text !== last) io.err(`${token}: ${text}`)
+    last = text
+  }
+}
+
+/** Follows one write if the options ask for it. @returns the exit code */
+export async function waitIfWanted(io: Io, written: Written, options: WaitOptions): Promise<number> {
+  const outcomes = await followAll(io, [written], options)
+  return areServing(outcomes) ? EXIT.ok : EXIT.failed
+}
+
+export function areServing(outcomes: ReadonlyMap<string, Outcome>): boolean {
+  return [...outcomes.values()].every(({ state }) => state === 'serving')
+}
+
+/** Follows writes if the options ask for it, and prints each result. @returns the results by token */
+export async function followAll(
+  io: Io,
+  writes: readonly Written[],
+  options: WaitOptions,
+): Promise<ReadonlyMap<string, Outcome>> {
+  const outcomes = new Map<string, Outcome>()
+  const queue = writes.values()
+  const work = async (): Promise<void> => {
+    for (const written of queue) {
+      const outcome = await follow(io, written, options).catch((error: unknown): Outcome => {
+        if (!(error instanceof WaiterError)) throw error
+        return { state: 'unknown', reason: error.message }
+      })
+      outcomes.set(written.token, outcome)
+      if (outcome.state === 'serving')
+        io.out(printable(`Version ${outcome.version} of ${written.token} serves. ${outcome.reason}`))
+      else io.err(describeFailure(written.token, outcome))
+    }
+  }
+  if (wantsWait(options)) await Promise.all(Array.from({ length: PARALLEL_MAX }, work))
+  return outcomes
+}
+
+async function follow(io: Io, { api, token, etag }: Written, options: WaitOptions): Promise<Outcome> {
+  const tell = progressOf(io, token)
+  let observedSinceMs: number | undefined
+  let outcome: Outcome = { state: 'timed-out', reason: 'Waiter did not answer.' }
+  for await (const report of poll(() => ask(api, 'POST /token-deploy', { token }), tell, options)) {
+    const { state, version, reason } = report
+    if (report.etag !== etag) return { state: 'superseded', reason: `The token has version ${version} now.` }
+    // It has served, and was scaled to zero.
+    if (state === 'idle' && outcome.state === 'serving') break
+    if (state === 'idle' || state === 'starting') {
+      observedSinceMs = undefined
+      outcome = { ...report, state: 'timed-out' }
+      if (state === 'starting') tell(`Version ${version} is starting. ${reason}`)
+      continue
+    }
+    outcome = { ...report, state: state === 'probation' ? 'serving' : state }
+    // A version whose requests fail may be withdrawn in a moment.
+    const mayChange = state === 'probation' || (state === 'failed' && report.instances > 0)
+    observedSinceMs ??= performance.now()
+    if (!mayChange || performance.now() >= observedSinceMs + OBSERVE_MS) break
+    tell(`Version ${version} gets the requests. Watching it for ${OBSERVE_MS / MS_PER_SECOND} s.`)
+  }
+  return outcome
+}
+
+const FAILURES = {
+  withdrawn: 'was withdrawn',
+  failed: 'fails',
+  blocked: 'gets no requests',
+  superseded: 'was replaced by another write',
+  'timed-out': 'did not serve before the time-out (--wait-timeout)',
+  unknown: 'was written, but its result is unknown',
+}
+
+function describeFailure(token: string, { state, version, reason, instead, advice, output = [] }: Outcome): string {
+  return [
+    `waiter: ${version ? `Version ${version}` : 'The new version'} of ${token} ${FAILURES[state as keyof typeof FAILURES]}. ${reason}`,
+    ...output.map(line => `  | ${line}`),
+    advice,
+    instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',
+    state === 'withdrawn' && `To try it again: waiter retry ${token} --wait`,
+    state === 'failed' && `To go back to an earlier one: waiter rollback ${token}`,
+  ]
+    .filter(Boolean)
+    .join('\n')
+}
