@@ -285,3 +285,33 @@ t.test('a new leader knows from the store what was withdrawn', async t => {
   t.equal(w.view(newService.id)?.summary.isStale, true)
   t.equal(w.view(oldService.id)?.summary.isStale, false)
 })
+
+t.test('a new leader knows that a version has taken over, and goes on watching it', async t => {
+  const { w, oldService, newService, request, state } = await world(t, { load: 7, isHealthy: false })
+  w.leader.succeed(request)
+  await w.quiesce()
+  makeHealthy(w, newService.id, 2)
+  await w.pass(61 * SECOND)
+  t.match(state(), { kind: 'ready' })
+  for (const leader of ['second', 'third']) {
+    await w.stop()
+    await w.start()
+    await w.pass(SECOND)
+    t.match(state(), { kind: 'ready' }, `the ${leader} leader, before a router asks`)
+    w.leader.succeed(request)
+    await w.pass(SECOND)
+    t.match(state(), { kind: 'ready' }, 'although the version is smaller than its predecessor')
+  }
+  const session = w.router('b').session ?? fail()
+  const nothing = { outstanding: 0, waiting: 0, lastRequestMs: 0, instances: [], latencyCounts: [] }
+  const report = (serviceId: string, finished: number, failed: number) =>
+    w.leader.report(session, [{ ...nothing, serviceId, total: finished, finished, failed }])
+  report(newService.id, 1_000, 200)
+  await w.quiesce()
+  report(oldService.id, 1_000, 200)
+  await w.pass(10 * SECOND)
+  t.match(state(), { kind: 'ready' }, 'figures from before the change do not count against it')
+  report(newService.id, 1_100, 300)
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'withdrawn' })
+})

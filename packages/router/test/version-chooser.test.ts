@@ -288,3 +288,17 @@ t.test('a traffic split', async t => {
     t.same(again?.answerHeaders, [], 'it is not set again')
   })
 })
+
+t.test('a version that has taken over keeps its requests when the leader changes', async t => {
+  const w = world(t, [{}, {}])
+  w.tell(1, 3)
+  w.tell(2, 3, [w.state(1, 'ready')])
+  w.tell(2, 3)
+  const choice = w.choose()
+  t.equal(w.versionOf(choice), '2', 'the new leader does not know of the succession')
+  w.tell(2, 1, [w.state(1, 'pending')])
+  t.equal(w.versionOf(choice), '2', 'it begins the succession again')
+  w.tell(2, 0, [w.state(1, 'pending')])
+  w.tell(2, 1, [w.state(1, 'pending')])
+  t.equal(w.versionOf(choice), '1', 'after an outage, the version must grow again')
+})

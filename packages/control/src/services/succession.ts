@@ -20,6 +20,12 @@ export interface SuccessionSettings {
   readonly holdMs: number
 }
 
+/** What the store keeps of a version on probation, for the next leader. */
+export interface Takeover extends Omit<SuccessionRequest, 'definition'> {
+  /** By the wall clock. */
+  readonly atMs: Millis
+}
+
 /** Looks at a version that waits or is on probation this often, whatever else happens. */
 const LOOK_EVERY_MS = 250
 /** Samples of begun requests: enough to look back for two minutes. */
@@ -39,6 +45,10 @@ export class Succession {
   #startedAtMs: Millis
   #healthySinceMs: Millis | null = null
   #readyAtMs: Millis = 0
+  /** Until then, routers may still report requests from before this leader. */
+  #settledAtMs: Millis = Number.NEGATIVE_INFINITY
+  /** When it took over, by the wall clock. */
+  tookOverAtMs: Millis = 0
   /** The predecessor's figures while it carried the load. */
   #baseline: TrafficFigures
   /** The successor's figures when it took over. */
@@ -64,6 +74,20 @@ export class Succession {
 
   get isWithdrawn(): boolean {
     return this.#kind === 'withdrawn'
+  }
+
+  /** Undefined unless it serves. */
+  get takeover(): Takeover | undefined {
+    const { definition: _, ...request } = this.request
+    return this.#kind === 'ready' ? { ...request, atMs: this.tookOverAtMs } : undefined
+  }
+
+  /** It took over under an earlier leader. */
+  resume(readyAtMs: Millis, settledAtMs: Millis): void {
+    this.#kind = 'ready'
+    this.#reason = 'It took over under an earlier leader.'
+    this.#readyAtMs = readyAtMs
+    this.#settledAtMs = settledAtMs
   }
 
   /** How many instances it needs now. */
@@ -96,7 +120,10 @@ export class Succession {
     if (this.#kind === 'withdrawn') return { isChanged: false, nextMs: Number.POSITIVE_INFINITY }
     if (this.#kind === 'pending')
       return { isChanged: this.#reviewPending(settings, nowMs), nextMs: nowMs + LOOK_EVERY_MS }
-    this.#sample(nowMs)
+    if (nowMs < this.#settledAtMs) {
+      this.#baseline = this.predecessor.traffic.copy()
+      this.#before = this.#present()
+    } else this.#sample(nowMs)
     return { isChanged: false, nextMs: nowMs + LOOK_EVERY_MS }
   }
 

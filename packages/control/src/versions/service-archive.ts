@@ -3,6 +3,7 @@ import type { ServiceDescription, TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { SourceToken } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Takeover } from '../services/succession.ts'
 
 /** Where service definitions live in the store. */
 export const SERVICE_PREFIX = 'services/'
@@ -10,6 +11,7 @@ export const SERVICE_PREFIX = 'services/'
 /** What is kept of a service beside what the scheduler has: which tokens led to it. */
 interface ArchivedService {
   readonly core: ServiceDescription
+  readonly takeovers?: readonly Takeover[]
   readonly 'source-tokens': readonly (readonly SourceToken[])[]
   readonly 'on-the-fly'?: boolean
   readonly 'other-references'?: TokenSets | undefined
@@ -31,8 +33,10 @@ export class ServiceArchive {
   }
 
   save(service: ManagedService): void {
+    const takeovers = [...service.successions.values()].flatMap(({ takeover }) => takeover ?? [])
     const value: ArchivedService = {
       core: service.definition.core,
+      ...(takeovers.length > 0 && { takeovers }),
       'source-tokens': service.references.sourceTokens,
       'other-references': service.references.others,
       ...(service.references.isOnTheFly ? { 'on-the-fly': true } : {}),
@@ -54,29 +58,30 @@ export class ServiceArchive {
   /** Gives running services back the tokens that led to them. */
   async restore(
     services: ReadonlyMap<ServiceId, ManagedService>,
-    onRestored: (service: ManagedService) => void,
+    onRestored: (service: ManagedService, takeovers: readonly Takeover[]) => void,
   ): Promise<void> {
     try {
       // All at once: asking for one after the other would cost an exchange between the control nodes each.
       for await (const { key, value } of this.#store.list(SERVICE_PREFIX)) {
         const service = services.get(key.slice(SERVICE_PREFIX.length))
         if (service === undefined) continue
-        this.#restore(service, value)
-        onRestored(service)
+        onRestored(service, this.#restore(service, value))
       }
     } catch (error) {
       this.#log.warn({ err: error }, 'could not read what is recorded about services')
     }
   }
 
-  #restore(service: ManagedService, value: string): void {
+  #restore(service: ManagedService, value: string): readonly Takeover[] {
     try {
       const archived = JSON.parse(value) as ArchivedService
       for (const tokens of archived['source-tokens']) service.references.add(tokens)
       if (archived['on-the-fly'] === true) service.references.add([])
       service.references.addOthers(archived['other-references'] ?? [])
+      return archived.takeovers ?? []
     } catch (error) {
       this.#log.warn({ err: error, serviceId: service.id }, 'could not read what is recorded about a service')
+      return []
     }
   }
 

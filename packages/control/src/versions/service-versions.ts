@@ -43,7 +43,7 @@ export class ServiceVersions {
       },
     })
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
-    this.successions = new SuccessionController(state, this.#knowledge)
+    this.successions = new SuccessionController(state, this.#knowledge, this.#archive)
   }
 
   /** Follows tokens and withdrawals until `stop`. */
@@ -90,7 +90,10 @@ export class ServiceVersions {
 
   /** Gives services that run back what was recorded of them. */
   async restore(): Promise<void> {
-    await this.#archive.restore(this.#state.services, service => this.#follow(service))
+    await this.#archive.restore(this.#state.services, (service, takeovers) => {
+      this.#follow(service)
+      for (const takeover of takeovers) this.successions.resume(service, takeover)
+    })
   }
 
   /** @returns how many instances the successor needs */

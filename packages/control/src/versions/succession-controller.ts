@@ -1,9 +1,10 @@
-import type { Millis } from '@waiter/base'
+import { type Millis, momentOf } from '@waiter/base'
 import type { Withdrawal, WithdrawalCode } from '@waiter/services'
 import type { SuccessionRequest } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
-import { Succession } from '../services/succession.ts'
+import { Succession, type Takeover } from '../services/succession.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import type { ServiceArchive } from './service-archive.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
 /** Versions that one service takes over from at the same time. */
@@ -15,10 +16,12 @@ const RECORD_RETRY_MS = 1_000
 export class SuccessionController {
   readonly #state: LeaderState
   readonly #knowledge: TokenKnowledge
+  readonly #archive: ServiceArchive
 
-  constructor(state: LeaderState, knowledge: TokenKnowledge) {
+  constructor(state: LeaderState, knowledge: TokenKnowledge, archive: ServiceArchive) {
     this.#state = state
     this.#knowledge = knowledge
+    this.#archive = archive
   }
 
   /**
@@ -47,6 +50,28 @@ export class SuccessionController {
     this.#state.touch(successor)
     this.#state.publish(successor)
     return wanted
+  }
+
+  /** Continues a probation of an earlier leader. A new succession would send requests back to the predecessor first. */
+  resume(successor: ManagedService, { atMs, ...request }: Takeover): void {
+    const { services, clock, settings, startedAtMs } = this.#state
+    const predecessor = services.get(request.predecessorId)
+    const known = successor.successions.get(request.predecessorId)
+    const isOutdated = known !== undefined && (!known.isPending || known.request.version !== request.version)
+    if (predecessor === undefined || successor.healthyCount === 0 || isOutdated) return
+    const succession = new Succession(
+      { ...request, definition: successor.definition },
+      successor,
+      predecessor,
+      clock.nowMs(),
+    )
+    succession.tookOverAtMs = atMs
+    succession.resume(momentOf(atMs, clock), startedAtMs + settings.settleMs)
+    if (succession.isOver(settings.succession, clock.nowMs())) return
+    successor.successions.set(predecessor.id, succession)
+    // A router's report may have replaced the record meanwhile.
+    this.#archive.save(successor)
+    this.#state.publish(successor)
   }
 
   /** @returns how many instances its successions ask for, and when to look again */
@@ -78,6 +103,8 @@ export class SuccessionController {
   #tookOver(service: ManagedService, succession: Succession): void {
     const { predecessorId, reason } = succession.describe()
     this.#state.log.info({ serviceId: service.id, predecessorId, reason }, 'a new version takes over')
+    succession.tookOverAtMs = this.#state.clock.wallMs()
+    this.#archive.save(service)
     service.journal.note('took-over', reason, this.#state.clock)
     this.#state.publish(service)
   }
@@ -100,6 +127,7 @@ export class SuccessionController {
     const { predecessorId, request, predecessor } = succession
     const { token, version } = request
     succession.withdraw(reason)
+    this.#archive.save(service)
     service.journal.note('withdrawn', reason, this.#state.clock)
     log.warn({ serviceId: service.id, predecessorId, token, version, code, reason }, 'withdrew a bad version')
     // The predecessor is needed again, even if it was about to be deleted as unused.

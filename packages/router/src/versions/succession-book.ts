@@ -1,5 +1,7 @@
 import type { Millis, ServiceId } from '@waiter/base'
-import type { LeaderLink, SuccessionRequest } from '@waiter/control'
+import type { LeaderLink, ServiceSummary, SuccessionRequest } from '@waiter/control'
+import type { Descriptor } from '@waiter/services'
+import { BoundedMap } from '../util/bounded-map.ts'
 
 /** A leader that is there answers within milliseconds; one that does not must not keep a healthy version from serving. */
 const ANSWER_MS = 2_000
@@ -16,11 +18,13 @@ interface Announced {
   readonly atMs: Millis
 }
 
-/** Which successions this router has asked the leader for, and when. */
+/** Which successions this router has asked the leader for, and which ones it has seen succeed. */
 export class SuccessionBook {
   readonly #leader: () => Pick<LeaderLink, 'leader' | 'wantSuccession'> | undefined
   readonly #nowMs: () => Millis
   readonly #announced = new Map<string, Announced>()
+  /** By service: the versions of tokens for which it has taken over. */
+  readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(SUCCESSIONS_MAX)
 
   constructor(options: {
     readonly leader: () => Pick<LeaderLink, 'leader' | 'wantSuccession'> | undefined
@@ -45,6 +49,21 @@ export class SuccessionBook {
     }
     this.#remember(key, { request, firstAtMs: isSame ? known.firstAtMs : nowMs, atMs: nowMs })
     this.#leader()?.wantSuccession(request)
+  }
+
+  /** Takes what the leader says of a service. One that has lost all its instances must take over again. */
+  observe(serviceId: ServiceId, summary: ServiceSummary | undefined): void {
+    if (summary === undefined || summary.healthy === 0) this.#takeovers.delete(serviceId)
+    else if (summary.successions.length > 0) {
+      const versions = summary.successions.filter(({ kind }) => kind === 'ready').map(({ version }) => version)
+      if (versions.length > 0) this.#takeovers.set(serviceId, versions)
+    }
+  }
+
+  /** This holds even if a new leader has not learnt of it yet, and calls the succession pending. */
+  hasTakenOver({ serviceId, tokens }: Descriptor): boolean {
+    const versions = this.#takeovers.get(serviceId)
+    return versions !== undefined && tokens.some(({ version }) => versions.includes(version))
   }
 
   /** The leader was asked a moment ago and has not said anything yet. */

@@ -108,6 +108,7 @@ export class VersionChooser implements VersionFacts {
   }
 
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean {
+    if (this.successions.hasTakenOver(newest)) return false
     const state = this.#summaryOf(newest.serviceId)?.successions.find(
       ({ predecessorId }) => predecessorId === predecessor.serviceId,
     )
@@ -121,6 +122,7 @@ export class VersionChooser implements VersionFacts {
 
   /** The leader has sent news of a service. Chooses again wherever it is one of the versions. */
   serviceChanged(serviceId: ServiceId): void {
+    this.successions.observe(serviceId, this.#summaryOf(serviceId))
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 
