@@ -302,3 +302,15 @@ t.test('a version that has taken over keeps its requests when the leader changes
   w.tell(2, 1, [w.state(1, 'pending')])
   t.equal(w.versionOf(choice), '1', 'after an outage, the version must grow again')
 })
+
+t.test('a version that was scaled to zero does not serve, but a bad successor can be withdrawn for it', async t => {
+  const w = world(t, [{}, {}])
+  const { definition } = w.descriptors[0]!
+  const summary = { ...summaryOf(0, []), requested: 0 }
+  w.table.applyAssignment({ isFull: false, upserts: [{ definition, leases: [], summary }], removals: [] })
+  const choice = w.choose()
+  t.equal(w.versionOf(choice), '2')
+  t.match(w.wanted, [{ predecessorId: definition.id, withdrawIfBad: true }])
+  w.tell(2, 0, [w.state(1, 'withdrawn')])
+  t.equal(w.versionOf(choice), '1')
+})

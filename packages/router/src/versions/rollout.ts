@@ -15,6 +15,8 @@ const MS_PER_SECOND = 1_000
 /** What is known of services and withdrawals when a version is to be chosen. */
 export interface VersionFacts {
   isHealthy(serviceId: ServiceId): boolean
+  /** It has no instance only because it has no requests. */
+  isScaledToZero(serviceId: ServiceId): boolean
   isWithdrawn(version: Descriptor): boolean
   /** Is the newer one still being brought to the size that it needs to take over from the older one? */
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean
@@ -26,7 +28,7 @@ export interface RolloutState {
   readonly chosen: Descriptor
   /** The newest version that is not withdrawn. */
   readonly newest: Descriptor
-  /** The healthy version from which `newest` is to take over, while that may be. */
+  /** The version from which `newest` is to take over, while that may be: a healthy one, else one that was scaled to zero. */
   readonly predecessor: Descriptor | undefined
   /** The version that gets the rest of a traffic split. */
   readonly partner: Descriptor | undefined
@@ -77,7 +79,8 @@ export class Rollout {
       index > newestIndex && !states[index]!.isWithdrawn && version.serviceId !== newest.serviceId
     const isBefore = nowMs < this.#fallbackUntilMs && newestIndex === 0
     const predecessor = isBefore
-      ? this.versions.find((version, index) => isOther(version, index) && states[index]!.isHealthy)
+      ? (this.versions.find((version, index) => isOther(version, index) && states[index]!.isHealthy) ??
+        this.versions.find((version, index) => isOther(version, index) && facts.isScaledToZero(version.serviceId)))
       : undefined
     const isHeldBack = predecessor !== undefined && facts.isHeldBack(newest, predecessor)
     const choice = chooseVersion({ versions: states, fallbackUntilMs: this.#fallbackUntilMs, isHeldBack, nowMs })

@@ -101,6 +101,11 @@ export class VersionChooser implements VersionFacts {
     return (this.#options.table.get(serviceId)?.summary?.healthy ?? 0) > 0
   }
 
+  isScaledToZero(serviceId: ServiceId): boolean {
+    const summary = this.#summaryOf(serviceId)
+    return summary?.requested === 0 && summary.problem === null
+  }
+
   isWithdrawn(version: Descriptor): boolean {
     if (findWithdrawal(version, this.#options.findWithdrawals) !== undefined) return true
     // The leader says so some milliseconds before the store does.

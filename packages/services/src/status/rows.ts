@@ -46,7 +46,7 @@ function reasonOf(standing: TokenStanding): string {
   const name = `Version ${latest.record.version}`
   if (latest.withdrawal !== undefined) return `${name} was withdrawn. ${latest.withdrawal}`
   if (chosen !== latest) return `${name} does not serve yet. ${deploymentOf(standing).reason}`
-  if (percent === 100 || predecessor === undefined) return own
+  if (percent === 100 || !predecessor?.isHealthy) return own
   return `${name} gets ${percent} % of the requests, version ${predecessor.record.version} the rest. ${own}`
 }
 

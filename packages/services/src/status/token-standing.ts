@@ -38,7 +38,7 @@ export interface TokenStanding {
   readonly latest: VersionStanding
   /** The version that gets the requests. */
   readonly chosen: VersionStanding
-  /** The healthy version that the latest one takes over from, or splits traffic with. */
+  /** The version that the latest one takes over from, or splits traffic with: a healthy one, else an idle one. */
   readonly predecessor: VersionStanding | undefined
   /** The share of requests that the latest version is to get. */
   readonly percent: number
@@ -67,15 +67,17 @@ export function computeStanding(input: StandingInput): TokenStanding {
     nowMs,
   })
   const chosen = candidates[index]!
-  const isPredecessor = (one: VersionStanding): boolean =>
-    one.isHealthy && one.withdrawal === undefined && one.serviceId !== latest.serviceId
+  const others = candidates.filter(one => one.withdrawal === undefined && one.serviceId !== latest.serviceId)
+  const predecessor =
+    others.find(({ isHealthy }) => isHealthy) ??
+    others.find(({ service }) => service?.state === 'idle' && !service.needsAttention)
   return {
     token,
     record,
     versions,
     latest,
     chosen,
-    predecessor: nowMs < fallbackUntilMs ? candidates.find(isPredecessor) : undefined,
+    predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,
     percent,
     withdrawsBadVersions: metadata['withdraw-bad-versions'],
     obstacle: findObstacle(input, chosen),
