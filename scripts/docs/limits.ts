@@ -10,6 +10,11 @@ import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
 import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
+import { COLD_STARTS_MAX } from '../../packages/control/src/journal/cold-starts.ts'
+import { EVENTS_MAX } from '../../packages/control/src/journal/service-journal.ts'
+import { FIGURE_ROWS_PER_SECOND } from '../../packages/control/src/status/status-feed.ts'
+import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/control/src/status/status-reporter.ts'
+import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
@@ -227,6 +232,12 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
     rows: [
       ['body, except tokens and snapshots', bytes(BODY_BYTES_MAX), '413', FIXED],
       ['values in a query', `${VALUES_MAX}; of \`/tokens\` ${QUERY_VALUES_MAX}`, '400', FIXED],
+      ['events of a service in `/explain`', count(EVENTS_MAX), 'the oldest is dropped', FIXED],
+      ['cold starts of a service in `/explain`', count(COLD_STARTS_MAX), 'the same', FIXED],
+      ['stopped services in `/explain`', count(STOPPED_HISTORIES_MAX), 'the same', FIXED],
+      ['stopped services in `/overview`', count(STOPPED_MAX), 'the same', FIXED],
+      ['new figures in `/overview`', `${FIGURE_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
+      ['reason in `/overview`', `${REASON_CHARS_MAX} characters`, 'it is cut', FIXED],
       ['web token (`jwt`)', `${count(TOKEN_CHARS_MAX)} characters`, '401', FIXED],
       [
         'watchers of tokens at a router process',

@@ -1,7 +1,6 @@
 import type { Command } from 'commander'
-import { type AddCommand, wholeNumber, withFormats } from './add-command.ts'
+import { type AddCommand, seconds, wholeNumber, withFormats } from './add-command.ts'
 
-const DAY_S = 86_400
 const INTERVAL_S = 2
 const ENTRIES = 10
 const ENTRIES_MAX = 100
@@ -17,7 +16,7 @@ export function addStatusCommands(add: AddCommand): void {
       .option('-a, --all', 'of all users')
       .option('-o, --owner <user>', 'of this user')
       .option('-w, --watch', 'keep it up to date until Ctrl-C')
-      .option('--interval <seconds>', 'time between two updates', wholeNumber(1, DAY_S), INTERVAL_S),
+      .option('--interval <seconds>', 'time between two updates', seconds(), INTERVAL_S),
   )
   withFormats(
     add(
@@ -49,5 +48,5 @@ export function addStatusCommands(add: AddCommand): void {
 export function withWait(command: Command, meaning = 'start the version, and report whether it serves'): Command {
   return command
     .option('--wait', meaning)
-    .option('--wait-timeout <seconds>', 'the same, with a limit other than 300', wholeNumber(1, DAY_S))
+    .option('--wait-timeout <seconds>', 'the same, with a limit other than 300', seconds())
 }

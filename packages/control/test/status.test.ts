@@ -59,6 +59,7 @@ t.test('a cold start has phases, and events outlive the service', async t => {
   )
   await Promise.all([w.leader.delete(APP.id), w.pass(6 * SECOND)])
   t.match(explain().status, { state: 'idle', reason: /Deleted on request/ })
+  t.match(explain().decisions, [{ from: 0, to: 1, reason: /start 1/ }])
   t.match(explain().events, [
     { kind: 'service-started' },
     { kind: 'instance-started' },

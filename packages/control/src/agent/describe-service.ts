@@ -12,6 +12,10 @@ const ERRORS_MIN = 3
 const ERROR_SHARE_ATTENTION = 0.1
 const ERROR_SHARE_FAILING = 0.5
 const OUTPUT_LINES_MAX = 10
+const USUAL_REASONS: Readonly<Partial<Record<StatusState, string>>> = {
+  idle: 'It was scaled to zero.',
+  starting: 'No instance is healthy yet.',
+}
 
 export interface ServiceFacts {
   readonly definition: ServiceDefinition
@@ -37,7 +41,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
   const isErring = healthy > 0 && errorShareOf(recent) >= ERROR_SHARE_FAILING
   const state = isErring ? 'failing' : stateOf(healthy, requested, problem !== null)
   const trouble = findTrouble(facts)
-  const usual = state === 'starting' ? summary.startProgress || 'No instance is healthy yet.' : facts.scalingReason
+  const usual = (state === 'starting' && summary.startProgress) || USUAL_REASONS[state] || facts.scalingReason
   return {
     id: definition.id,
     version: definition.effective.version,

@@ -1,6 +1,7 @@
 import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
 import { COLD_STARTS_MAX } from '../journal/cold-starts.ts'
+import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { asSentence, EVENTS_MAX } from '../journal/service-journal.ts'
 import { viewOf } from '../services/service-view.ts'
@@ -111,7 +112,7 @@ export class StatusReporter {
       summary: service.summary(),
       wanted: Math.max(0, service.requested - service.pendingRemovals),
       waiting: service.loads.waiting,
-      scalingReason: service.lastDecision?.reason ?? '',
+      scalingReason: service.lastDecision?.reason ?? 'No decision has been made yet.',
       sinceMs: journal.sinceMs,
       recent: traffic.summarize(Math.max(knownSinceMs, clock.nowMs() - RECENT_MS)),
       errorsSinceMs: Math.round(wallTimeOf(traffic.failingSinceMs, clock)),
@@ -123,8 +124,11 @@ export class StatusReporter {
     const { clock } = this.#state
     const { journal, instances } = service
     const earlier = this.#histories.get(service.id) ?? NO_HISTORY
+    const decisions = service.decisions
+      .list()
+      .map(({ atMs, from, to, reason }) => ({ atMs: wallTimeOf(atMs, clock), from, to, reason }))
     return {
-      decisions: earlier.decisions,
+      decisions: [...earlier.decisions, ...decisions].slice(-DECISIONS_MAX),
       events: [...earlier.events, ...journal.events(instances.values())].slice(-EVENTS_MAX),
       coldStarts: [...earlier.coldStarts, ...journal.coldStarts.list(clock)].slice(-COLD_STARTS_MAX),
     }
