@@ -37,8 +37,10 @@ export function ensureInstalled({ dev }) {
   ]
   const npmCli = process.env.npm_execpath
   const [command, ...head] = npmCli?.endsWith('.js') ? [process.execPath, npmCli] : ['npm']
-  const result = spawnSync(command, [...head, ...args], { cwd: ROOT, stdio: ['ignore', 2, 2] })
-  if (result.status !== 0) {
+  const installs = (source, output) =>
+    spawnSync(command, [...head, ...args, source], { cwd: ROOT, stdio: ['ignore', output, output] }).status === 0
+  // npm's cache halves the time. It may be too old to list a locked version; then the registry is asked.
+  if (!installs('--prefer-offline', 'ignore') && !installs('--prefer-online', 2)) {
     console.error(
       'waiter: npm install failed (see above). Is the npm registry reachable? Then run the same command again.',
     )
