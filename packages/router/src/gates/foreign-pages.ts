@@ -1,6 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 import { isCacheableSelection, type WaiterHeaders } from '@waiter/services'
 import type { RequestError } from '../errors/error-response.ts'
+import type { HeaderPair } from '../http/headers.ts'
 
 /** A browser sent the request from a page that is not Waiter's. */
 export const FOREIGN_ORIGIN: RequestError = {
@@ -58,6 +59,14 @@ export class ForeignPages {
   #isOfMachine(host: string): boolean {
     const name = host.toLowerCase().replace(/\.$/, '')
     return ADDRESS.test(host) || name === 'localhost' || name === this.#options.machineHostname
+  }
+
+  /**
+   * Headers for a service's response that a plain link can fetch on any host. On Waiter's own hosts, a script in it could
+   * use the API as the user who followed the link. The sandbox runs no scripts, and gives the page an origin of its own.
+   */
+  sandboxHeaders({ head }: Exchange): readonly HeaderPair[] {
+    return this.#options.isWaiterHost(head.host) ? [['content-security-policy', 'sandbox allow-downloads']] : []
   }
 
   /** Does a browser tell that a foreign page sent it, though there is no `origin`? */

@@ -280,3 +280,11 @@ t.test('work whose router is lost is taken over by the router that its client as
   await ask(second, headers.location ?? '')
   t.match(counts(second), { outstanding: 0, async: 0, successful: 1 })
 })
+
+t.test("a service's page runs no scripts on Waiter's own host", async t => {
+  const { first, accept, ask } = await start(t)
+  const url = await accept()
+  const own = await ask(first, url, { headers: { host: 'localhost' } })
+  t.match(own, { status: 200, headers: { 'content-security-policy': /^sandbox allow-downloads$/ } })
+  t.equal((await ask(first, url)).headers['content-security-policy'], undefined, 'on its own host it does')
+})

@@ -115,6 +115,7 @@ async function serveCall(
       ['x-cid', context.cid] as const,
       ['via', viaOf('1.1', options)] as const,
       VARY,
+      ...pipeline.foreignPages.sandboxHeaders(exchange),
     ]
       .map(([name, value]) => options.renderHeader(name, value))
       .join(''),
