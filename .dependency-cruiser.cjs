@@ -118,6 +118,20 @@ module.exports = {
       to: { path: '.', pathNot: '^packages/(cluster/src/decide|base|raft-ts)/', dependencyTypesNot: ['type-only'] },
     },
     {
+      name: 'the-dashboard-knows-no-shell',
+      comment: 'The router gives it its data and its connections.',
+      severity: 'error',
+      from: { path: src('dashboard') },
+      to: { path: '^packages/(?!dashboard/|base/|services/)' },
+    },
+    {
+      name: 'the-page-runs-in-browsers',
+      comment: 'Browsers get only this folder and two libraries.',
+      severity: 'error',
+      from: { path: '^packages/dashboard/src/page/' },
+      to: { pathNot: '^packages/dashboard/src/page/|node_modules/(preact|uplot)/', dependencyTypesNot: ['type-only'] },
+    },
+    {
       name: 'the-launcher-stays-small',
       comment: 'It keeps processes alive. gRPC and Raft are loaded by `import()` where a host joins.',
       severity: 'error',

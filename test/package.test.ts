@@ -128,11 +128,20 @@ async function serveHello(t: Test, waiter: string): Promise<void> {
     await user.run(`${waiter} --url ${url} apply -f hello.json`)
     t.match(await request({ port: Number(port), headers: { host: 'hello' } }), { status: 200, text: 'hello\n' })
     t.match(await user.run(`${waiter} --url ${url} logs hello`), 'hello starts')
+    await checkDashboard(t, Number(port))
   } finally {
     up.kill()
     t.same(await ended, [0, null], 'it stops in order', { log: await log })
     rmSync(data, { recursive: true, force: true })
   }
+}
+
+async function checkDashboard(t: Test, port: number): Promise<void> {
+  const page = await request({ port, headers: { accept: 'text/html' } })
+  const [, folder] = /src="([^"]+)\/main\.js"/.exec(page.text) ?? []
+  t.match(page.text, `href="${folder}/state/stream.js"`, 'the dashboard preloads its compiled modules')
+  for (const file of ['main.js', 'base.css', 'service/log.js', 'libraries/uplot.js'])
+    t.equal((await request({ port, path: `${folder}/${file}` })).status, 200, file)
 }
 
 /** The copy has only those development tools that packing needs: installing all of them twice would take minutes. */

@@ -56,6 +56,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NO_SUCH_MEMBER: '404. That node is no control node. `waiter cluster members` lists them.',
     WTR_NO_SUCH_STATE: '404. This section of `/state` exists only in the original Waiter.',
     WTR_NO_SUCH_SIGNAL: '400. Signals are `expire`, `soft-kill` and `force-kill`.',
+    WTR_NO_SUCH_PAGE_FILE: '404. The dashboard has no such file. Reload the page.',
     WTR_NO_SUCH_IMAGE: '404. There is no such image.',
     WTR_BAD_PATH: '400. The path leads out of the working directory of the instance.',
     WTR_NO_OIDC: '501. Waiter has no identity provider.',

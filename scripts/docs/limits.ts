@@ -16,6 +16,7 @@ import { FIGURE_ROWS_PER_SECOND } from '../../packages/control/src/status/status
 import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/control/src/status/status-reporter.ts'
 import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
+import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { ANSWER_BYTES_MAX } from '../../packages/router/src/api/apps/app-logs.ts'
@@ -246,6 +247,7 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
         FIXED,
       ],
       ['watchers of instances at a router process', count(WATCHERS_MAX), 'the same', FIXED],
+      ['viewers of the dashboard at a router process', count(VIEWERS_MAX), 'the same', FIXED],
       ['messages that wait for a watcher of tokens', count(STREAM_PENDING_MAX), 'it is disconnected', FIXED],
       [
         'log file in one answer',

@@ -21,6 +21,8 @@ export interface Page {
   evaluate(expression: string): Promise<unknown>
   /** Does what leads to another page, such as a click, and waits until that has loaded. */
   follow(expression: string): Promise<void>
+  /** Sends a command of the DevTools protocol, for example to press a key. */
+  call(method: string, parameters: object): Promise<Record<string, unknown>>
   close(): Promise<void>
 }
 
@@ -124,6 +126,7 @@ async function openPage({ call, event }: DevTools, url: string): Promise<Page> {
   await isLoaded
   return {
     evaluate,
+    call: (method, parameters) => call(method, parameters, sessionId),
     follow: async expression => {
       const isLoaded = event('Page.loadEventFired', sessionId)
       await evaluate(`void (${expression})`)

@@ -20,6 +20,7 @@ import { addClusterRoutes } from './cluster/cluster-routes.ts'
 import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addConsentRoutes } from './users/consent.ts'
 import { Endpoints } from './contract/endpoint.ts'
+import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
 import { addEjectRoutes } from './apps/eject.ts'
 import { addTokenDemandRoute } from './tokens/token-demand.ts'
@@ -50,7 +51,8 @@ export interface Api {
 export function createApi(parts: ApiParts): Api {
   const app = new Hono<ApiEnvironment>()
   const watch = new InstanceWatch(parts.leader, parts.options.log)
-  const endpoints = addEndpoints(app, parts, watch)
+  const dashboard = new DashboardRoutes(parts)
+  const endpoints = addEndpoints(app, parts, watch, dashboard)
   // Errors are rendered by the bridge, which knows the form that the client wants.
   app.onError(error => {
     throw error
@@ -107,7 +109,10 @@ export function createApi(parts: ApiParts): Api {
   }
 
   return {
-    close: () => watch.stop(),
+    close: () => {
+      watch.stop()
+      dashboard.close()
+    },
     serve: async (exchange, context) => {
       const { head } = exchange
       const spec = endpoints.find(head.method === 'HEAD' ? 'GET' : head.method, head.path)
@@ -122,9 +127,15 @@ export function createApi(parts: ApiParts): Api {
   }
 }
 
-function addEndpoints(app: Hono<ApiEnvironment>, parts: ApiParts, watch: InstanceWatch): Endpoints {
+function addEndpoints(
+  app: Hono<ApiEnvironment>,
+  parts: ApiParts,
+  watch: InstanceWatch,
+  dashboard: DashboardRoutes,
+): Endpoints {
   const endpoints = new Endpoints(app)
-  addBasicRoutes(endpoints, parts)
+  addBasicRoutes(endpoints, parts, call => dashboard.showPage(call))
+  dashboard.addTo(endpoints)
   addAuthRoutes(endpoints, parts)
   addConsentRoutes(endpoints, parts)
   addTokenRoutes(endpoints, parts)

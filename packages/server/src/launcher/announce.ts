@@ -31,6 +31,7 @@ export function announceReady(
 Waiter is ready.
 
   routers    ${[...routers, ...secure].join('  ')}
+  dashboard  ${url}/
   services   ${url}/apps
   data       ${options.data.path}
   logs       ${join(options.data.logs, '*.log')}

@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import type { MembersView } from '@waiter/control'
+import type { Members } from '@waiter/dashboard'
 import { z } from 'zod'
 import type { ClusterLink } from '../../cluster/cluster-link.ts'
 import { askRouters } from '../../questions/questions.ts'
@@ -45,11 +46,7 @@ const membersSchema: z.ZodType<Readonly<Record<string, unknown>>> = z.strictObje
 
 /** `/cluster/…`: the control nodes, which keep tokens and elect the leader. */
 export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const link = (): ClusterLink => {
-    const { cluster } = parts.options
-    if (cluster !== undefined) return cluster
-    throw new WaiterError('this router knows no control nodes', { code: 'WTR_CONTROL_UNREACHABLE', status: 503 })
-  }
+  const link = (): ClusterLink => clusterOf(parts)
   endpoints.add(
     {
       method: 'get',
@@ -109,6 +106,12 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
+export function clusterOf(parts: ApiParts): ClusterLink {
+  const { cluster } = parts.options
+  if (cluster !== undefined) return cluster
+  throw new WaiterError('this router knows no control nodes', { code: 'WTR_CONTROL_UNREACHABLE', status: 503 })
+}
+
 /** Its routers end when it has left, so others must take over first. Routers of an unreachable host do not answer. */
 async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
   const leader = parts.leader()
@@ -124,7 +127,7 @@ function requireNode(node: string | undefined): string {
   throw new WaiterError('The query parameter node is missing', { code: 'WTR_BAD_REQUEST', status: 400 })
 }
 
-export function renderMembers(view: MembersView): Record<string, unknown> {
+export function renderMembers(view: MembersView): Members & Record<string, unknown> {
   return {
     'answered-by': view.nodeId,
     term: view.term,

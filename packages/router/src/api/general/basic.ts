@@ -1,11 +1,10 @@
-import { escapeHtml } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { localAddress } from '@waiter/services'
 import { z } from 'zod'
 import { chooseFormat } from '../../errors/error-response.ts'
 import { supportLinksFor } from '../../errors/support-info.ts'
 import { schemeOf } from '../../http/scheme.ts'
-import { type ApiParts, answer, answerText } from '../api-context.ts'
+import { type ApiCall, type ApiParts, answer, answerText } from '../api-context.ts'
 import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
@@ -49,9 +48,11 @@ const statusSchema = z.strictObject({
   warnings: z.array(z.string()).optional(),
 })
 
+type ShowPage = (call: ApiCall) => Promise<Response>
+
 /** `/`, `/status`, `/settings`, `/profiles`. */
-export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  addWelcome(endpoints, parts)
+export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts, showPage: ShowPage): void {
+  addWelcome(endpoints, parts, showPage)
   addStatus(endpoints, parts)
   const { options } = parts
   const startedAt = new Date().toISOString()
@@ -98,7 +99,7 @@ export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-function addWelcome(endpoints: Endpoints, { options }: ApiParts): void {
+function addWelcome(endpoints: Endpoints, { options }: ApiParts, showPage: ShowPage): void {
   endpoints.add(
     {
       method: 'get',
@@ -107,7 +108,11 @@ function addWelcome(endpoints: Endpoints, { options }: ApiParts): void {
       tag: 'pages',
       access: 'public',
       answers: {
-        200: { description: 'A greeting, by `accept`.', json: welcomeSchema, media: ['text/html', 'text/plain'] },
+        200: {
+          description: 'By `accept`: a greeting, or the dashboard.',
+          json: welcomeSchema,
+          media: ['text/html', 'text/plain'],
+        },
       },
     },
     ({ call }) => {
@@ -116,7 +121,7 @@ function addWelcome(endpoints: Endpoints, { options }: ApiParts): void {
       const format = chooseFormat({ accept: head.get('accept'), contentType: head.get('content-type') })
       const address = exchange.isSecure ? undefined : localAddress('NAME', `http://${head.authority}`)
       if (format === 'text') return answerText(call, welcomeText(address))
-      if (format === 'html') return answerText(call, welcomeHtml(address), 'text/html')
+      if (format === 'html') return showPage(call)
       return call.json({
         cid: context.cid,
         host: head.authority,
@@ -203,14 +208,4 @@ function welcomeText(address: string | undefined): string {
   const lines = PAGES.map(([path, name]) => `  ${name.padEnd(9)} ${path}\n`)
   const place = address === undefined ? '' : `\nThe service of the token NAME is at ${address}\n`
   return `Welcome to Waiter\n\n${lines.join('')}${place}`
-}
-
-function welcomeHtml(address: string | undefined): string {
-  const items = PAGES.map(([path, name]) => `<li><a href="${path}">${name}</a></li>`)
-  const place =
-    address === undefined ? '' : `<p>The service of the token NAME is at <code>${escapeHtml(address)}</code></p>`
-  return (
-    '<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Waiter</title><link rel="icon" href="/favicon.ico"></head>' +
-    `<body><h1>Welcome to Waiter</h1><ul>${items.join('')}</ul>${place}</body></html>`
-  )
 }

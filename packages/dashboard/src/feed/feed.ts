@@ -1,0 +1,130 @@
+import { type Logger, WaiterError } from '@waiter/base'
+import type { Parts, View } from '../messages.ts'
+import { Channel, type Output } from './channel.ts'
+import { openReader, type Reader, type Sources } from './readers.ts'
+import { RowIndex } from './row-index.ts'
+
+export const VIEWERS_MAX = 500
+/** Figures that change faster are hard to read. */
+export const UPDATE_MS = 2_000
+/** Five minutes. Then the page connects again, and its login is checked again. */
+export const STREAM_MESSAGES = 150
+/** The rows are followed for this long after the last viewer: each click ends one stream and opens another. */
+const LINGER_UPDATES = 15
+const SLOW_LEADER = { message: 'The router is waiting for the leader.', isMissing: false }
+
+interface Topic {
+  readonly channel: Channel
+  readonly reader: Reader
+  /** Updates that were due since the running read began. 0: no read runs. */
+  due: number
+}
+
+interface Following {
+  readonly index: RowIndex
+  readonly ready: Promise<void>
+  stop(): void
+}
+
+/** Keeps all viewers of one router up to date. It does nothing while there are none. */
+export class Feed {
+  readonly #sources: Sources
+  readonly #log: Logger
+  readonly #topics = new Map<string, Topic>()
+  #following: Following | undefined
+  #idleUpdates = 0
+
+  constructor(sources: Sources, log: Logger) {
+    this.#sources = sources
+    this.#log = log
+  }
+
+  /** Starts to fetch the rows, because a viewer is about to come. */
+  prepare(): void {
+    this.#follow()
+  }
+
+  /**
+   * @param isWatch false: send one message only
+   * @param respond begins the response, once the viewer is accepted
+   * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
+   */
+  add(view: View, isWatch: boolean, respond: () => Output): void {
+    if (this.#prune() >= VIEWERS_MAX) {
+      const message = `This router already has ${VIEWERS_MAX} viewers of the dashboard. Use another router, or try later.`
+      throw new WaiterError(message, { code: 'WTR_TOO_MANY_WATCHERS', status: 503, retryable: true })
+    }
+    const { index } = this.#follow()
+    const key = JSON.stringify(view)
+    let topic = this.#topics.get(key)
+    if (topic === undefined) {
+      topic = { channel: new Channel(), reader: openReader(view, this.#sources, index), due: 0 }
+      this.#topics.set(key, topic)
+      void this.#publish(topic)
+    }
+    topic.channel.add(respond(), isWatch ? STREAM_MESSAGES : 1)
+  }
+
+  /** Ends all streams. */
+  stop(): void {
+    for (const { channel } of this.#topics.values()) channel.end()
+    this.#topics.clear()
+    this.#following?.stop()
+    this.#following = undefined
+  }
+
+  #follow(): Following {
+    this.#idleUpdates = 0
+    if (this.#following !== undefined) return this.#following
+    const { overview } = this.#sources
+    const index = new RowIndex()
+    index.apply({ changed: overview.rows.values(), removed: [] })
+    const unsubscribe = overview.subscribe(change => index.apply(change))
+    const timer = setInterval(() => this.#update(), UPDATE_MS).unref()
+    const stop = (): void => {
+      clearInterval(timer)
+      unsubscribe()
+    }
+    this.#following = { index, ready: overview.refresh(), stop }
+    return this.#following
+  }
+
+  #update(): void {
+    if (this.#prune() === 0 && ++this.#idleUpdates >= LINGER_UPDATES) this.stop()
+    for (const topic of this.#topics.values()) void this.#publish(topic)
+  }
+
+  /** Drops the topics without viewers. Returns the number of viewers. */
+  #prune(): number {
+    let viewers = 0
+    for (const [key, { channel, reader }] of this.#topics) {
+      viewers += channel.size
+      if (channel.size > 0) continue
+      reader.close?.()
+      this.#topics.delete(key)
+    }
+    return viewers
+  }
+
+  async #publish(topic: Topic): Promise<void> {
+    topic.due += 1
+    // After a long silence the page would blame this router.
+    if (topic.due > 2) topic.channel.publish({ problem: SLOW_LEADER })
+    if (topic.due > 1) return
+    const parts = await this.#read(topic.reader)
+    topic.due = 0
+    const warnings = [...this.#sources.overview.warnings, ...this.#sources.warnings()]
+    topic.channel.publish({ ...parts, warnings, time: Date.now() })
+  }
+
+  async #read(reader: Reader): Promise<Parts> {
+    try {
+      await this.#following?.ready
+      return { ...(await reader.read()), problem: null }
+    } catch (error) {
+      if (error instanceof WaiterError) return { problem: { message: error.message, isMissing: error.status === 404 } }
+      this.#log.warn({ err: error }, 'cannot read a view of the dashboard')
+      return { problem: { message: "This view cannot be read. The router's log says why.", isMissing: false } }
+    }
+  }
+}

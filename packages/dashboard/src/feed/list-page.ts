@@ -1,0 +1,36 @@
+import type { StatusRow } from '@waiter/services/status'
+import type { Listing, ListView } from '../messages.ts'
+import type { Cell } from './row-index.ts'
+
+/** A browser gets no more than this, however many services there are. */
+export const PAGE_ROWS = 50
+
+/** One page of these rows, with the sums of all of them. */
+export function listPage(
+  cells: readonly Cell[],
+  { filter, sort, page: wanted }: ListView,
+): { listing: Listing; rows: readonly StatusRow[] } {
+  let shown = cells
+  if (filter !== 'all')
+    shown = shown.filter(({ row }) => (filter === 'attention' ? row['needs-attention'] : row.state === filter))
+  if (sort !== undefined) shown = shown.toSorted((one, other) => (other.row[sort] ?? 0) - (one.row[sort] ?? 0))
+  const pages = Math.max(1, Math.ceil(shown.length / PAGE_ROWS))
+  const page = Math.min(wanted, pages)
+  const rows = shown.slice((page - 1) * PAGE_ROWS, page * PAGE_ROWS).map(cell => cell.row)
+  return { listing: { ...sum(cells), page, pages }, rows }
+}
+
+function sum(cells: readonly Cell[]): Pick<Listing, 'counts' | 'totals'> {
+  const counts = { all: cells.length, attention: 0, failing: 0, starting: 0, running: 0, idle: 0 }
+  const totals = { instances: 0, 'running-requests': 0, 'waiting-requests': 0, requests: 0, errors: 0 }
+  for (const { row } of cells) {
+    counts[row.state] += 1
+    if (row['needs-attention']) counts.attention += 1
+    totals.instances += row.instances
+    totals['running-requests'] += row['running-requests']
+    totals['waiting-requests'] += row['waiting-requests']
+    totals.requests += row.requests ?? 0
+    totals.errors += row.errors ?? 0
+  }
+  return { counts, totals }
+}

@@ -1,0 +1,67 @@
+import { type Explanation, type StatusRow, tokenUrl } from '@waiter/services/status'
+import type { ListView, Members, Parts, ServiceView, View } from '../messages.ts'
+import { listPage } from './list-page.ts'
+import type { RowChange, RowIndex } from './row-index.ts'
+
+/** What the router knows. */
+export interface Sources {
+  readonly overview: {
+    readonly rows: ReadonlyMap<string, StatusRow>
+    readonly warnings: readonly string[]
+    /** False: no leader has answered yet, so the rows are missing. */
+    readonly isInformed: boolean
+    refresh(): Promise<void>
+    subscribe(listener: (change: RowChange) => void): () => void
+    isOwn(requester: string, row: StatusRow): boolean
+    explain(name: string, requester: string): Promise<Explanation>
+  }
+  members(): Promise<Members>
+  warnings(): readonly string[]
+}
+
+/** Reads one view again and again. */
+export interface Reader {
+  read(): Parts | Promise<Parts>
+  close?(): void
+}
+
+/** An explanation costs the leader a call. While only the load changes, one serves for this many reads. */
+const EXPLANATION_READS = 10
+const EXPLAINED = ['state', 'needs-attention', 'instances', 'wanted-instances', 'service-id', 'wanted-version'] as const
+
+export function openReader(view: View, sources: Sources, index: RowIndex): Reader {
+  if (view.kind === 'list') return openList(view, sources, index)
+  if (view.kind === 'service') return openService(view, sources)
+  return { read: async () => ({ cluster: await sources.members() }) }
+}
+
+function openList(view: ListView, { overview }: Sources, index: RowIndex): Reader {
+  const { requester, search } = view
+  const isFound = (text: string): boolean => search === '' || text.toLowerCase().includes(search)
+  const selection = index.select(
+    row => (isFound(row.name) || isFound(row.owner)) && (requester === undefined || overview.isOwn(requester, row)),
+  )
+  return {
+    read: () => (overview.isInformed ? listPage(selection.cells, view) : {}),
+    close: () => index.release(selection),
+  }
+}
+
+function openService({ name, requester, baseUrl }: ServiceView, { overview }: Sources): Reader {
+  let explained: StatusRow | undefined
+  let readsLeft = 0
+  return {
+    read: async () => {
+      const row = overview.rows.get(name)
+      if (--readsLeft > 0 && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key]))
+        return { status: row }
+      readsLeft = 0
+      const { status, ...explanation } = await overview.explain(name, requester)
+      explained = status
+      // A start makes progress that the row does not show.
+      if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') readsLeft = EXPLANATION_READS
+      const url = status.kind === 'token' ? tokenUrl(name, baseUrl) : null
+      return { status, explanation, url, isOwn: overview.isOwn(requester, status) }
+    },
+  }
+}

@@ -1,0 +1,131 @@
+import { type ComponentChild, h } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import type { Filter, Listing } from '../../messages.ts'
+import { empty } from '../parts/elements.ts'
+import { count } from '../parts/format.ts'
+import { requestTrends, Trend } from '../parts/trend.ts'
+import { changed, go, link } from '../state/address.ts'
+import type { PageProps } from '../state/stream.ts'
+import { serviceTable } from './service-table.ts'
+
+/** Each search opens a stream, so it waits for a pause in the typing. */
+const TYPING_MS = 150
+const FILTERS: readonly (readonly [Filter, string])[] = [
+  ['all', 'All'],
+  ['attention', 'Need attention'],
+  ['failing', 'Failing'],
+  ['starting', 'Starting'],
+  ['running', 'Running'],
+  ['idle', 'Idle'],
+]
+
+export function ListPage({ parts: { listing, rows, time }, source, query, session }: PageProps): ComponentChild {
+  if (listing === undefined || rows === undefined || time === undefined) return null
+  const shown = new URLSearchParams(source)
+  const subject = `list ${shown.get('owners')} ${shown.get('search') ?? ''}`
+  const isOwnOnly = !session.isAdministrator && query.get('owners') !== 'all'
+  const toggleOwners = (): void => go(changed({ owners: isOwnOnly ? 'all' : '' }))
+  const heading = h(
+    'div',
+    { class: 'heading' },
+    h('h1', null, 'Services'),
+    !session.isAdministrator &&
+      h('label', null, h('input', { type: 'checkbox', checked: isOwnOnly, onChange: toggleOwners }), ' Only mine'),
+    h(Search, { text: query.get('search') ?? '' }),
+  )
+  if (listing.counts.all === 0 && !shown.has('search')) return [heading, firstSteps(isOwnOnly)]
+  return [
+    heading,
+    h(
+      'div',
+      { class: 'trends' },
+      h(Trend, {
+        subject,
+        title: 'Instances',
+        time,
+        lines: [{ label: 'healthy', tone: 'good', value: listing.totals.instances }],
+      }),
+      requestTrends(subject, time, listing.totals),
+    ),
+    h(
+      'section',
+      { class: 'card services' },
+      filters(listing, query.get('filter') ?? 'all'),
+      rows.length === 0 ? empty('No service matches.') : serviceTable(rows, time, query.get('sort')),
+      listing.pages > 1 && pager(listing),
+    ),
+  ]
+}
+
+function Search({ text }: { readonly text: string }): ComponentChild {
+  const input = useRef<HTMLInputElement>(null)
+  const timer = useRef(0)
+  useLayoutEffect(() => {
+    // The user may have typed more since the address changed.
+    if (input.current && timer.current === 0) input.current.value = text
+  }, [text])
+  useLayoutEffect(() => {
+    const onKey = (event: KeyboardEvent): void => {
+      if (event.key !== '/' || event.target === input.current) return
+      event.preventDefault()
+      input.current?.focus()
+    }
+    addEventListener('keydown', onKey)
+    return () => {
+      removeEventListener('keydown', onKey)
+      clearTimeout(timer.current)
+    }
+  }, [])
+  const onInput = (): void => {
+    clearTimeout(timer.current)
+    timer.current = setTimeout(() => {
+      timer.current = 0
+      go(changed({ search: input.current?.value ?? '' }), 'replaceState')
+    }, TYPING_MS)
+  }
+  return h('input', {
+    ref: input,
+    type: 'search',
+    placeholder: 'Search by name or owner ( / )',
+    'aria-label': 'Search by name or owner',
+    maxLength: 200,
+    onInput,
+  })
+}
+
+function filters({ counts }: Listing, current: string): ComponentChild {
+  const links = FILTERS.map(([filter, label]) => {
+    const isAlarming = counts[filter] > 0 && (filter === 'attention' || filter === 'failing')
+    const content = [label, ' ', h('b', { class: isAlarming ? 'bad' : '' }, count(counts[filter]))]
+    return link(changed({ filter: filter === 'all' ? '' : filter }), content, { 'aria-current': filter === current })
+  })
+  return h('nav', { class: 'filters', 'aria-label': 'Filter by state' }, links)
+}
+
+function pager({ page, pages }: Listing): ComponentChild {
+  const to = (other: number, label: string) => link(changed({ page: String(other) }), label, { class: 'button' })
+  return h(
+    'nav',
+    { class: 'pager', 'aria-label': 'Pages of the list' },
+    page > 1 && to(page - 1, 'Previous'),
+    `Page ${page} of ${count(pages)}`,
+    page < pages && to(page + 1, 'Next'),
+  )
+}
+
+function firstSteps(isOwnOnly: boolean): ComponentChild {
+  const commands = `curl -X POST '${location.origin}/token?token=hello' -d '
+  {"cmd": "python3 -m http.server $PORT", "cpus": 0.1, "mem": 256,
+   "version": "1", "health-check-url": "/"}'
+
+curl -H 'x-waiter-token: hello' ${location.origin}/`
+  return h(
+    'section',
+    { class: 'card' },
+    empty(
+      h('h2', null, isOwnOnly ? 'You have no services yet' : 'There are no services yet'),
+      h('p', null, 'Register a command under a name. The first request starts it.'),
+      h('pre', null, commands),
+    ),
+  )
+}

@@ -1,0 +1,56 @@
+import type { StatusRow } from '@waiter/services/status'
+import { type ComponentChild, h } from 'preact'
+import type { SortKey } from '../../messages.ts'
+import { badge, type Column, clipped, type Tone, table, toneOf } from '../parts/elements.ts'
+import { age, ago, count, duration, NONE } from '../parts/format.ts'
+import { changed, link } from '../state/address.ts'
+
+export function serviceTable(rows: readonly StatusRow[], nowMs: number, sort: string | null): ComponentChild {
+  const sorter = (title: string, key: SortKey): ComponentChild =>
+    link(changed({ sort: key === sort ? '' : key }), title, { 'aria-current': key === sort })
+  const figure = (title: string, key: SortKey, tone?: Tone, format = count): Column<StatusRow> => ({
+    title: sorter(title, key),
+    class: 'number wide',
+    cell: row => h('span', { class: row[key] ? tone : 'muted' }, format(row[key])),
+  })
+  return table(rows, row => row.name, [
+    { title: 'Service', class: 'name', cell: nameCell },
+    {
+      title: 'State',
+      class: 'state',
+      cell: row => [
+        badge(row.state, toneOf(row)),
+        row.since && h('small', { title: row.since }, `for ${age(row.since, nowMs)}`),
+      ],
+    },
+    { title: 'Version', class: 'version wide', cell: versionCell },
+    { title: sorter('Instances', 'instances'), class: 'number', cell: instancesCell },
+    figure('Running', 'running-requests'),
+    figure('Waiting', 'waiting-requests', 'warn'),
+    figure('Req/min', 'requests'),
+    figure('Errors', 'errors', 'bad'),
+    figure('Median', 'median-latency-ms', undefined, duration),
+    {
+      title: 'Last request',
+      class: 'last number wide muted',
+      cell: row => ago(row['last-request'], nowMs),
+    },
+  ])
+}
+
+function nameCell(row: StatusRow): ComponentChild {
+  const reason = row['needs-attention'] ? h('span', { class: toneOf(row) }, row.reason) : clipped(row.reason)
+  return [link({ service: row.name }, clipped(row.name)), h('small', null, reason)]
+}
+
+function versionCell({ 'serving-version': serving, 'wanted-version': wanted }: StatusRow): ComponentChild {
+  const differs = serving !== null && wanted !== null && serving !== wanted
+  return [clipped(serving ?? wanted ?? NONE), differs && h('small', { class: 'warn' }, clipped(`wanted: ${wanted}`))]
+}
+
+function instancesCell({ instances, 'wanted-instances': wanted }: StatusRow): ComponentChild {
+  return [
+    h('span', { class: instances === 0 ? 'muted' : '' }, count(instances)),
+    instances !== wanted && h('small', null, `${count(wanted)} wanted`),
+  ]
+}

@@ -1,0 +1,48 @@
+export const NONE = '–'
+
+/** Rows lag by a few seconds, so smaller ages would only flicker. */
+const JUST_NOW_MS = 10_000
+const UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+] as const
+/** Colours, cursor movements and window titles. */
+const TERMINAL_CODES = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\))/g
+
+export function count(value: number | null): string {
+  return value === null ? NONE : String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ',')
+}
+
+export function duration(ms: number | null): string {
+  if (ms === null) return NONE
+  if (ms >= 999.5) return `${Number((ms / 1_000).toFixed(1))} s`
+  return `${Number(ms.toFixed(ms < 10 ? 1 : 0))} ms`
+}
+
+export function age(time: string, nowMs: number): string {
+  const ms = Math.max(0, nowMs - Date.parse(time))
+  const [unit, size] = UNITS.find(([, size]) => ms >= 2 * size) ?? ['s', 1_000]
+  return `${Math.floor(ms / size)} ${unit}`
+}
+
+export function ago(time: string | null, nowMs: number): string {
+  if (time === null) return NONE
+  return nowMs - Date.parse(time) < JUST_NOW_MS ? 'just now' : `${age(time, nowMs)} ago`
+}
+
+/** Local time, with the date unless it is today. */
+export function clock(time: string | number): string {
+  const date = new Date(time)
+  const day = date.toDateString()
+  return `${day === new Date().toDateString() ? '' : day.slice(4, 11)}${date.toTimeString().slice(0, 8)}`
+}
+
+/** As `waiter logs` names an instance. */
+export function shortId(instanceId: string): string {
+  return instanceId.slice(-6)
+}
+
+export function withoutTerminalCodes(text: string): string {
+  return text.replace(TERMINAL_CODES, '')
+}

@@ -1,0 +1,27 @@
+import type { ColdStartPhase, ExplainedColdStart } from '@waiter/services/status'
+import { type ComponentChild, h } from 'preact'
+import { badge, empty, moment, scrolling, type Tone } from '../parts/elements.ts'
+import { duration } from '../parts/format.ts'
+
+const TONES: Record<ColdStartPhase, Tone> = { schedule: 'warn', retry: 'bad', start: 'busy', route: 'good' }
+
+/** One bar for each cold start, divided into its phases. All bars have the same scale. */
+export function coldStarts(starts: readonly ExplainedColdStart[]): ComponentChild {
+  if (starts.length === 0) return empty('No cold start has ended recently.')
+  const longestMs = Math.max(1, ...starts.map(start => start['total-ms']))
+  const items = starts.map(({ time, phases, 'total-ms': totalMs }) => {
+    const pieces = phases.map(({ phase, ms }) =>
+      h('span', { class: TONES[phase], style: { width: `${(100 * ms) / longestMs}%` } }),
+    )
+    const labels = phases.map(({ phase, ms }) => badge(`${phase} ${duration(ms)}`, TONES[phase]))
+    return h(
+      'li',
+      null,
+      moment(time),
+      h('div', { class: 'bar' }, pieces),
+      h('b', null, duration(totalMs)),
+      h('small', null, labels),
+    )
+  })
+  return scrolling(h('ol', { class: 'cold-starts' }, items))
+}

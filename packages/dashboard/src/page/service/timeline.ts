@@ -1,0 +1,77 @@
+import type { EventKind, ExplainedDecision, ExplainedEvent, Explanation } from '@waiter/services/status'
+import { type ComponentChild, h } from 'preact'
+import { useState } from 'preact/hooks'
+import { card, clipped, empty, moment, scrolling, type Tone } from '../parts/elements.ts'
+import { shortId } from '../parts/format.ts'
+import type { Sample } from '../parts/plot.ts'
+
+type History = Pick<Explanation, 'decisions' | 'events'>
+type Entry = ExplainedDecision | ExplainedEvent
+
+const EVENTS: Record<EventKind, readonly [title: string, tone: Tone]> = {
+  'service-started': ['Service started', 'good'],
+  'service-stopped': ['Service stopped', 'quiet'],
+  'instance-started': ['Instance started', 'quiet'],
+  'instance-healthy': ['Instance is healthy', 'good'],
+  'instance-unhealthy': ['Instance is unhealthy', 'warn'],
+  'instance-stopped': ['Instance stopped', 'quiet'],
+  'instance-failed': ['Instance failed', 'bad'],
+  'took-over': ['Version took over', 'good'],
+  withdrawn: ['Version was withdrawn', 'bad'],
+}
+/** One decision causes many of these, and they would hide it. */
+const ROUTINE: readonly EventKind[] = ['instance-started', 'instance-healthy', 'instance-stopped']
+
+export function Timeline({ decisions, events }: History): ComponentChild {
+  const [showsAll, setShowsAll] = useState(false)
+  const entries = newestFirst({ decisions, events: events.filter(({ kind }) => showsAll || !ROUTINE.includes(kind)) })
+  const toggle = h('input', { type: 'checkbox', checked: showsAll, onChange: () => setShowsAll(!showsAll) })
+  return card(
+    'Timeline',
+    h('div', { class: 'tools' }, h('label', null, toggle, ' Every start and stop')),
+    entries.length === 0
+      ? empty('Nothing has happened recently.')
+      : scrolling(h('ol', { class: 'timeline' }, entries.map(item))),
+  )
+}
+
+/** Healthy and wanted instances after each entry. An idle token has no service, so its latest one is shown. */
+export function instanceHistory(history: History, serviceId: string | null): Sample[] {
+  const entries = newestFirst(history)
+  const shownId = serviceId ?? entries[0]?.['service-id']
+  let values: Sample['values'] = []
+  return entries
+    .filter(entry => entry['service-id'] === shownId)
+    .reverse()
+    .map(entry => {
+      const [healthy = null, wanted = null] = values
+      if ('to' in entry) values = [healthy, entry.to]
+      else values = [entry.instances, entry.kind === 'service-stopped' ? 0 : wanted]
+      return { time: Date.parse(entry.time), values }
+    })
+}
+
+function newestFirst({ decisions, events }: History): Entry[] {
+  return [...decisions, ...events].sort((one, other) => Date.parse(other.time) - Date.parse(one.time))
+}
+
+function item(entry: Entry): ComponentChild {
+  const isDecision = 'to' in entry
+  // A leader of a later release may know more kinds.
+  const [title, tone] = isDecision
+    ? [`Scaled from ${entry.from} to ${entry.to}`, 'busy']
+    : (EVENTS[entry.kind] ?? [entry.kind, 'quiet'])
+  const instance = !isDecision && entry['instance-id'] ? `${shortId(entry['instance-id'])} · ` : ''
+  return h(
+    'li',
+    { class: tone },
+    moment(entry.time),
+    h(
+      'div',
+      null,
+      h('b', null, title),
+      h('small', null, clipped(`${instance}version ${entry.version}`)),
+      h('p', null, isDecision ? entry.reason : entry.cause),
+    ),
+  )
+}

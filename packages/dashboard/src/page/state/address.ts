@@ -1,0 +1,44 @@
+// The address holds the whole view, so that it can be bookmarked and shared.
+import { type ComponentChild, h } from 'preact'
+import { useLayoutEffect, useState } from 'preact/hooks'
+
+/** A query. Empty values are left out. */
+export type Target = Readonly<Record<string, string>>
+
+export function useQuery(): URLSearchParams {
+  const [search, setSearch] = useState(location.search)
+  useLayoutEffect(() => {
+    const update = (): void => setSearch(location.search)
+    addEventListener('popstate', update)
+    return () => removeEventListener('popstate', update)
+  }, [])
+  return new URLSearchParams(search)
+}
+
+/** The current list with these changes, from its first page. */
+export function changed(changes: Target): Target {
+  return { ...Object.fromEntries(new URLSearchParams(location.search)), page: '', ...changes }
+}
+
+export function go(target: Target, how: 'pushState' | 'replaceState' = 'pushState'): void {
+  history[how](null, '', hrefOf(target))
+  dispatchEvent(new Event('popstate'))
+}
+
+export function link(target: Target, content: ComponentChild, attributes: object = {}): ComponentChild {
+  const onClick = (event: MouseEvent): void => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return
+    event.preventDefault()
+    go(target)
+    if (!target.service && !target.page) return
+    // The link is about to disappear. The keyboard continues at the top of the new content.
+    document.querySelector('main')?.focus()
+    scrollTo(0, 0)
+  }
+  return h('a', { href: hrefOf(target), onClick, ...attributes }, content)
+}
+
+function hrefOf(target: Target): string {
+  const query = new URLSearchParams(Object.entries(target).filter(([, value]) => value !== '')).toString()
+  return query === '' ? '/' : `/?${query}`
+}

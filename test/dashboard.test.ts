@@ -1,0 +1,156 @@
+import { hash } from 'node:crypto'
+import { eventually, fastKitchenCommand, startWaiter } from '@waiter/testkit'
+import t from 'tap'
+import { type Page, startBrowser } from './support/browser.ts'
+import { missing } from './support/programs.ts'
+import { type Description, helloService } from './support/services.ts'
+
+const MARKUP = '<img src=x><b id="injected">'
+const SECRET = 'hunter2'
+const HTML = { accept: 'text/html' }
+const as = (user: string) => ({ authorization: `Basic ${btoa(`${user}:key of ${user}`)}` })
+
+const keys = ['alice', 'bob'].map(user => ({ user, sha256: hash('sha256', `key of ${user}`) }))
+const waiter = await startWaiter({ config: { 'authenticator-config': { kind: 'api-keys', 'api-keys': { keys } } } })
+t.teardown(() => waiter.stop())
+
+async function write(token: string, changes: Description): Promise<void> {
+  const body = JSON.stringify(helloService(token, { 'run-as-user': 'alice', 'permitted-user': '*', ...changes }))
+  const post = () => waiter.request({ method: 'POST', path: `/token?token=${token}`, headers: as('alice'), body })
+  await eventually(async () => (await post()).status === 200 || undefined, `the write of ${token}`)
+}
+const use = (token: string) => waiter.request({ headers: { ...as('alice'), 'x-waiter-token': token } })
+const versionOf = async (token: string) =>
+  JSON.parse((await waiter.request({ path: `/token?token=${token}`, headers: as('alice') })).text).version
+
+t.test('the document and its files', async t => {
+  const login = await waiter.request({ path: '/?service=%22%3E%3Cb%3E', headers: HTML })
+  t.match(login, { status: 200, text: 'href="/dashboard/login?service=%22%3E%3Cb%3E"' })
+  t.notMatch(login.text, '<script')
+  const { text, headers } = await waiter.request({ headers: { ...HTML, ...as('alice') } })
+  t.match(headers['content-security-policy'], /^default-src 'none'; script-src 'nonce-\S+';.*frame-ancestors 'none'/)
+  const [, folder] = /src="([^"]+)\/main\.ts"/.exec(text) ?? []
+  const get = (path: string) => waiter.request({ path, headers: as('alice') })
+  t.match((await get(`${folder}/main.ts`)).headers['cache-control'], 'immutable')
+  t.match(await get('/dashboard/files/earlier/main.ts'), { status: 200, headers: { 'cache-control': 'no-store' } })
+  t.equal((await get(`${folder}/..%2Findex.ts`)).status, 404)
+})
+
+t.test('in Chromium', { skip: missing('chromium') }, async t => {
+  const browser = await startBrowser(['--window-size=1200,800'])
+  t.teardown(() => browser.close())
+  const page = await browser.open(`${waiter.url}/?view=cluster`)
+  const { until, sees, click, press } = drive(page)
+  const source = `faults = []
+    for (const type of ['error', 'unhandledrejection', 'securitypolicyviolation'])
+      addEventListener(type, event => faults.push(String(event.message ?? event.reason ?? event.violatedDirective)))`
+  await page.call('Page.addScriptToEvaluateOnNewDocument', { source })
+  await page.call('Network.enable', {})
+
+  await t.test('a login leads back to the view, and the cookie is enough afterwards', async t => {
+    await page.call('Network.setExtraHTTPHeaders', { headers: as('alice') })
+    await page.follow(`document.querySelector('a').click()`)
+    await page.call('Network.setExtraHTTPHeaders', { headers: {} })
+    t.match(await sees('main', waiter.url), 'The leader is')
+    await click('header a', 'Services')
+    await sees('main', 'You have no services yet')
+  })
+
+  await t.test('services appear live, and a failing one comes first with its reason', async t => {
+    await write('app', { version: MARKUP, cmd: `printf '\\033[31m%s\\n' 'red ${MARKUP}'; ${fastKitchenCommand()}` })
+    await write('broken', { cmd: `echo ${SECRET} >&2; exit 3` })
+    await Promise.all([use('app'), use('broken')])
+    t.match(await sees('tbody tr', 'failing'), /^broken/)
+    await sees('tbody', MARKUP)
+    await click('tbody a', 'broken')
+    t.match(await sees('main', SECRET), 'code 3')
+    await page.evaluate('history.back()')
+  })
+
+  await t.test('the keyboard finds a service, whose page shows all text as text', async t => {
+    await sees('.services', 'broken')
+    await press('/')
+    await page.call('Input.insertText', { text: 'APP' })
+    await until(`document.querySelectorAll('tbody tr').length === 1`)
+    for (let tabs = 0; tabs < 30 && (await page.evaluate('document.activeElement.textContent')) !== 'app'; tabs++)
+      await press('Tab')
+    await press('Enter')
+    t.notMatch(await sees('.log', `red ${MARKUP}`), '[31m')
+    await sees('.timeline', MARKUP)
+    await sees('.cold-starts', 'start')
+    await until(`document.querySelectorAll('canvas').length === 4`)
+    t.equal(await page.evaluate(`document.querySelectorAll('img, #injected').length`), 0)
+  })
+
+  await t.test('a rollback takes two clicks, unless the token has changed or the page is foreign', async t => {
+    await write('app', { version: 'second' })
+    await click('td button', 'Roll back')
+    await write('app', { version: 'third' })
+    await click('dialog button', 'Roll back')
+    await sees('dialog', 'The token has changed')
+    await click('dialog button', 'Close')
+    await until(`!document.querySelector('dialog')`)
+    for (const origin of [`http://app.localhost:${waiter.port}`, 'http://127.0.0.1:1', 'null']) {
+      const headers = { ...as('alice'), origin }
+      t.equal((await waiter.request({ method: 'POST', path: '/token-rollback?token=app', headers })).status, 403)
+    }
+    t.equal(await versionOf('app'), 'third')
+    await sees('[aria-label=Versions] tbody', 'third')
+    await click('td button', 'Roll back')
+    await click('dialog button', 'Roll back')
+    await sees('main', 'Waiter has accepted')
+    t.equal(await versionOf('app'), 'second')
+  })
+
+  await t.test('on a phone, in dark mode', async t => {
+    const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor')
+    const light = await background()
+    await page.call('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value: 'dark' }] })
+    await page.call('Emulation.setDeviceMetricsOverride', {
+      width: 360,
+      height: 700,
+      deviceScaleFactor: 1,
+      mobile: true,
+    })
+    await until('document.documentElement.scrollWidth === 360')
+    t.not(await background(), light)
+    t.same(await page.evaluate('faults'), [], 'no script has failed or broken the policy')
+  })
+
+  await t.test('another user gets neither output nor actions', async t => {
+    await page.call('Network.setExtraHTTPHeaders', { headers: as('bob') })
+    await page.follow(`location.assign('/')`)
+    await sees('main', 'You have no services yet')
+    await click('label', 'Only mine')
+    await click('tbody a', 'broken')
+    await until(`document.querySelector('[aria-label=Log] .notice') !== null`)
+    t.notMatch(await sees('main', 'Latest deployment'), SECRET)
+    t.equal(await page.evaluate(`document.querySelectorAll('button').length`), 0)
+    t.notMatch((await waiter.request({ path: '/dashboard/stream?service=broken', headers: as('bob') })).text, SECRET)
+  })
+
+  await t.test('the page says when its router has stopped', async t => {
+    t.equal(await waiter.interrupt(), 0)
+    await sees('header', 'offline')
+  })
+})
+
+/** What a user does on a page. Each step waits until it is possible. */
+function drive(page: Page) {
+  const until = (expression: string) =>
+    eventually(async () => (await page.evaluate(expression)) || undefined, expression, { timeoutMs: 60_000 })
+  const hasText = (text: string): string => `one => one?.textContent.includes(${JSON.stringify(text)})`
+  return {
+    until,
+    /** Resolves with the whole text of the first such element. */
+    sees: (selector: string, text: string) =>
+      until(`[document.querySelector('${selector}')].find(${hasText(text)})?.textContent`),
+    click: (selector: string, text: string) =>
+      until(`[...document.querySelectorAll('${selector}')].find(${hasText(text)}).click() ?? true`),
+    press: async (key: '/' | 'Tab' | 'Enter') => {
+      const windowsVirtualKeyCode = { '/': 191, Tab: 9, Enter: 13 }[key]
+      for (const type of ['keyDown', 'keyUp'])
+        await page.call('Input.dispatchKeyEvent', { type, key, windowsVirtualKeyCode })
+    },
+  }
+}
