@@ -17,23 +17,19 @@ export class SmallServices {
     execFileSync('cc', ['-O2', '-o', this.#program, SOURCE])
   }
 
+  describe(name: string): Record<string, unknown> {
+    return { cmd: `exec ${this.#program}`, name, cpus: 0.01, mem: 32, version: '1', 'health-check-url': '/' }
+  }
+
   /** Registers so many tokens, each for a service of its own; nothing starts yet. */
   async register(waiter: StartedWaiter, count: number): Promise<readonly string[]> {
     const names = Array.from({ length: count }, (_, at) => `small-${at}`)
     for (const name of names) {
-      const description = {
-        cmd: `exec ${this.#program}`,
-        name,
-        cpus: 0.01,
-        mem: 32,
-        version: '1',
-        'health-check-url': '/',
-      }
       const { status, text } = await waiter.request({
         method: 'POST',
         path: `/token?token=${name}`,
         headers: { 'content-type': 'application/json' },
-        body: JSON.stringify(description),
+        body: JSON.stringify(this.describe(name)),
       })
       if (status !== 200) throw new Error(`cannot register ${name}: ${status} ${text.slice(0, 300)}`)
     }

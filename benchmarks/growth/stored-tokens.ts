@@ -30,21 +30,30 @@ export async function storeTokens(
   const owner = (await waiter.request({ path: '/waiter-auth' })).text.trim()
   const value = JSON.stringify(tokenRecord(owner))
   const names = Array.from({ length: Math.ceil((megabytes * 1e6) / value.length) }, (_, at) => `large-${at}`)
+  return { names, restoreMs: await restoreTokens(waiter, names, () => value) }
+}
+
+/** Returns how long the restore took, in milliseconds. */
+export async function restoreTokens(
+  waiter: StartedWaiter,
+  names: readonly string[],
+  recordOf: (name: string) => string,
+): Promise<number> {
   const header = { cluster: 'waiter', release: 'benchmark', created: new Date().toISOString(), entries: names.length }
   const file = join(waiter.dataDirectory, 'growth.snapshot')
   const output = await open(file, 'wx')
-  for await (const piece of frameSnapshot(header, linesOf(names, value))) await output.appendFile(piece)
+  for await (const piece of frameSnapshot(header, linesOf(names, recordOf))) await output.appendFile(piece)
   await output.close()
   const startedAtMs = performance.now()
   await promisify(execFile)(process.execPath, [WAITER, '--url', waiter.url, 'cluster', 'restore', file], {
     timeout: RESTORE_MS_MAX,
   })
   rmSync(file)
-  return { names, restoreMs: Math.round(performance.now() - startedAtMs) }
+  return Math.round(performance.now() - startedAtMs)
 }
 
-function* linesOf(names: readonly string[], value: string): Generator<Buffer> {
-  for (const name of names) yield Buffer.from(renderSnapshotEntry({ key: `tokens/${name}`, value }))
+function* linesOf(names: readonly string[], recordOf: (name: string) => string): Generator<Buffer> {
+  for (const name of names) yield Buffer.from(renderSnapshotEntry({ key: `tokens/${name}`, value: recordOf(name) }))
 }
 
 /** As a router stores it. */
