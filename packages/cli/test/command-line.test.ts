@@ -134,7 +134,12 @@ apiVersion: serving.knative.dev/v1
 kind: Service
 metadata: {name: imported}
 spec: {template: {spec: {containers: [{image: example.com/a:1, command: [ls], env: [{name: A, value: b}]}]}}}`
-  const { stdout } = await run(['import', '-', '--run-as-user', 'somebody'], { stdin: service })
+  const foreign = await run(['import', '-', '--run-as-user', 'somebody'], { stdin: service })
+  t.match(await run(['apply', '-f', '-'], { stdin: foreign.stdout }), {
+    code: 1,
+    stderr: /administrators-act-for-others/,
+  })
+  const { stdout } = await run(['import', '-'], { stdin: service })
   t.match(await run(['apply', '-f', '-'], { stdin: stdout }), { code: 0, stdout: /^imported: created/ })
   t.match(await waiter.api('/token?token=imported'), { image: 'example.com/a:1', cmd: 'exec ls', env: { A: 'b' } })
   t.equal((await run(['delete', 'imported'])).code, 0)

@@ -45,8 +45,8 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
     said?.message ??
     (location === undefined ? `it answered:\n${shorten(answer.body)}` : `it sends elsewhere: ${printable(location)}`)
   const where = `${labelOf(cluster)} refused ${request.method} ${request.path.replace(/\?.*/s, '')} (${answer.status})`
-  const isWaiter = said !== undefined
-  return new WaiterError(`${where}: ${what}${isWaiter ? '' : '\nIs that a Waiter?'}`, {
+  const advice = said === undefined ? 'Is that a Waiter?' : said.details['advice']
+  return new WaiterError(`${where}: ${what}${typeof advice === 'string' ? `\n${printable(advice)}` : ''}`, {
     code: said?.code ?? ERRORS.refused,
     status: answer.status,
     details: said?.details ?? {},
