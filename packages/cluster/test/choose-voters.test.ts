@@ -11,7 +11,7 @@ function parse(text: string): Candidate[] {
   })
 }
 
-t.test('who votes', async t => {
+t.test('the choice of voters', async t => {
   const rows: [story: string, candidates: string, voters: number[]][] = [
     ['a single one', 'a1*', [1]],
     ['two survive no more than one', 'a1* b2', [1]],

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { nameHost, noteLeft, openHost } from '../src/host/host-file.ts'
 
-t.test('a host has one id, for ever', async t => {
+t.test('the id of a host never changes', async t => {
   const file = join(t.testdir(), 'host.json')
   const first = openHost(file)
   t.match(first, { hostId: /^[0-9a-f]{16}$/, name: 'node', hasJoined: false, hasLeft: false })

@@ -59,7 +59,7 @@ t.test('the process that the leader goes to takes over; the other one notices an
   await one.stopAll(0)
 })
 
-t.test('the leader of an earlier term takes nothing from anybody', async test => {
+t.test('a leader of an earlier term cannot take over', async test => {
   const { seat } = createSeats(test)
   const [one, two] = [seat('one'), seat('two')]
   const { scheduler } = await one.take({ term: 5 })
@@ -68,7 +68,7 @@ t.test('the leader of an earlier term takes nothing from anybody', async test =>
   await scheduler.create(SLEEPS, 0, { term: 5 })
 })
 
-t.test('a host that ends is heard to, and takes no orders any more', async test => {
+t.test('a stopping host reports the end of its instances, and accepts no more orders', async test => {
   const { seat } = createSeats(test)
   const one = seat('one')
   const { scheduler } = await one.take({ term: 1 })

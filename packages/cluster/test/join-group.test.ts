@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import t from 'tap'
 import { unreachable } from '../src/host/join-group.ts'
 
-/** As gRPC has told it of such seeds. */
+/** The errors that gRPC reports for such seeds. */
 const grpc = (details: string): WaiterError =>
   new WaiterError('no control process answers', { code: 'WTR_CONTROL_UNREACHABLE', cause: { details } })
 
@@ -26,11 +26,11 @@ for (const [story, details, want] of [
   ],
   ['something new', 'odd', /s:1: odd\. Are address and port right/],
 ] as const)
-  t.test(`a seed that is none says why and how to mend it: ${story}`, async t => {
+  t.test(`an unusable seed is reported with the cause and a fix: ${story}`, async t => {
     t.match(unreachable([{ seed: 's:1', error: grpc(details) }]), { code: 'WTR_SEED_UNREACHABLE', message: want })
   })
 
-t.test('what nodes say themselves is told as it is, and no mend twice', async t => {
+t.test('errors from nodes are reported unchanged, and no advice is repeated', async t => {
   const refused = new WaiterError('clocks are more than 60 s apart', { code: 'WTR_NODE_REFUSED' })
   const error = grpc('connect ECONNREFUSED')
   const { message } = unreachable([

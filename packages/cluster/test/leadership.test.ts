@@ -8,7 +8,7 @@ interface FakeReign extends Reign {
   readonly gone: PromiseWithResolvers<void>
 }
 
-/** What the leadership does, in order; beginnings and ends are the test's to allow. */
+/** Records the leadership's actions in order. The test decides when starts and stops complete. */
 function createWorld() {
   const events: string[] = []
   const begun: {

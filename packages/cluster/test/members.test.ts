@@ -111,7 +111,7 @@ t.test('a host that joins belongs to the group that it joins, and to no other', 
   t.match(openOn(paths, 1, other).file, { group: other, members: [] }, 'one whose nodes have all left')
 })
 
-t.test('what cannot be understood stops the start, and says how to go on', async t => {
+t.test('unreadable data stops the start, and the error says how to continue', async t => {
   const paths = pathsIn(t.testdir())
   const file = join(paths.path, 'members.json')
   for (const text of ['', '{}', '{"format":1}']) {

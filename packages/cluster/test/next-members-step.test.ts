@@ -71,7 +71,7 @@ t.test('a member is replaced in one step, once its successor has everything', as
   )
 })
 
-t.test('who is to leave leaves; learners at once, a leader when another one leads', async t => {
+t.test('a leaving learner is removed at once, a leaving leader after another node leads', async t => {
   t.same(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, -2, -3], status({})), {
     kind: 'change',
     changes: [
@@ -99,7 +99,7 @@ t.test('who is to leave leaves; learners at once, a leader when another one lead
   t.same(nextMembersStep(conf({ voters: [1] }), [-1], status({ 1: 1_000 })), { kind: 'wait' }, 'never the last one')
 })
 
-t.test('a change under way is waited for; a voter that the store does not know stays', async t => {
+t.test('a pending change is awaited; a voter that the store does not list stays', async t => {
   const joint = conf({ voters: [1], votersOutgoing: [1, 2, 3], autoLeave: true })
   t.same(nextMembersStep(joint, [1], status({})), { kind: 'wait' })
   t.equal(nextMembersStep(conf({ voters: [1, 2, 3] }), [1], status({})), undefined)
@@ -128,7 +128,7 @@ t.test('a newcomer that never comes up does not keep another one from voting', a
   )
 })
 
-t.test('who would vote after a departure is known before it', async t => {
+t.test('the voters after a departure can be computed in advance', async t => {
   const group = conf({ voters: [1, 2, 3] })
   t.same(votersAfter(group, wantedOf([1, 2, -3]), status({ 1: 1_000, 2: 1_000 })), [1])
   t.same(votersAfter(group, wantedOf([-1, -2, -3]), status({})), [])
@@ -195,55 +195,52 @@ for (const [story, parts, want] of [
     'addVoter f, addLearner e',
   ],
 ] as const satisfies readonly (readonly [string, Parameters<typeof world>[0], string])[])
-  t.test(`a voter that is not heard: ${story}`, async t => t.equal(world(structuredClone(parts) as never), want))
+  t.test(`an unreachable voter: ${story}`, async t => t.equal(world(structuredClone(parts) as never), want))
 
-t.test(
-  'whoever dies and comes back, one voter at a time is replaced, and always by a majority that is heard',
-  async () => {
-    fc.assert(
-      fc.property(
-        fc.integer({ min: 3, max: 8 }),
-        fc.array(fc.tuple(fc.integer({ min: 2, max: 8 }), fc.boolean(), fc.integer({ min: 0, max: 400_000 })), {
-          maxLength: 30,
-        }),
-        (size, events) => {
-          const ids = Array.from({ length: size }, (_, index) => index + 1)
-          let now = conf({ voters: ids.slice(0, 3), learners: ids.slice(3) })
-          const silentSince = new Map<number, number>()
-          let nowMs = 0
-          for (const [id, dies, passMs] of events) {
-            if (dies && id <= size && !silentSince.has(id)) silentSince.set(id, nowMs)
-            else if (!dies) silentSince.delete(id)
-            nowMs += passMs
-            // A leader needs a majority that it hears; without one it ends, and nothing is changed.
-            const heard = (voters: readonly number[]): boolean =>
-              voters.filter(one => !silentSince.has(one)).length * 2 > voters.length
-            if (!heard(now.voters)) continue
-            const ofMember = (one: number): number => nowMs - (silentSince.get(one) ?? nowMs)
-            const progress = ids.map(one => ({ id: one, match: 1_000, isRecentlyActive: !silentSince.has(one) }))
-            const wanted = ids.map((one): WantedMember => ({ id: one, hostId: `h${one}`, state: 'staying' }))
-            const step = next(now, wanted, {
-              id: 1,
-              commit: 1_000,
-              progress,
-              silence: { ofMember, replaceAfterMs: 300_000 },
-            })
-            if (step?.kind !== 'change') continue
-            const promoted = step.changes.filter(change => change.kind === 'addVoter').map(change => change.id)
-            const demoted = step.changes.filter(change => change.kind === 'addLearner').map(change => change.id)
-            const after = [...now.voters.filter(one => !demoted.includes(one)), ...promoted].sort((a, b) => a - b)
-            const lost = demoted.filter(one => silentSince.has(one))
-            if (lost.length > 1) throw new Error(`${lost} at once`)
-            for (const one of lost) if (ofMember(one) < 300_000) throw new Error(`${one} too early`)
-            for (const one of promoted) if (silentSince.has(one)) throw new Error(`${one} does not answer`)
-            if (!heard(after)) throw new Error(`no majority of ${after}`)
-            if (after.length < now.voters.length) throw new Error('fewer vote')
-            now = conf({ voters: after, learners: ids.filter(one => !after.includes(one)) })
-          }
-          return true
-        },
-      ),
-      { seed: 20261126, numRuns: 500 },
-    )
-  },
-)
+t.test('under any crashes and restarts, voters are replaced one at a time, by a reachable majority', async () => {
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 3, max: 8 }),
+      fc.array(fc.tuple(fc.integer({ min: 2, max: 8 }), fc.boolean(), fc.integer({ min: 0, max: 400_000 })), {
+        maxLength: 30,
+      }),
+      (size, events) => {
+        const ids = Array.from({ length: size }, (_, index) => index + 1)
+        let now = conf({ voters: ids.slice(0, 3), learners: ids.slice(3) })
+        const silentSince = new Map<number, number>()
+        let nowMs = 0
+        for (const [id, dies, passMs] of events) {
+          if (dies && id <= size && !silentSince.has(id)) silentSince.set(id, nowMs)
+          else if (!dies) silentSince.delete(id)
+          nowMs += passMs
+          // A leader needs a reachable majority. Without one it steps down, and nothing changes.
+          const heard = (voters: readonly number[]): boolean =>
+            voters.filter(one => !silentSince.has(one)).length * 2 > voters.length
+          if (!heard(now.voters)) continue
+          const ofMember = (one: number): number => nowMs - (silentSince.get(one) ?? nowMs)
+          const progress = ids.map(one => ({ id: one, match: 1_000, isRecentlyActive: !silentSince.has(one) }))
+          const wanted = ids.map((one): WantedMember => ({ id: one, hostId: `h${one}`, state: 'staying' }))
+          const step = next(now, wanted, {
+            id: 1,
+            commit: 1_000,
+            progress,
+            silence: { ofMember, replaceAfterMs: 300_000 },
+          })
+          if (step?.kind !== 'change') continue
+          const promoted = step.changes.filter(change => change.kind === 'addVoter').map(change => change.id)
+          const demoted = step.changes.filter(change => change.kind === 'addLearner').map(change => change.id)
+          const after = [...now.voters.filter(one => !demoted.includes(one)), ...promoted].sort((a, b) => a - b)
+          const lost = demoted.filter(one => silentSince.has(one))
+          if (lost.length > 1) throw new Error(`${lost} at once`)
+          for (const one of lost) if (ofMember(one) < 300_000) throw new Error(`${one} too early`)
+          for (const one of promoted) if (silentSince.has(one)) throw new Error(`${one} does not answer`)
+          if (!heard(after)) throw new Error(`no majority of ${after}`)
+          if (after.length < now.voters.length) throw new Error('fewer vote')
+          now = conf({ voters: after, learners: ids.filter(one => !after.includes(one)) })
+        }
+        return true
+      },
+    ),
+    { seed: 20261126, numRuns: 500 },
+  )
+})

@@ -3,7 +3,7 @@ import { Silence } from '../src/decide/silence.ts'
 
 const rows = (...heard: readonly number[]) => [1, 2, 3].map(id => ({ id, isRecentlyActive: heard.includes(id) }))
 
-t.test('a member is silent since it was heard last, by the leader that counts', async test => {
+t.test('silence counts from the last contact with the current leader', async test => {
   const silence = new Silence()
   silence.begin(100)
   test.equal(silence.ofMember(2, 500), 0, 'nothing is known of it')

@@ -29,7 +29,7 @@ t.test('M2 the order and repetition of claims do not matter', async () => {
   )
   const viewAfter = (list: readonly { id: string; state: string; incarnation: number }[]): string => {
     const driven = new Driven()
-    // Known from the start: whoever is unknown cannot be dead (M6).
+    // Introduce the members first, because an unknown member cannot be dead (M6).
     driven.hear(claim('b', 'alive', { incarnation: 1 }), claim('c', 'alive', { incarnation: 1 }))
     for (const { id, state, incarnation } of list) driven.hear(claim(id, state as 'alive', { incarnation }))
     const members = driven.gossip.members().map(({ id, state, incarnation }) => `${id} ${state} ${incarnation}`)
@@ -44,10 +44,10 @@ t.test('M2 the order and repetition of claims do not matter', async () => {
   )
 })
 
-t.test('M3 a member refutes what is wrongly said of it, above what was said', async t => {
+t.test('M3 a member refutes a false claim with a higher incarnation', async t => {
   const driven = new Driven()
   driven.hear(claim('a', 'suspect', { incarnation: 9 }))
-  t.equal(driven.gossip.status().incarnation, 10, 'what is said of an earlier life is no matter')
+  t.equal(driven.gossip.status().incarnation, 10, 'a claim about an earlier incarnation is ignored')
   driven.hear(claim('b'), claim('a', 'dead', { incarnation: 12 }))
   t.equal(driven.gossip.status().incarnation, 13)
   driven.pass(150)
@@ -68,7 +68,7 @@ t.test('M4 only the subject raises an incarnation; a taken name is reported', as
   t.match(driven.effects.at(-1), { kind: 'nameTaken', address: 'elsewhere:1' })
 })
 
-t.test('M5 M6 a death heard in a full exchange is a suspicion; of a stranger it is nothing', async t => {
+t.test('M5 M6 a death in a full exchange becomes a suspicion, and is ignored for an unknown member', async t => {
   const driven = new Driven()
   driven.hear(claim('b'), claim('c'))
   const claims = [claim('c', 'dead'), claim('x', 'dead'), claim('y', 'left')]
@@ -113,7 +113,7 @@ t.test('M8 a leaver says so, and is done after some rounds', async t => {
   t.equal(driven.gossip.status().incarnation, 10, 'it objects to nothing any more')
 })
 
-t.test('M8 who is alone has nobody to tell', async t => {
+t.test('M8 a member without peers announces no departure', async t => {
   const driven = new Driven()
   driven.gossip.leave(driven.nowMs)
   driven.pass(1_000)

@@ -14,7 +14,7 @@ import { addressOf, claim, Driven } from './support/member.ts'
 
 const terms = (bytes: number, limit: number) => ({ bytes, sizeOf: () => 10, limit })
 
-t.test('B1 B2 news is sent so often and no more; least sent first, then newest', async t => {
+t.test('B1 B2 news is sent a limited number of times; least sent first, then newest', async t => {
   t.same(
     [1, 9, 10, 99, 100].map(count => retransmitLimit(DEFAULT_SETTINGS, count)),
     [4, 4, 8, 8, 12],
@@ -46,7 +46,7 @@ t.test('B3 newer news of a member replaces older', async t => {
   )
 })
 
-t.test('B4 the dead are told for a while; with nobody to tell nothing is kept', async t => {
+t.test('B4 dead members get news for a while; a member without peers queues nothing', async t => {
   const driven = new Driven({ gossipToDeadMs: 3_000 })
   driven.hear(claim('b'), claim('b', 'dead'))
   driven.pass(200)

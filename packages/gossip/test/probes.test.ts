@@ -12,12 +12,12 @@ function group(): Driven {
   return driven
 }
 
-/** Until the first probe is on its way. */
+/** Advances until the first probe is sent. */
 function untilPing(driven: Driven): void {
   while (driven.packets('ping').length === 0) driven.pass(10)
 }
 
-t.test('P1 everybody is probed once before anybody twice', async t => {
+t.test('P1 all members are probed once before any is probed again', async t => {
   const driven = group()
   driven.pass(DEFAULT_SETTINGS.probeIntervalMs * 13, driven.answerAll)
   const targets = driven.packets('ping').map(({ packet }) => packet.to)
@@ -57,10 +57,10 @@ t.test('P2 a relay probes for others and passes the answer on', async t => {
   for (let sequence = 100; sequence < 300; sequence++) {
     driven.receive({ kind: 'pingReq', from: 'b', claims: [], sequence, to: 'c', address: addressOf('c') })
   }
-  t.equal(driven.packets('ping').length, 65, 'so many at a time and no more')
+  t.equal(driven.packets('ping').length, 65, 'concurrent relayed pings are limited')
 })
 
-t.test('P4 a relay says that it hears nothing; silent relays make the asker doubt itself', async t => {
+t.test('P4 a relay reports a missing answer; silent relays lower the health of the prober', async t => {
   const relay = group()
   relay.receive({ kind: 'pingReq', from: 'b', claims: [], sequence: 77, to: 'c', address: addressOf('c') })
   relay.pass(DEFAULT_SETTINGS.probeTimeoutMs)
@@ -80,7 +80,7 @@ t.test('P4 a relay says that it hears nothing; silent relays make the asker doub
   }
 })
 
-t.test('P5 a ping for somebody else is not answered', async t => {
+t.test('P5 a ping for another member is not answered', async t => {
   const driven = group()
   const ping = { kind: 'ping', from: 'b', claims: [], sequence: 1, view: driven.view } as const
   driven.receive({ ...ping, to: 'former' })
@@ -91,7 +91,7 @@ t.test('P5 a ping for somebody else is not answered', async t => {
   t.match(driven.stream({ kind: 'ping', from: 'b', to: 'a', sequence: 2 }), [{ kind: 'pong', sequence: 2 }])
 })
 
-t.test('P6 a suspect hears of it with the next ping', async t => {
+t.test('P6 the next ping informs a suspect of the suspicion', async t => {
   const driven = new Driven()
   driven.hear(claim('b'))
   driven.pass(5_000, driven.answerAll)
@@ -116,7 +116,7 @@ t.test('F1 F2 a suspicion is long at first and shrinks with accusers', async t =
   t.equal(suspicionTimeoutMs(0, { ...terms, confirmationsWanted: 0 }), 100)
 })
 
-t.test('F2 F3 whoever does not refute in time is dead', async t => {
+t.test('F2 F3 a suspect that does not refute in time is dead', async t => {
   const diesAfter = (...accusers: string[]): number => {
     const driven = group()
     driven.pass(3_000, driven.answerAll)
@@ -167,11 +167,11 @@ t.test('H1 in bad health the time-outs are longer', async t => {
   t.same(driven.packets('pingReq'), [], 'four times the time-out is not over')
 })
 
-t.test('H3 who was away accuses nobody for that time', async t => {
+t.test('H3 a paused member suspects no other member for the time of the pause', async t => {
   const driven = group()
   driven.pass(3_000, driven.answerAll)
   driven.hear(claim('c', 'suspect'))
-  // Until a probe is on its way; then the process is stopped.
+  // Advance until a probe is sent, then pause the process.
   const before = driven.packets('ping').length
   while (driven.packets('ping').length === before) driven.pass(10)
   driven.nowMs += 20_000

@@ -49,7 +49,7 @@ t.test('R2 R4 merging is associative, commutative and idempotent', async () => {
       const shuffledOnce = order.map(index => deltas[index % deltas.length]!)
       const merged = (list: readonly RowDelta[]): string => {
         const rows = rowsOf('b')
-        // A gap is not bridged: what did not connect is asked for, and comes again.
+        // A delta after a gap is not merged. It is requested and sent again.
         for (const delta of list) rows.merge(delta, 0)
         for (const delta of deltas) rows.merge(delta, 0)
         return JSON.stringify([rows.position('a'), Object.entries(read(rows, 'a')).sort()])
@@ -90,7 +90,7 @@ t.test('R2 R4 a copy is always what the owner had, under any schedule', async ()
   )
 })
 
-t.test('R3 the own row is never overwritten; it goes on above an earlier life', async () => {
+t.test("R3 a member's own row is never overwritten, and continues above that of an earlier process", async () => {
   fc.assert(
     fc.property(anyWrites, anyWrites, fc.integer({ min: 1, max: 3 }), (mine, theirs, generation) => {
       const rows = rowsOf('a', 2)
@@ -152,7 +152,7 @@ t.test('R5 a restart does not count twice; the dead are not counted, suspects ar
   t.equal(sum(), 1)
 })
 
-t.test('R6 what is over is deleted by its owner, and deletions are forgotten in the end', async t => {
+t.test('R6 the owner deletes expired entries, and deletions are eventually forgotten', async t => {
   const owner = rowsOf('a')
   owner.set('k', '1', at(0, 100))
   t.same(read(owner, 'a', 99), { k: '1' })
@@ -164,7 +164,7 @@ t.test('R6 what is over is deleted by its owner, and deletions are forgotten in 
   t.same(owner.deltaSince('a', undefined, 0)?.entries, [])
 })
 
-t.test('R7 hearing an entry again never prolongs it', async () => {
+t.test('R7 receiving an entry again never extends its lifetime', async () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(200), fc.nat(200)), { maxLength: 8 }), hops => {
       const owner = rowsOf('a')
@@ -213,7 +213,7 @@ t.test('R8 everything is limited', async t => {
   t.equal(driven.gossip.status().rowsRefused, 1)
 })
 
-t.test('D1 D2 changes of one interval travel together, in a small group to everybody', async t => {
+t.test('D1 D2 changes of one interval travel together, in a small group to all members', async t => {
   const driven = new Driven()
   driven.hear(claim('b'), claim('c'))
   driven.pass(1_000, driven.answerAll)
@@ -272,7 +272,7 @@ t.test('D3 D4 both sides of an exchange get what they lack, and gaps are asked f
   t.match(answer, { kind: 'rows', rows: [{ owner: 'a', base: 0 }] })
 })
 
-t.test('D5 after a broken stream everything is told again', async t => {
+t.test('D5 after a broken stream everything is sent again', async t => {
   const driven = new Driven()
   driven.hear(claim('b'))
   driven.set('x', '1')
@@ -283,7 +283,7 @@ t.test('D5 after a broken stream everything is told again', async t => {
   t.match(driven.streams().at(-1)?.message, { rows: [{ base: 0, version: 2 }] })
 })
 
-t.test('R9 a row that says something new is told, and its values are read with what is left of them', async t => {
+t.test('R9 a changed row is reported, and its values have their remaining lifetimes', async t => {
   const member = new Driven()
   member.hear(claim('c'))
   const owner = rowsOf('c')

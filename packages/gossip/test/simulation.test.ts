@@ -37,7 +37,7 @@ for (const mutant of MUTANTS) {
   })
 }
 
-t.test('F3 a crash is noticed in the time that is promised, and lossy links kill nobody', async t => {
+t.test('F3 a crash is detected in the promised time, and lossy links cause no false deaths', async t => {
   const { detectAllMs, falseDeaths } = measure(3, 2)
   t.ok(detectAllMs.max < 4_000, `${detectAllMs.max} ms`)
   t.match(falseDeaths, { loss5: 0, oneWayLink: 0, pausedNode: 0 })

@@ -43,7 +43,7 @@ t.test('a backend that works on is busy until it has answered, closed, or had it
     t.same(outcome, { kind: 'client-gone', phase: 'waiting', isBackendBusy: true }, name)
     harness.clock.advance(4_000)
     await turns()
-    t.same(told, [], 'it has heard that nobody waits, and works on')
+    t.same(told, [], 'the backend has seen the disconnect and keeps working')
     end(upstream)
     if (name === 'answered in pieces') {
       await turns()
@@ -75,7 +75,7 @@ t.test('one that streams on and does not look is cut soon after', async t => {
   t.match(outcome, { kind: 'client-gone', phase: 'response', isBackendBusy: true })
   upstream.write('5\r\nevent\r\n')
   await turns()
-  t.same(told, [], 'this was on its way')
+  t.same(told, [], 'this was in flight')
   harness.clock.advance(2_500)
   upstream.write('5\r\nevent\r\n')
   while (told.length === 0) await turns()
@@ -109,7 +109,7 @@ t.test('an answer of the owner’s own leaves the backend at work, too', async t
   t.notMatch(client.text, 'too late')
 })
 
-t.test('who does not ask for it has the connection cut at once', async t => {
+t.test('without onBackendFree the connection is closed at once', async t => {
   const harness = await createHarness(t)
   const { client, outcome } = await harness.forwarded(get('/'))
   client.socket.resetAndDestroy()

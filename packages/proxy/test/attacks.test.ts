@@ -4,7 +4,7 @@ import type { Exchange, Outcome } from '../src/index.ts'
 import { createHarness, get, type Harness, ok } from './support/harness.ts'
 import type { RawPeer } from './support/raw-peer.ts'
 
-// What somebody with bad intentions would try, as a client and as a backend. Afterwards nothing may be left over.
+// Attacks by clients and by backends. No resource may leak.
 
 const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
 const pick = <T>(prng: Prng, values: readonly T[]): T => values[prng.below(values.length)] as T
@@ -195,7 +195,7 @@ function serveAll(harness: Harness, outcomes: Map<Exchange, Outcome[]>): void {
   }
 }
 
-t.test('whoever leaves at whatever byte, in whatever way: every exchange ends once, and nothing is left', async t => {
+t.test('after any kind of disconnect at any byte, every exchange ends once and nothing leaks', async t => {
   const harness = await createHarness(t)
   const outcomes = new Map<Exchange, Outcome[]>()
   serveAll(harness, outcomes)
@@ -222,7 +222,7 @@ t.test('whoever leaves at whatever byte, in whatever way: every exchange ends on
       const cut = pick(prng, cuts)
       await writeAndLeave(client, Buffer.from(pick(prng, REQUESTS)), prng, cut)
       for (let i = prng.below(40); i > 0; i--) await turn()
-      // Sooner or later everybody goes.
+      // Every client disconnects eventually.
       leave(client, pick(prng, ['fin', 'reset', 'destroy'] as const))
     }
   }
@@ -246,10 +246,10 @@ t.test('whoever leaves at whatever byte, in whatever way: every exchange ends on
     'each has an outcome',
   )
   t.ok(kinds.size >= 4, [...kinds].join())
-  t.same(harness.logged, [], 'and nobody threw')
+  t.same(harness.logged, [], 'no exception was thrown')
 })
 
-t.test('a backend cannot slip a response to somebody else, whatever it sends and when', async t => {
+t.test('a backend cannot slip a response to another client, whatever it sends and when', async t => {
   const harness = await createHarness(t)
   const outcomes = new Map<Exchange, Outcome[]>()
   serveAll(harness, outcomes)
@@ -284,7 +284,7 @@ t.test('a backend cannot slip a response to somebody else, whatever it sends and
     if (/^HTTP\/1\.1 200/.test(client.text)) await client.until(`/${n}`)
     if (client.text.includes('evil') && !client.text.includes(`/${n}`)) t.fail(`request ${n} got ${client.text}`)
     if ((client.text.match(/HTTP\/1\.1 /g)?.length ?? 0) !== 1) t.fail(`request ${n} got two answers: ${client.text}`)
-    // What comes too late must find a connection at rest, not the next request.
+    // Late data must arrive on an idle connection, not during the next request.
     await turn()
     await turn()
   }

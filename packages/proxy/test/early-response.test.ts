@@ -36,7 +36,7 @@ t.test('a backend that closes in the middle of an upload without a word', async 
   await client.until('sorry')
 })
 
-t.test('what a backend says on an idle connection is no answer to the request that finds it dead', async t => {
+t.test('data on a dead idle connection is not taken as the response to the next request', async t => {
   const harness = await createHarness(t)
   const first = await harness.forwarded('GET /first HTTP/1.1\r\nHost: a\r\n\r\n')
   first.upstream.write(ok('1'))

@@ -10,7 +10,7 @@ async function settled(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise(resolve => setImmediate(resolve))
 }
 
-t.test('a port where nobody listens: not sent, and the same exchange goes elsewhere with its body', async t => {
+t.test('a closed port: not sent, and the same exchange goes elsewhere with its body', async t => {
   const harness = await createHarness(t)
   const probe = createServer()
   await new Promise<void>(resolve => probe.listen(0, '127.0.0.1', resolve))
@@ -202,7 +202,7 @@ t.test('an idle connection that the backend closes leaves the pool', async t => 
   t.equal(harness.proxy.stats().upstreamIdle, 0)
 })
 
-t.test('bytes nobody asked for destroy the connection: no response queue is ever poisoned', async t => {
+t.test('unsolicited bytes destroy the connection: no response queue is ever poisoned', async t => {
   const harness = await createHarness(t)
   const surplus = await harness.forwarded(get('/a'))
   surplus.upstream.write(`${ok('1')}HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\npoison`)
@@ -333,7 +333,7 @@ t.test('an owner that throws is answered for and logged', async t => {
   t.same(harness.logged, ['onExchange threw'])
 })
 
-t.test('an owner that throws in onOutcome is logged, and the connection goes on', async t => {
+t.test('an owner that throws in onOutcome is logged, and the connection stays usable', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(get('/'))

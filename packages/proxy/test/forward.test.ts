@@ -215,7 +215,7 @@ t.test('chunked responses and their trailers pass; forbidden trailers do not', a
   t.equal(harness.proxy.stats().upstreamIdle, 1)
 })
 
-t.test('a response that ends with the connection goes on in chunks, to HTTP/1.0 as it is', async t => {
+t.test('a response that ends with the connection is forwarded in chunks, or unchanged to HTTP/1.0', async t => {
   const harness = await createHarness(t)
   for (const [version, response] of [
     ['1.1', 'transfer-encoding: chunked\r\n\r\n3\r\nabc\r\n4\r\ndefg\r\n0\r\n\r\n'],
@@ -319,7 +319,7 @@ t.test('an early response goes through while the body is still coming', async t 
   client.take()
   client.write(`67890${get('/next')}`)
   const next = await harness.nextExchange()
-  t.equal(next.head.path, '/next', 'the rest of the body is swallowed and the connection goes on')
+  t.equal(next.head.path, '/next', 'the rest of the body is discarded and the connection stays usable')
 })
 
 t.test('both bodies may stream at once', async t => {

@@ -34,7 +34,7 @@ t.test('a client that leaves while it waits, or amid a silent stream, is missed 
       upstream.write(HEADS[head])
       await client.until('event')
     }
-    // Those who finish sending do so sooner.
+    // A client that only half-closes does so sooner.
     await passSecond(harness)
     let found: Outcome | undefined
     void outcome.then(one => {
@@ -100,7 +100,7 @@ t.test('amid a stream a half-closed client gets at most two zeros before the nex
   }
 })
 
-t.test('who half-closes with the request may wait amid a body that leaves no room for questions', async t => {
+t.test('a client that half-closes with its request may wait during a body that allows no probes', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(request('1.1'))
   upstream.write(HEADS.length)

@@ -11,7 +11,7 @@ async function settled(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise(resolve => setImmediate(resolve))
 }
 
-t.test('drain closes what rests, finishes what runs with connection: close, and accepts nobody', async t => {
+t.test('drain closes idle connections, finishes requests with connection: close, and accepts no clients', async t => {
   const harness = await createHarness(t)
   const resting = await harness.client()
   const { client, outcome, upstream } = await harness.forwarded(get('/'))
@@ -177,7 +177,7 @@ t.test('listening on a taken port rejects', async t => {
   await t.rejects(harness.proxy.listen({ host: '127.0.0.1', port: harness.port }), { code: 'EADDRINUSE' })
 })
 
-t.test('an exchange tells where it came from', async t => {
+t.test('an exchange reports its origin', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(
@@ -211,7 +211,7 @@ t.test('an exchange tells where it came from', async t => {
   t.same(fields, ['HOST=Svc.Example:8080', 'X-A=1', 'x-a=2', 'Cookie=a=1', 'Cookie=b=2'])
 })
 
-t.test('the process’s own clock ticks until it is told to stop', async t => {
+t.test('the process’s own clock ticks until it is stopped', async t => {
   const before = systemClock.nowMs()
   await new Promise<void>(resolve => {
     // Keeps the process alive, as the clock must not.

@@ -90,7 +90,7 @@ t.test('a client that sends a malformed head is refused and cut off', async t =>
     client.write(bytes)
     await client.ended()
     t.match(client.text, new RegExp(`^HTTP/1\\.1 ${status ?? 400} `), `one that ${deed}`)
-    t.match(client.text, /\r\nconnection: close\r\n/, 'is told that the connection closes')
+    t.match(client.text, /\r\nconnection: close\r\n/, 'learns that the connection closes')
     t.equal(client.text.match(/HTTP\/1\.1 \d/g)?.length, 1, 'and gets one answer only')
     client.socket.destroy()
   }
@@ -139,7 +139,7 @@ t.test('a malformed chunked body is refused in the middle, and its backend conne
   t.equal(harness.proxy.stats().upstreamIdle, 0)
 })
 
-t.test('what is sent a little oddly arrives as everybody sends it', async t => {
+t.test('slightly unusual requests are normalized', async t => {
   const HOST = 'Host: a\r\n'
   const rows: readonly (readonly [sent: string, forwarded: string])[] = [
     [`${'\r\n'.repeat(8)}GET / HTTP/1.1\r\n${HOST}\r\n`, `GET / HTTP/1.1\r\n${HOST}\r\n`],
@@ -165,7 +165,7 @@ t.test('what is sent a little oddly arrives as everybody sends it', async t => {
   }
 })
 
-t.test('whom a request may not pass answers it', async t => {
+t.test('the proxy answers a request that may not be forwarded further', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write('OPTIONS / HTTP/1.1\r\nHost: a\r\nMax-Forwards: 0\r\n\r\n')
@@ -214,7 +214,7 @@ t.test('unusual but valid requests are served', async t => {
   }
 })
 
-t.test('what breaks the framing is not passed on, however it is cut', async t => {
+t.test('bytes that break the framing are never forwarded, however they are split', async t => {
   const harness = await createHarness(t)
   const rows: readonly (readonly [what: string, body: string, passed: string])[] = [
     ['a bare LF behind a size', '3\nabc', '3'],

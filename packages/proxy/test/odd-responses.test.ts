@@ -7,7 +7,7 @@ const DATE = 'Date: Fri, 01 Jan 2027 00:00:00 GMT\r\n'
 const LENGTH = 'Content-Length: 5\r\n'
 const CHUNKED = 'Transfer-Encoding: chunked\r\n'
 
-/** What an application sends, and what its client gets: nothing that two clients could read in two ways. */
+/** Each row has an application's response and the unambiguous form that its client gets. */
 const ROWS: readonly (readonly [deed: string, sent: string, received: string])[] = [
   [
     'ends its lines with LF alone',

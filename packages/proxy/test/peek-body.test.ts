@@ -42,7 +42,7 @@ t.test('a client that waits for leave to send gets it, and the body reaches the 
   t.match(await outcome, { kind: 'completed', status: 200 })
 })
 
-t.test('a client that sends no body is refused by whoever reads it', async t => {
+t.test('a client that sends no body is refused when the body is read', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(head('Content-Length: 3'))
@@ -55,7 +55,7 @@ t.test('a client that sends no body is refused by whoever reads it', async t => 
   await t.rejects(body, { code: 'WTR_BODY_TIMEOUT' })
 })
 
-t.test('what comes after the look has ended is kept for whoever reads the body', async t => {
+t.test('data that arrives after the peek is kept for the reader of the body', async t => {
   const harness = await createHarness(t)
   const session = connect(`http://127.0.0.1:${harness.port}`)
   t.teardown(() => session.destroy())

@@ -19,7 +19,7 @@ async function forwardNext(harness: Harness, client: RawPeer, request: string): 
   return { outcome: harness.forward(await harness.nextExchange()) }
 }
 
-t.test('a request is repeated once in all, not once by everybody who could', async t => {
+t.test('a request is retried once in total, not once by each layer', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await warmUp(harness)
   client.write(get('/second'))
@@ -35,7 +35,7 @@ t.test('a request is repeated once in all, not once by everybody who could', asy
   t.equal(harness.backend.peers.length, 2)
 })
 
-t.test('when the repetition finds nobody, the owner may still repeat it elsewhere', async t => {
+t.test('if the retry cannot connect, the owner may still retry elsewhere', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await warmUp(harness)
   client.write(get('/second'))
@@ -48,7 +48,7 @@ t.test('when the repetition finds nobody, the owner may still repeat it elsewher
   exchange.respond({ status: 502, headers: [] })
 })
 
-t.test('what the owner repeats takes no connection that may be dead, and is not repeated again', async t => {
+t.test('a retry by the owner avoids connections that may be dead, and is not retried again', async t => {
   const harness = await createHarness(t)
   const { client } = await warmUp(harness)
   harness.clock.advance(3_000)

@@ -31,7 +31,7 @@ t.test(
   },
 )
 
-t.test('HTTP/1.1 both ways: without a replacement the location goes on', async t => {
+t.test('HTTP/1.1 both ways: without a replacement the location is forwarded', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await harness.forwarded(get('/'))
   upstream.write(ok('hello', 'Location: /theirs'))

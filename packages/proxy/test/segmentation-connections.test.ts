@@ -57,7 +57,7 @@ async function relay(harness: Harness, response: Buffer, cuts: readonly number[]
   const { client, outcome, upstream, exchange } = await harness.forwarded(get('/'))
   upstream.socket.on('error', () => undefined)
   await writePieces(upstream, response, cuts)
-  // A response that never ends does so now: what is missing must show.
+  // End an unfinished response now, so that missing data shows.
   upstream.socket.end()
   const result = await outcome
   if (!exchange.isFinished) exchange.respond({ status: 502, headers: [] })
@@ -88,7 +88,7 @@ t.test('any segmentation of a response, sound or not, comes to the same', async 
   }
 })
 
-t.test('surplus behind a response reaches nobody, however it is cut', async t => {
+t.test('surplus bytes after a response reach no client, however they are split', async t => {
   const harness = await createHarness(t)
   const prng = createPrng(3)
   for (let round = 0; round < 25; round++) {

@@ -41,7 +41,7 @@ class PaperSocket extends EventEmitter {
   resume(): void {}
 }
 
-/** What an engine made of some bytes: every request as it would be forwarded, and what the client was told. */
+/** Returns every request as the engine would forward it, and the responses to the client. */
 function transcribe(pieces: readonly Buffer[]): string {
   const clock = new FakeClock()
   const policy = compilePolicy(TEST_POLICY)
@@ -213,7 +213,7 @@ t.test('any segmentation of the same bytes is understood, forwarded and refused 
   t.ok(refused > 300 && served > 300, `both kinds occurred: ${refused} refused, ${served} served`)
 })
 
-t.test('what is forwarded can be parsed again to the same request', async t => {
+t.test('a forwarded request parses to the same request', async t => {
   t.doesNotThrow(
     () =>
       fc.assert(

@@ -66,20 +66,20 @@ t.test('a reset behind an end that still waits for the client closes the socket 
   socket.endWriting()
   socket.reset()
   await gone.promise
-  // Only a closed socket answers with a reset, which a later write hears of.
+  // Only a closed socket answers with a reset, which a later write detects.
   const TURNS_MAX = 5_000
   for (let i = 0; i < TURNS_MAX && !client.closed; i++) {
     client.write('anybody there?')
     await new Promise(resolve => setImmediate(resolve))
   }
-  t.ok(client.closed, 'the client hears of it')
+  t.ok(client.closed, 'the client notices')
 })
 
-t.test('an input buffer keeps what is left of lent memory, and what comes behind it', async t => {
+t.test('an input buffer keeps the rest of borrowed memory, and later input', async t => {
   const input = new InputBuffer()
   const lent = Buffer.from('abcdef')
   input.lend(lent, 5)
-  t.equal(input.bytes, lent, 'looked at where it lies')
+  t.equal(input.bytes, lent, 'it is read in place')
   input.consumeTo(2)
   input.keepLent()
   lent.fill('!')

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { findDirectWrites, handleOf, type WriteRequestConstructor, writeError } from '../src/sockets/direct-writes.ts'
 import { TextWriter } from '../src/sockets/text-writer.ts'
 
-/** Both ends of a connection; the peer reads when told. */
+/** Both ends of a connection. The test decides when the peer reads. */
 async function pair(t: Test): Promise<{ readonly socket: Socket; readonly peer: Socket }> {
   const server: Server = createServer({ pauseOnConnect: true })
   server.listen(0, '127.0.0.1')
@@ -43,7 +43,7 @@ t.test('this Node can be written to past its streams', async t => {
 })
 
 for (const [way, WriteRequest] of ways) {
-  t.test(`${way}: everything arrives in order, whoever waits for whom`, async t => {
+  t.test(`${way}: everything arrives in order, whichever side is slower`, async t => {
     const { socket, peer } = await pair(t)
     let onDrain = (): void => undefined
     const writer = new TextWriter(socket, WriteRequest, () => onDrain())
@@ -106,7 +106,7 @@ for (const [way, WriteRequest] of ways) {
     t.equal(handleOf(socket), null)
   })
 
-  t.test(`${way}: what waits when the socket is destroyed is let go`, async t => {
+  t.test(`${way}: pending data is released when the socket is destroyed`, async t => {
     const { socket, peer } = await pair(t)
     const writer = new TextWriter(socket, WriteRequest, () => t.fail('nothing was sent'))
     while (writer.length === 0) writer.writeText('y'.repeat(15_000))

@@ -234,7 +234,7 @@ t.test('a stream that waits for events may be silent for longer than an ordinary
   }
 })
 
-t.test('the owner hears now and then that a long body goes on, in either direction', async t => {
+t.test("the owner is notified periodically of a long body's progress, in either direction", async t => {
   const harness = await createHarness(t)
   let told = 0
   const target = { streamIdleTimeoutMs: 60_000, responseTimeoutMs: 60_000, onProgress: () => void told++ }
@@ -276,7 +276,7 @@ t.test('traffic of either direction keeps a response alive', async t => {
   t.match(await outcome, { kind: 'completed' })
 })
 
-t.test('a backend that neither agrees nor refuses to an expectation: its client is told to go on', async t => {
+t.test('the client gets 100 Continue if the backend ignores the expectation', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(
     'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n',
@@ -292,7 +292,7 @@ t.test('a backend that neither agrees nor refuses to an expectation: its client 
   t.notMatch((await client.until('done')).slice(25), '100 Continue', 'it is said once')
 })
 
-t.test('who expects 100 and sends its body all the same gives the backend its whole time', async t => {
+t.test('the backend gets its full timeout if a client expects 100 but sends its body at once', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(
     'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\nbody',

@@ -110,7 +110,7 @@ t.test('random arming and disarming agrees with a plain list of deadlines', asyn
   t.same(wrong, [], 'every timer fires in time')
 })
 
-t.test('while nothing is armed it does not tick, and what is armed then fires in time', async t => {
+t.test('the wheel does not tick without timers, and a later timer fires on time', async t => {
   const clock = new FakeClock()
   let running = 0
   const wheel = new TimerWheel({
@@ -137,5 +137,5 @@ t.test('while nothing is armed it does not tick, and what is armed then fires in
   }
   wheel.stop()
   new WheelTimer(wheel, () => undefined).arm(1)
-  t.equal(running, 0, 'stopped for good')
+  t.equal(running, 0, 'it stays stopped')
 })

@@ -4,7 +4,7 @@ import { createHarness, get, ok } from './support/harness.ts'
 const UPGRADE = get('/chat', 'Connection: keep-alive, Upgrade', 'Upgrade: websocket', 'Sec-WebSocket-Key: k')
 const SWITCH = 'HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n'
 
-t.test('426 says to what: the upgrade field is for the client', async t => {
+t.test('a 426 keeps its upgrade field for the client', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await harness.forwarded(get('/'))
   upstream.write(
@@ -52,7 +52,7 @@ t.test('bytes that the client sent with its upgrade wait for the 101', async t =
   await upstream.until('eager')
 })
 
-t.test('a refused upgrade is an ordinary response, and the connection goes on', async t => {
+t.test('a refused upgrade is an ordinary response, and the connection stays usable', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(UPGRADE)
   upstream.write(ok('no'))
@@ -62,7 +62,7 @@ t.test('a refused upgrade is an ordinary response, and the connection goes on', 
   t.equal((await harness.nextExchange()).head.path, '/again')
 })
 
-t.test('a 101 nobody asked for is a failure', async t => {
+t.test('an unsolicited 101 is a failure', async t => {
   const harness = await createHarness(t)
   for (const [request, answer] of [
     [get('/'), `${SWITCH}\r\n`],
@@ -132,7 +132,7 @@ t.test('an idle tunnel ends; traffic in either direction keeps it', async t => {
     await client.until(`pong${i}`)
   }
   harness.clock.advance(2_500)
-  // What passed were no WebSocket frames: nothing could be said to anybody.
+  // The data was not WebSocket frames, so no close frame could be sent.
   harness.clock.advance(2_500)
   t.match(await outcome, { kind: 'completed', tunnelEnd: 'idle' })
   await client.ended()

@@ -76,7 +76,7 @@ t.test(
   },
 )
 
-t.test('what is local is not taken from the network', async t => {
+t.test('local messages are not accepted from the network', async t => {
   const { raw } = follower()
   t.same(raw.step({ type: 'MsgHup', from: 2, to: 1, term: 0 }), { kind: 'ignored', reason: 'localMessage' })
   const forged = {

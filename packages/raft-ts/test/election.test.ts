@@ -41,7 +41,7 @@ t.test('V1 the vote survives a restart', async t => {
   )
 })
 
-t.test('V1 who knows a leader of this term votes for nobody else', async t => {
+t.test('V1 a node that knows a leader of this term votes for no other node', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) }, { checkQuorum: false })
   node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 4, commit: 0, readRound: 0 })
   node.raw.step(voteFrom(3, 4))
@@ -150,7 +150,7 @@ t.test('E3 a committed membership change must be applied before a campaign', asy
   t.equal(node.status.role, 'follower')
 })
 
-t.test('E4 with pre-vote a returning node disturbs nobody', async t => {
+t.test('E4 with pre-vote a returning node does not disrupt the group', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.isolate(3)
@@ -179,7 +179,7 @@ t.test('E4 a pre-candidate asks in the next term but stays in its own', async t 
   t.same(node.status.hardState, { term: 1, vote: 1, commit: 0 })
 })
 
-t.test('E5 a leader that hears nobody steps down, one that hears a quorum stays', async t => {
+t.test('E5 an isolated leader steps down, and one in contact with a quorum stays', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.tick(1, 50)
@@ -202,7 +202,7 @@ t.test('E5 learners do not keep a leader in office', async t => {
   t.same(cluster.leaders, [])
 })
 
-t.test('E6 who hears a leader refuses votes, and keeps its term', async t => {
+t.test('E6 a node in contact with a leader refuses votes, and keeps its term', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) })
   node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 4, commit: 0, readRound: 0 })
   node.drain()
@@ -214,7 +214,7 @@ t.test('E6 who hears a leader refuses votes, and keeps its term', async t => {
   t.match(node.drain().at(-1), { type: 'MsgVoteResp', to: 3, reject: false }, 'after T ticks of silence it votes')
 })
 
-t.test('E6 one broken link unseats nobody', async t => {
+t.test('E6 one broken link does not depose the leader', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.filter = ({ from, to }) => !(from + to === 4 && from * to === 3)
@@ -223,7 +223,7 @@ t.test('E6 one broken link unseats nobody', async t => {
   t.equal(cluster.node(1).status.hardState.term, 1)
 })
 
-t.test('E7 a leader of an older term is told', async t => {
+t.test('E7 a leader of an older term learns of the newer term', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]), hardState: { term: 7, vote: 0, commit: 0 } })
   node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 3, commit: 0, readRound: 0 })
   t.match(node.drain(), [{ type: 'MsgAppResp', to: 2, term: 7 }])
@@ -326,8 +326,8 @@ function abandonedJointCluster(): TestCluster {
 t.test('E9 a group is not left to a joint configuration that only outsiders know to be over', async t => {
   const cluster = abandonedJointCluster()
   cluster.elect(5)
-  t.equal(cluster.node(5).status.role, 'follower', 'nobody campaigns while a committed change is unapplied')
-  t.same(cluster.node(5).conf.votersOutgoing, [], 'the answer of node 1 told')
+  t.equal(cluster.node(5).status.role, 'follower', 'no node campaigns while a committed change is unapplied')
+  t.same(cluster.node(5).conf.votersOutgoing, [], 'it learned this from the answer of node 1')
   cluster.elect(5)
   t.same(cluster.leaders, [5])
   t.equal(cluster.node(4).status.hardState.commit, cluster.node(5).status.lastIndex)
@@ -387,7 +387,7 @@ const vote = (type: 'MsgPreVoteResp' | 'MsgVoteResp', from: number, term: number
   reject,
 })
 
-t.test('E11 who was alone before its log goes on to others is not elected without them', async t => {
+t.test('E11 a single voter whose log adds other voters is not elected without them', async t => {
   const refused = restartedAlone()
   refused.raw.campaign()
   const asked = refused.drain().filter(({ type }) => type === 'MsgPreVote' || type === 'MsgVote')
@@ -413,7 +413,7 @@ t.test('E11 who was alone before its log goes on to others is not elected withou
   const careless = restartedAlone({ ...RULES, electorates: conf => [conf] })
   careless.raw.campaign()
   careless.drain()
-  t.equal(careless.status.role, 'leader', 'without the rule it leads, whoever else does')
+  t.equal(careless.status.role, 'leader', 'without the rule it leads, even beside another leader')
 })
 
 t.test('E11 the configurations on the way are counted one by one', async t => {
@@ -444,19 +444,19 @@ for (const [size, first] of [
   })
 }
 
-t.test('E10 it does not matter who hears of it first', async t => {
+t.test('E10 it does not matter which follower learns first that the leader is gone', async t => {
   const cluster = new TestCluster(5)
   cluster.elect(1)
   cluster.isolate(1)
   tellGone(cluster, 1, [2])
-  t.equal(cluster.node(2).status.role, 'preCandidate', 'the others still hear it')
+  t.equal(cluster.node(2).status.role, 'preCandidate', 'the others still have contact with it')
   tellGone(cluster, 1, [4])
   t.equal(cluster.node(2).status.role, 'preCandidate', 'two of five')
   tellGone(cluster, 1, [3])
   t.ok(leads(cluster, 2))
 })
 
-t.test('E10 a question that came before the leader was heard again is not answered later', async t => {
+t.test('E10 a pending vote request is dropped when the leader sends a message again', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   tellGone(cluster, 1, [2])
@@ -485,7 +485,7 @@ t.test('E10 the next in turn campaigns when the first cannot lead', async t => {
   t.ok(leads(cluster, 3))
 })
 
-t.test('E10 one that is told wrongly is refused, and follows again what it hears', async t => {
+t.test('E10 a node with a false report gets no votes, and follows the leader again', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   for (let time = 0; time < 50; time++) {
@@ -498,7 +498,7 @@ t.test('E10 one that is told wrongly is refused, and follows again what it hears
   t.equal(cluster.node(1).status.hardState.term, 1)
 })
 
-t.test('E10 a haste that has passed is forgotten: who hears a leader again waits as long as ever', async t => {
+t.test('E10 the normal election timeout applies again after contact with a leader', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.node(3).raw.reportGone(1)
@@ -509,7 +509,7 @@ t.test('E10 a haste that has passed is forgotten: who hears a leader again waits
   t.equal(cluster.node(3).status.role, 'follower')
 })
 
-t.test('E10 news of anybody but the leader says nothing', async t => {
+t.test('E10 a report about a node other than the leader is ignored', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   tellGone(cluster, 2, [1, 3])

@@ -142,7 +142,7 @@ t.test('S5 after a failed snapshot the follower is probed where it was', async t
   t.equal(follower.next, 2)
 })
 
-t.test('P2 a commit index is told when it is news to the follower', async t => {
+t.test('P2 a commit index is sent if the follower does not have it', async t => {
   const follower = progress(4, 5)
   follower.becomeReplicate()
   t.ok(follower.canBumpCommit(3))

@@ -117,7 +117,7 @@ t.test('K4 the least recently used session is forgotten', async t => {
   })
 })
 
-t.test('K4 results are bounded until the client lets go', async t => {
+t.test('K4 results are bounded until the client acknowledges them', async t => {
   const map = new Applier({ limits: { maxResultsPerSession: 2 } })
   const session = map.open()
   for (const sequence of [1, 2]) map.write('a', 'x', { session, sequence, firstPending: 1 })
@@ -171,7 +171,7 @@ t.test('K7 a watcher gets every change below its prefix, in order and in portion
   t.same(map.machine.changesSince(4, { prefix: 'a/', limit: 2 }), { kind: 'changes', version: 4, changes: [] })
 })
 
-t.test('K7 a watcher that is too far behind is told', async t => {
+t.test('K7 a watcher that is too far behind is notified', async t => {
   const map = new Applier({ limits: { maxRecentChanges: 4 } })
   for (let at = 0; at < 50; at++) map.write('a', String(at))
   t.same(map.machine.changesSince(10, { prefix: '', limit: 100 }), { kind: 'lagged' })
@@ -239,7 +239,7 @@ t.test('K10 several writes take effect all together, or none of them', async t =
   t.equal(map.machine.version, 5)
 })
 
-t.test('K8 a restored machine goes on as the original does', async () => {
+t.test('K8 a restored machine behaves like the original', async () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 30 }), fc.array(command, { maxLength: 30 }), (before, after) => {
       const limits = { maxSessions: 3, maxResultsPerSession: 3 }
@@ -369,7 +369,7 @@ t.test("K8 the checksum is Castagnoli's", async t => {
   t.equal(crc32c(new Uint8Array(0)), 0)
 })
 
-t.test('K9 a machine may begin with entries from elsewhere, whose versions go on', async t => {
+t.test('K9 a machine may start with imported entries, and continues their versions', async t => {
   const map = new Applier()
   const entries = [
     { key: 'a', value: '1', version: 4 },

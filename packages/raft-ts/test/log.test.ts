@@ -216,7 +216,7 @@ t.test('F3 a slice over the durable and the fresh part keeps its limit', async (
   )
 })
 
-t.test('D3 writing an entry discards what was there and after', async t => {
+t.test('D3 writing an entry discards the old entries from that index on', async t => {
   const storage = new MemoryStorage({ conf: confOf([1]), entries: entriesOf(1, 1, 1, 1) })
   storage.append([entry(2, 2)])
   t.equal(storage.lastIndex(), 2)
@@ -227,7 +227,7 @@ t.test('D3 writing an entry discards what was there and after', async t => {
 t.test('D4 a received snapshot replaces the durable log; an older one does not', async t => {
   const storage = new MemoryStorage({ conf: confOf([1]), entries: entriesOf(1, 1, 1, 1, 1) })
   storage.restore({ index: 3, term: 2, conf: confOf([1]), data: NO_DATA })
-  t.equal(storage.lastIndex(), 3, 'what came after it was another history')
+  t.equal(storage.lastIndex(), 3, 'the later entries belonged to another history')
   t.equal(storage.firstIndex(), 4)
   storage.restore({ index: 2, term: 2, conf: confOf([1]), data: NO_DATA })
   t.equal(storage.snapshot()?.index, 3)

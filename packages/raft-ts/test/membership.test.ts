@@ -30,7 +30,7 @@ t.test('C4 a joint change with auto-leave ends by itself', async t => {
     ]),
   )
   cluster.settle()
-  t.equal(describeConf(cluster.node(1).conf), 'voters=(1 3 4 5)&&(1 2 3) autoleave', 'nobody has acknowledged the end')
+  t.equal(describeConf(cluster.node(1).conf), 'voters=(1 3 4 5)&&(1 2 3) autoleave', 'no node has acknowledged the end')
   cluster.node(1).compact()
   cluster.tick(1, 3)
   for (const id of [1, 3, 4, 5]) t.equal(describeConf(cluster.node(id).conf), 'voters=(1 3 4 5)', `node ${id}`)
@@ -114,7 +114,7 @@ t.test('C5 C6 a change that could not be applied is refused, and the group goes 
   t.equal(cluster.node(2).status.applied, leader.status.lastIndex)
 })
 
-/** A joint change that ends by itself; told of each Ready that hands out a membership change to apply. */
+/** Runs a joint change with auto-leave, and records each Ready that has a membership change to apply. */
 function changesApplied(options: Partial<RaftOptions>): { isKnown: boolean; mustSync: boolean }[] {
   const node = new TestNode(1, { conf: confOf([1]) }, options)
   node.raw.campaign()
@@ -134,12 +134,12 @@ function changesApplied(options: Partial<RaftOptions>): { isKnown: boolean; must
 t.test('D6 the disk knows that a membership change is committed before it is applied', async t => {
   const known = { isKnown: true, mustSync: true }
   t.same(changesApplied({}), [known, known])
-  t.same(changesApplied({ maxApplyBytes: 1 }), [known, known], 'also when the commit index was told long before')
+  t.same(changesApplied({ maxApplyBytes: 1 }), [known, known], 'also when the commit index was sent long before')
   const hints = changesApplied({ ...ETCD_OPTIONS })
   t.ok(hints.length === 2 && hints.every(({ mustSync }) => !mustSync), 'etcd takes it for a hint')
 })
 
-t.test('D9 a newcomer that is fed from the first entry on learns who was there before', async t => {
+t.test('D9 a new member that replays the whole log learns the earlier members', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.node(1).raw.proposeConfChange(change([{ kind: 'remove', id: 3 }]))
@@ -239,7 +239,7 @@ t.test('D9 nodes start from a snapshot that names the first members', async t =>
   t.equal(cluster.node(4).status.applied, cluster.node(1).status.applied)
 })
 
-t.test('S6 a newcomer waits for a snapshot that knows of it', async t => {
+t.test('S6 a new member waits for a snapshot that includes it', async t => {
   const cluster = new TestCluster(1)
   const leader = cluster.elect(1)
   leader.compact()

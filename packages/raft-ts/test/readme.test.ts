@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 
-/** What a reader would add to the example: a fourth node that starts empty. */
+/** Extends the example with a fourth node that starts empty. */
 const GROWTH = `
 const storage = new MemoryStorage()
 nodes.push({ storage, machine: new KeyValueMachine(), raw: new RawNode({ id: 4, random: createPrng(4) }, storage) })

@@ -139,7 +139,7 @@ t.test('P2 a follower is probed with one message until it answers', async t => {
   const node = leaderAlone()
   t.equal(node.drain().filter(message => message.type === 'MsgApp').length, 2, 'the first probe of each')
   for (let at = 0; at < 3; at++) node.raw.propose(encodeText('x'))
-  t.same(node.drain(), [], 'nothing more while nobody answers')
+  t.same(node.drain(), [], 'nothing more is sent without a response')
   node.raw.step({ type: 'MsgHeartbeatResp', from: 2, to: 1, term: 1, readRound: 0 })
   t.match(node.drain(), [{ type: 'MsgApp', to: 2, index: 0, entries: { length: 4 } }], 'a sign of life allows one more')
   node.raw.step(ack(2, 4))
@@ -222,7 +222,7 @@ t.test('F1 followers and candidates drop proposals and say who leads', async t =
   t.same(cluster.propose(3, 'x'), { kind: 'dropped', reason: 'noLeader', leader: 0 })
 })
 
-t.test('F1 a follower passes proposals on when told to', async t => {
+t.test('F1 a follower forwards proposals if it is configured to', async t => {
   const cluster = new TestCluster(3, { forwardProposals: true })
   cluster.elect(1)
   t.same(cluster.propose(2, 'x'), { kind: 'forwarded', to: 1 })

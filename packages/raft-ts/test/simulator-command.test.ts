@@ -12,7 +12,7 @@ t.test('X3 the command ends with one line of JSON', async t => {
   t.match(JSON.parse(last), { seeds: 4, violations: 0, events: Number })
 })
 
-t.test('X5 a failure is told with its seed, its faults and how to replay it', async t => {
+t.test('X5 a failure is reported with its seed, its faults and how to replay it', async t => {
   const { stdout, status } = run('--seed', '2', '--mutant', 'node-id-reused-after-wipe', '--jobs', '1')
   t.equal(status, 1)
   t.match(stdout, /seed 2 FAILED monotonic-state/)

@@ -90,7 +90,7 @@ t.test('D7 a node without its disk does not come back', async t => {
   t.notOk(leader.isUp)
   t.throws(() => leader.start(), /cannot start/)
   const other = world.addNode()
-  t.ok(other.id > leader.id, 'who takes its place has a new id')
+  t.ok(other.id > leader.id, 'its replacement has a new id')
 })
 
 t.test('D8 a failed sync ends the node, and nothing is acknowledged', async t => {

@@ -74,11 +74,11 @@ t.test('S3 a change that is being applied when a snapshot comes does not touch i
   const later = [{ kind: 'confChange', index: 10, term: 3, change: add }] as const
   node.raw.step({ type: 'MsgApp', from: 2, to: 1, term: 3, index: 9, logTerm: 2, entries: later, commit: 10 })
   node.drain()
-  t.same(node.conf.voters, [1, 2, 4, 5], 'what comes later is applied to these')
+  t.same(node.conf.voters, [1, 2, 4, 5], 'later changes apply to these members')
   t.same(node.status.conf.voters, node.conf.voters)
 })
 
-t.test('S3 while a snapshot is installed nothing is applied and nobody campaigns', async t => {
+t.test('S3 while a snapshot is installed nothing is applied and the node does not campaign', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2]) })
   node.raw.step(snap(snapshotOf(3, 2)))
   const ready = node.raw.ready()
@@ -137,7 +137,7 @@ t.test('S5 a follower beyond compaction recovers by snapshot', async t => {
   t.equal(cluster.node(3).status.applied, 5)
 })
 
-t.test('S5 while a snapshot is under way nothing else is sent', async t => {
+t.test('S5 while a snapshot is in flight nothing else is sent', async t => {
   const cluster = withSlowFollower()
   cluster.filter = message => message.to !== 3 || message.type === 'MsgHeartbeat'
   const leader = cluster.node(1)

@@ -43,7 +43,7 @@ t.test('T1 a follower passes the wish on', async t => {
   t.same(cluster.leaders, [3])
 })
 
-t.test('T2 those who hear the leader vote nevertheless', async t => {
+t.test('T2 nodes vote even if they have contact with the leader', async t => {
   const cluster = new TestCluster(5)
   cluster.elect(1)
   cluster.tick(1, 2)

@@ -94,7 +94,7 @@ t.test('an adopted instance that stopped listening meanwhile is unhealthy at onc
   await view.until('unhealthy', () => view.inState('s', 'unhealthy').length === 1)
 })
 
-t.test('what ended while Waiter was away is recorded, its rest killed, and it is replaced', async t => {
+t.test('an instance that ended while Waiter was down is recorded, cleaned up and replaced', async t => {
   const dataDir = makeDir(t)
   const cmd = `(setsid sleep 1000 &) ; echo last words >&2; ${healthyCommand()}`
   const waiter = await startWaiter(t, dataDir, cmd)
@@ -165,7 +165,7 @@ for (const [story, change, message] of [
   ['of an earlier boot', { bootId: 'another' }, 'Ended when the machine was restarted'],
   ['with a pid that somebody else has now', { pid: process.pid }, 'Ended while Waiter was not running'],
 ] as const) {
-  t.test(`a file ${story} adopts nothing and harms nobody`, async t => {
+  t.test(`a file ${story} adopts nothing and harms no process`, async t => {
     const dataDir = makeDir(t)
     const waiter = await startWaiter(t, dataDir, healthyCommand())
     await waiter.crash()
@@ -174,7 +174,7 @@ for (const [story, change, message] of [
     writeFileSync(file(dataDir, old!), JSON.stringify({ ...stored, ...change }))
     const { view } = await openScheduler(t, { dataDir })
     t.match(await view.untilEnded('s', String(old?.instanceId)), { message })
-    t.notOk(isRunning(Number(old?.extra['shell-scheduler/pid'])), 'what it does not account for is killed')
+    t.notOk(isRunning(Number(old?.extra['shell-scheduler/pid'])), 'unaccounted processes are killed')
     await view.untilHealthy('s', 1)
   })
 }
@@ -225,7 +225,7 @@ t.test('one that was held up while another took over stops nothing by its old ti
   await t.rejects(openScheduler(t, { dataDir: first.dataDir, fence: FENCE }), { code: 'WTR_FENCED' })
 })
 
-t.test('after stop, calls are refused, watches end and processes go on', async t => {
+t.test('after stop, calls are refused, watches end and processes keep running', async t => {
   const { scheduler, view, dataDir } = await openScheduler(t)
   await scheduler.create(createExampleDefinition('s', healthyCommand()), 1, FENCE)
   await view.untilHealthy('s', 1)

@@ -165,7 +165,7 @@ else {
 
   t.test('an instance that stays out of its cgroup is measured instead', async t => {
     const { scheduler, view, timers } = await openScheduler(t, options)
-    // With this, Bash does not read what moves it.
+    // With this variable, Bash skips the prelude that moves it into the cgroup.
     const changes = { mem: 100, 'grace-period-secs': 0, env: { POSIXLY_CORRECT: '1' } }
     await scheduler.create(createExampleDefinition('s', healthyCommand('0.0.0.0', GREEDY), changes), 1, FENCE)
     await view.untilHealthy('s', 1)
@@ -194,7 +194,7 @@ else {
     const [kept, lost] = (await first.view.untilHealthy('s', 2)) as [InstanceRecord, InstanceRecord]
     await first.scheduler.stop()
     const [keptPath, lostPath] = [cgroupOf(first.dataDir, kept), cgroupOf(first.dataDir, lost)]
-    // A daemon of an instance that ends while no Waiter is there, with nothing else to tell whose it is.
+    // A daemon of an instance that ends while Waiter is down. Only its cgroup identifies it.
     const stray = spawn('sleep', ['1000'], { cwd: '/', env: {}, detached: true, stdio: 'ignore' })
     const ended = once(stray, 'exit')
     await moveToCgroup(lostPath, stray.pid ?? 0)
@@ -214,7 +214,7 @@ else {
     t.same(Cgroup.find(keptPath)?.listPids(), [kept.extra['shell-scheduler/pid']])
     await second.scheduler.stopAll(0)
     await eventually(() => !existsSync(keptPath) || undefined, 'the end of the cgroup that was adopted')
-    t.ok(existsSync(foreign.path), 'what others made is left alone')
+    t.ok(existsSync(foreign.path), 'cgroups of other programs are left alone')
   })
 
   t.test('only cgroups of Waiter are found by their path', async t => {

@@ -52,7 +52,7 @@ function startOrphan(cwd: string, command: string): number {
 }
 
 for (const [mode, options] of MODES)
-  t.test(`what others do with the files of an instance goes on when it ends, ${mode}`, async t => {
+  t.test(`other processes that use the files of an instance survive its end, ${mode}`, async t => {
     const { scheduler, view } = await openScheduler(t, options)
     await scheduler.create(createExampleDefinition('s', healthyCommand()), 1, FENCE)
     const [instance] = await view.untilHealthy('s', 1)

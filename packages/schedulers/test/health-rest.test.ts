@@ -95,7 +95,7 @@ t.test(
     isAtRest = false
     const underway = check()
     monitor.wake(0)
-    t.equal(scheduled.length, 0, 'nothing is begun beside a check under way')
+    t.equal(scheduled.length, 0, 'no check starts while another is running')
     t.equal(await underway, 10_000)
   },
 )

@@ -66,7 +66,7 @@ t.test('a daemon without a trace in its environment is held by having been seen 
   t.notOk(isRunning(daemonPid))
 })
 
-t.test('SIGTERM comes first, and what ends within the grace is not killed harder', async t => {
+t.test('SIGTERM comes first, and a process that ends within the grace gets no SIGKILL', async t => {
   const { scheduler, view } = await openScheduler(t)
   const onTerm = 'process.on("SIGTERM",()=>{require("node:fs").writeFileSync("bye","");process.exit(0)})'
   await scheduler.create(createExampleDefinition('s', healthyCommand('0.0.0.0', onTerm)), 1, FENCE)
@@ -104,7 +104,7 @@ for (const [story, cmd, changes, end] of [
     async () => undefined,
   ],
 ] as const satisfies readonly (readonly [string, string, object, (opened: Opened) => Promise<unknown>])[]) {
-  t.test(`what is ${story} has its time between SIGTERM and SIGKILL`, async t => {
+  t.test(`an instance that is ${story} gets its grace between SIGTERM and SIGKILL`, async t => {
     const opened = await openScheduler(t)
     const { scheduler, view } = opened
     await scheduler.create(createExampleDefinition('s', cmd, changes), 1, FENCE)
@@ -116,7 +116,7 @@ for (const [story, cmd, changes, end] of [
   })
 }
 
-t.test('the longest time that services may take is told before they are stopped', async t => {
+t.test('the longest grace period is reported before services are stopped', async t => {
   const { scheduler, view } = await openScheduler(t)
   const define = (id: string, secs: number) =>
     createExampleDefinition(id, healthyCommand(), { 'termination-grace-period-secs': secs })

@@ -105,7 +105,7 @@ t.test('a failed instance shows the end of what it wrote to stderr, bounded', as
   t.equal(lines.at(-1), 'line 20000')
 })
 
-t.test('a service that always fails stays down while nobody uses it', async t => {
+t.test('a service that always fails stays down while it is unused', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   const failures = (id: string): number => view.inState(id, 'failed').length
   await scheduler.create(createExampleDefinition('unused', 'exit 7'), 1, FENCE)
@@ -214,7 +214,7 @@ t.test('plain text on an https service is flagged as a TLS error', async t => {
   t.equal(seen.state, 'starting')
 })
 
-t.test('health checks authenticate when told to', async t => {
+t.test('health checks authenticate if configured', async t => {
   const { scheduler, view } = await openScheduler(t, { passwordFor: () => 'open sesame' })
   const want = `Basic ${Buffer.from('waiter:open sesame').toString('base64')}`
   const program = `require("node:http").createServer((q,r)=>{r.statusCode=q.headers.authorization==="${want}"?200:401;r.end()}).listen(process.env.PORT0)`
@@ -264,7 +264,7 @@ t.test('images and docker commands are refused with a reason', async t => {
   t.equal(view.services.size, 0)
 })
 
-t.test('a port that somebody else holds is skipped; none left is said and tried again', async t => {
+t.test('a port in use is skipped; a lack of ports is reported and the start is retried', async t => {
   const squatter = createServer()
   await new Promise<void>(resolve => squatter.listen(0, '127.0.0.7', resolve))
   t.teardown(() => squatter.close())

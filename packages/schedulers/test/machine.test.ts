@@ -61,7 +61,7 @@ for (const [story, membership, mounts, files, cpus, memory] of [
   })
 }
 
-t.test('what a machine must have is asked for by name', async t => {
+t.test('missing requirements of the machine are named', async t => {
   requireMachine()
   t.throws(() => requireMachine(null), { code: 'WTR_MACHINE', message: /install the package bash/ })
   const hidden = (): string => {

@@ -30,7 +30,11 @@ t.test('memory is added up page by page only when the quick sum is over the limi
   const usedBytes = await use.measure(entries, 2 ** 40, 0)
   t.ok(usedBytes > 2_000_000 && usedBytes < 2 ** 33, `${usedBytes}`)
   const ended = { ...self, pid: 4_194_305, rssBytes: 2 ** 40 }
-  t.equal(await use.measure([...entries, ended], 2 ** 41, 9_999), usedBytes + 2 ** 40, 'what they share is remembered')
+  t.equal(
+    await use.measure([...entries, ended], 2 ** 41, 9_999),
+    usedBytes + 2 ** 40,
+    'the amount of shared memory is remembered',
+  )
   t.ok((await use.measure([...entries, ended], 2 ** 41, 10_000)) < 2 ** 33, 'for a while')
 })
 
@@ -44,7 +48,7 @@ for _ in range(6):
 http.server.HTTPServer(("", int(os.environ["PORT0"])), http.server.SimpleHTTPRequestHandler).serve_forever()
 `
 
-t.test('what seven processes share counts once', async t => {
+t.test('memory that seven processes share counts once', async t => {
   const { scheduler, view } = await openScheduler(t)
   const changes = { mem: 200, 'health-check-url': '/' }
   await scheduler.create(createExampleDefinition('s', `exec python3 -c '${PREFORK}'`, changes), 1, FENCE)

@@ -42,13 +42,16 @@ t.test('where other hosts are, an instance is one that they reach', async test =
   test.match(failed?.message, /nothing accepts connections at 127\.0\.0\.2: does it listen on \$HOST\?/)
 })
 
-t.test('what ran before other hosts came is reached by them after the restart, or is unhealthy', async test => {
-  const { scheduler, view, reopen } = await openScheduler(test)
-  await scheduler.create(createExampleDefinition('all', listenOn('"0.0.0.0"')), 1, FENCE)
-  await scheduler.create(createExampleDefinition('alone', listenOn('"127.0.0.1"')), 1, FENCE)
-  await view.untilHealthy('all', 1)
-  await view.untilHealthy('alone', 1)
-  const after = (await reopen({ network })).view
-  await after.until('it is reached', () => after.inState('all', 'healthy')[0]?.host === network.advertise)
-  await after.until('it is not', () => after.inState('alone', 'unhealthy').length === 1)
-})
+t.test(
+  'an instance from before other hosts joined is reachable for them after the restart, or is unhealthy',
+  async test => {
+    const { scheduler, view, reopen } = await openScheduler(test)
+    await scheduler.create(createExampleDefinition('all', listenOn('"0.0.0.0"')), 1, FENCE)
+    await scheduler.create(createExampleDefinition('alone', listenOn('"127.0.0.1"')), 1, FENCE)
+    await view.untilHealthy('all', 1)
+    await view.untilHealthy('alone', 1)
+    const after = (await reopen({ network })).view
+    await after.until('it is reached', () => after.inState('all', 'healthy')[0]?.host === network.advertise)
+    await after.until('it is not', () => after.inState('alone', 'unhealthy').length === 1)
+  },
+)

@@ -131,7 +131,7 @@ t.test('ports: never two holders, a rest after use, and a clear failure when non
   pool.release(held[0])
   clock.nowMs = 120_000
   await t.rejects(pool.reserve(5), { code: 'WTR_NO_FREE_PORT' }, 'more than there are')
-  t.same([...(await pool.reserve(4))].sort(), [...held[0]].sort(), 'what the failed try held is free again')
+  t.same([...(await pool.reserve(4))].sort(), [...held[0]].sort(), 'the ports of the failed attempt are free again')
   pool.releaseUnused(held[1])
   t.equal((await pool.reserve(3)).length, 3, 'unused ports need no rest')
 })
@@ -150,7 +150,7 @@ t.test('ports: one rests while there are others, and is given before nothing is,
 })
 
 for (const host of ['127.0.0.1', '127.0.0.9', '0.0.0.0', '::1', '::']) {
-  t.test(`ports: one that somebody holds at ${host} is not given`, async t => {
+  t.test(`ports: one that is in use at ${host} is not given`, async t => {
     const server = createServer()
     await new Promise<void>(resolve => server.listen(0, host, resolve))
     const { port } = server.address() as { port: number }
@@ -471,7 +471,7 @@ t.test('working directories have short names, and those of 0.1.0 are found where
   sandboxes.recall('s', 's.c3-d4')
   t.equal(sandboxes.find('s', 's.a1-b2'), `${home}/instances/s/s.a1-b2`)
   t.equal(sandboxes.find('s', 's.c3-d4'), `${home}/work/c3-d4`)
-  // Whoever removes an instance's directory must never get the common one, or another's.
+  // An instance's directory gets removed, so it must never be the shared one or another instance's.
   for (const odd of ['s', 's.', 's...', 's.a/b']) t.match(sandboxes.find('s', odd), `${home}/instances/s`, odd)
   for (const [path, want] of [
     ['work/a-b', 'work/a-b'],
@@ -486,7 +486,7 @@ t.test('working directories have short names, and those of 0.1.0 are found where
   }
 })
 
-t.test('a directory belongs to the highest term, whoever opened it last', async t => {
+t.test('a directory belongs to the highest term, even if a lower one opened it last', async t => {
   const directory = t.testdir()
   const fifth = new Tenancy(directory, { term: 5 })
   const seventh = new Tenancy(directory, { term: 7 })

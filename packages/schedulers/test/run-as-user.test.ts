@@ -27,7 +27,7 @@ for (const [title, answer, want] of [
   })
 }
 
-t.test('the system knows nobody, and nobody by a number or as an option', async t => {
+t.test('the account nobody is found; numbers and options are not taken as names', async t => {
   t.match(await findAccount('nobody'), { uid: Number, gid: Number })
   for (const user of ['no-such-user-here', '0', '+0', '--help', 'root:x', ''])
     t.equal(await findAccount(user), null, user)

@@ -22,7 +22,7 @@ const load = (kind: keyof typeof KINDS, administrators: string, more: Record<str
   })
 const corp = { WAITER_AUTHENTICATOR_CONFIG__TRUSTED_DOMAIN: 'corp.example' }
 
-t.test('who started Waiter is an administrator only where nobody chooses his own name', async t => {
+t.test('the user who started Waiter is an administrator only if users cannot choose their names', async t => {
   const starter = userInfo().username
   for (const [kind, isOne] of [
     ['api-keys', true],
@@ -42,7 +42,7 @@ t.test('entries without a domain are of the trusted one', async t => {
   t.notOk(mayAdminister('ada@other.example'))
 })
 
-t.test('entries that nobody is are told', async t => {
+t.test('entries that match no user are reported', async t => {
   const rows: [kind: keyof typeof KINDS, entries: string, problem: RegExp | undefined, more?: typeof corp][] = [
     ['one-user', '[ada]', undefined],
     ['one-user', '[bob]', /"bob".* matches nobody: everybody is ada/],

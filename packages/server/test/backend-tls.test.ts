@@ -65,7 +65,11 @@ t.test('instances that cannot prove who they are get nothing, when that is asked
   t.match(await ask(t, { verify: true, ca, 'server-name': 'other.example', cert, key }), 'not-sent')
   const stranger = await makeCertificate({ names: ['backend.example'] })
   t.match(await ask(t, { verify: true, ca, 'server-name': 'backend.example', cert, key }, stranger), 'not-sent')
-  t.equal(await ask(t, { verify: false, cert, key }, stranger), 'router.example', 'the default believes everybody')
+  t.equal(
+    await ask(t, { verify: false, cert, key }, stranger),
+    'router.example',
+    'the default trusts every certificate',
+  )
 })
 
 t.test('files that cannot be used are named', async t => {

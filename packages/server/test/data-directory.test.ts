@@ -89,7 +89,7 @@ t.test('the lock', async t => {
   t.equal(JSON.parse(readFileSync(lock, 'utf8')).pid, process.pid, 'taken over from the dead')
   writeFileSync(lock, JSON.stringify({ pid: 1, startTime: startTimeOf(1) }))
   data.release()
-  t.equal(JSON.parse(readFileSync(lock, 'utf8')).pid, 1, 'what somebody else has taken since is not released')
+  t.equal(JSON.parse(readFileSync(lock, 'utf8')).pid, 1, 'a lock that another process has taken is not released')
 
   for (const text of ['', '{', 'null', '{"pid":"1"}', '[]']) {
     writeFileSync(lock, text)

@@ -6,7 +6,7 @@ import { overridesOf, parseOptions, type StartOptions } from '../src/launcher/op
 
 const settingsOf = (...args: string[]) => loadSettings(undefined, {}, overridesOf(parseOptions(args) as StartOptions))
 
-t.test('nobody is listened to but this machine, unless an address is advertised', async t => {
+t.test('nodes listen only on loopback, unless an address is advertised', async t => {
   const alone = settingsOf()
   t.match(createHostContext('h', alone), { hostId: 'h', listen: '127.0.0.1', advertise: '127.0.0.1' })
   const ports = planNodePorts(alone)

@@ -19,7 +19,7 @@ const messageOf = (worker: number, host = '127.0.0.1'): RouterStart =>
     gossipBind: { host, port: 0 },
   }) as unknown as RouterStart
 
-/** A router that only notes what it is told. */
+/** A router that only records its calls. */
 function noting() {
   const told: string[] = []
   const members: Member[] = []
@@ -33,7 +33,7 @@ function noting() {
   return { told, members, gossip }
 }
 
-t.test('a router gossips under its seat, hears the others, and says goodbye', async t => {
+t.test('a router gossips under its seat, sees the others, and announces its departure', async t => {
   const one = noting()
   const two = noting()
   const first = await keepGossip(messageOf(1), one.gossip, silentLogger)
@@ -48,7 +48,7 @@ t.test('a router gossips under its seat, hears the others, and says goodbye', as
   await first.stop()
 })
 
-t.test('gossip that cannot start is an error in the log; the router goes on without', async t => {
+t.test('if gossip cannot start, the router logs an error and runs without it', async t => {
   const errors = createRecorder<string>()
   const log = { ...silentLogger, error: (_fields: object, text: string) => errors.push(text) }
   const router = noting()

@@ -173,7 +173,7 @@ t.test('mistakes are named with their line', async t => {
   ]
   for (const [sentence, text, problem] of rows) t.match(problemOf(t, text), problem, sentence)
   const bomb = `a: &a [x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c,*c]\n`
-  t.match(problemOf(t, bomb), /alias/i, 'more aliases than anybody would write')
+  t.match(problemOf(t, bomb), /alias/i, 'an excessive number of aliases')
 })
 
 t.test('all mistakes of a file are named at once, in the order of its lines', t => {
@@ -214,7 +214,7 @@ t.test('files that cannot be read', async t => {
   t.throws(() => load(t, `# ${'x'.repeat(1024 * 1024)}`), { code: 'WTR_CONFIG', message: /larger than 1048576 bytes/ })
 })
 
-t.test('what services and tokens need of it', async t => {
+t.test('the settings for services and tokens are derived', async t => {
   const settings = load(
     t,
     [
@@ -242,7 +242,7 @@ t.test('what services and tokens need of it', async t => {
   })
 })
 
-t.test('what tokens are by default, and where they belong', async t => {
+t.test('the defaults of tokens and their cluster', async t => {
   const text = `token-config:
   token-defaults: { fallback-period-secs: 60, withdraw-bad-versions: false }
   exclusive-promotion-start-time: 2026-01-02T00:00:00Z
@@ -274,7 +274,7 @@ t.test('an identity provider, by its issuer or by its addresses', async t => {
   const keys = `issuer: "${issuer}", jwks-url: "${issuer}/keys"`
   const released = load(`{ ${keys}, subject-key: name }`)
   t.match(released, { endpoints: { discoveryIssuer: undefined, keysUrl: `${issuer}/keys` }, subjectKeys: ['name'] })
-  t.equal(released.openId, undefined, 'nobody logs in where no page is configured')
+  t.equal(released.openId, undefined, 'there is no login without a configured page')
   const page = `oidc-authorize-uri: "${issuer}/a", oidc-token-uri: "${issuer}/t"`
   t.match(load(`{ ${keys}, ${page} }`), {
     endpoints: { authorizeUri: `${issuer}/a`, tokenUri: `${issuer}/t` },

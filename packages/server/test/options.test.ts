@@ -19,7 +19,7 @@ const defaults: StartOptions = {
   isJson: false,
 }
 
-t.test('what the command line says', async t => {
+t.test('valid command lines are parsed', async t => {
   const rows: [sentence: string, args: string[], options: Partial<StartOptions>][] = [
     ['nothing', [], {}],
     ['a port', ['--port', '8080'], { port: 8080 }],
@@ -51,7 +51,7 @@ t.test('what the command line says', async t => {
   t.equal(parseOptions(['--help', '--nodes', 'x']), 'help', 'help comes before complaints')
 })
 
-t.test('what it cannot mean', async t => {
+t.test('invalid command lines are refused', async t => {
   const rows: [sentence: string, args: string[], message: string][] = [
     ['no nodes', ['--nodes', '0'], '--nodes takes a whole number from 1 to 9, not "0"'],
     ['too many nodes', ['--nodes', '10'], '--nodes takes a whole number from 1 to 9, not "10"'],

@@ -76,7 +76,7 @@ t.test('a child that dies again and again is given more and more time', async t 
   )
 })
 
-t.test('what keeps it from starting is told', async t => {
+t.test('the cause of a failed start is reported', async t => {
   await t.rejects(supervise(t, 'refuses').child.start(), { code: 'WTR_LISTEN_FAILED', message: 'port 1 is in use' })
   await t.rejects(supervise(t, 'dies').child.start(), {
     code: 'WTR_CHILD_DIED',

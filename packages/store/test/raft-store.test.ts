@@ -52,7 +52,7 @@ t.test('a forwarded write that never arrives is tried again', async t => {
   t.equal(attempts, 4, 'the session took two, the write took two')
 })
 
-t.test('the leader goes: writes and reads that were under way and new ones succeed', async t => {
+t.test('running and new reads and writes succeed when the leader is lost', async t => {
   const group = await RaftGroup.start({ patienceMs: 20_000 })
   t.teardown(() => group.closeAll())
   const leader = await group.leader()
@@ -76,7 +76,7 @@ t.test('the leader goes: writes and reads that were under way and new ones succe
   for (const key of written) t.equal(await value(back, key), 'x')
 })
 
-t.test('what a leader writes as such never reaches a later term', async t => {
+t.test("a write that is bound to a leader's term is never applied in a later term", async t => {
   const group = await RaftGroup.start()
   t.teardown(() => group.closeAll())
   const leader = await group.leader()
@@ -96,7 +96,7 @@ t.test('what a leader writes as such never reaches a later term', async t => {
   t.match(await leader.compareAndSet('b', 0, 'forwarded'), { kind: 'written' })
 })
 
-t.test('without a majority nothing is written or read for certain; watches go on with what is known', async t => {
+t.test('without a majority, writes and linearizable reads fail; watches continue with local data', async t => {
   const group = await RaftGroup.start({ patienceMs: 200 })
   t.teardown(() => group.closeAll())
   const [one = 0, two = 0, three = 0] = group.ids
@@ -130,7 +130,7 @@ t.test('a member that was far behind is sent everything, and serves it', async t
   t.ok(again.node.metrics.snapshotsReceived > 0)
 })
 
-t.test('watchers that missed what a snapshot jumped over are told to start again', async t => {
+t.test('watchers that missed changes because of a snapshot must start again', async t => {
   const here = new ReplicatedMap()
   await here.restore(snapshotOf([{ key: 'a', value: '1', version: 1 }], 1))
   const watch = here.state.watch('', new AbortController().signal)[Symbol.asyncIterator]()

@@ -11,7 +11,7 @@ const entry = fc.record({
 const contents = fc.uniqueArray(entry, { selector: ({ key }) => key, maxLength: 8 })
 const refused = { code: 'WTR_SNAPSHOT_CORRUPT', message: /^The snapshot cannot be used: / }
 
-t.test('what was written is read', async t => {
+t.test('a written snapshot can be read', async t => {
   fc.assert(
     fc.property(contents, entries => {
       const file = encodeSnapshotFile({ header, entries })
@@ -37,7 +37,7 @@ t.test('no damage goes unnoticed', async t => {
   )
 })
 
-t.test('what has a right checksum and is none all the same', async t => {
+t.test('an invalid snapshot with a correct checksum is refused', async t => {
   const head = { kind: 'waiter-snapshot', format: 1, ...header, entries: 1 }
   const one = { key: 'tokens/a', value: '{}' }
   t.equal(parseSnapshotFile(encode([head, one])).entries.length, 1)
@@ -53,7 +53,7 @@ t.test('what has a right checksum and is none all the same', async t => {
   for (const [lines, message] of rows) t.throws(() => parseSnapshotFile(encode(lines)), { ...refused, message })
 })
 
-t.test('what is no snapshot is not gathered for ever', async t => {
+t.test('input that is not a snapshot is not buffered without limit', async t => {
   const reader = new SnapshotReader()
   const noise = Buffer.alloc(2 ** 20, 'x')
   t.throws(

@@ -99,7 +99,7 @@ t.test('tells how a connection ended', async t => {
   await t.rejects(request({ port }), /hang up/)
 })
 
-t.test('waits for events, lines and records, and says what it waited for in vain', async t => {
+t.test('waits for events, lines and records, and names the condition after a timeout', async t => {
   const emitter = new EventEmitter()
   const event = waitForEvent<number>(emitter, 'tick', { where: count => count === 2 })
   emitter.emit('tick', 1)

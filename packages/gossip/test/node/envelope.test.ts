@@ -45,7 +45,7 @@ t.test('an old packet, or one from the future, does not count', async t => {
   }
 })
 
-t.test('what was sent before a restart does not count after it', async t => {
+t.test('a packet from before a restart is refused after it', async t => {
   const [sender, receiver] = pair()
   const packet = sender.seal('hello')
   t.ok('body' in receiver.open(packet))
@@ -64,7 +64,7 @@ t.test('a wall clock that is set changes nothing between nodes that share it', a
   for (const byMs of [-3_600_000, 7_200_000]) {
     wallShiftMs += byMs
     t.same(receiver.open(sender.seal('hello')), { body: 'hello' })
-    t.same(receiver.open(before), { refusal: 'time' }, 'but what is under way is lost')
+    t.same(receiver.open(before), { refusal: 'time' }, 'but packets in flight are lost')
     const sent = sender.seal('to a former process')
     nowMs += 5
     const [, restarted] = pair()
@@ -72,7 +72,7 @@ t.test('a wall clock that is set changes nothing between nodes that share it', a
   }
 })
 
-t.test('what was forgotten under a flood of true packets does not count again', async t => {
+t.test('a packet that was forgotten in a flood of valid packets cannot be replayed', async t => {
   const [sender] = pair()
   const receiver = new Envelope([key], clocks, 1_000)
   nowMs += 30_000
@@ -88,7 +88,7 @@ t.test('what was forgotten under a flood of true packets does not count again', 
   t.ok('refusal' in receiver.open(first))
   t.ok('refusal' in receiver.open(ahead))
   nowMs += 30_000
-  t.same(receiver.open(sender.seal('new')), { body: 'new' }, 'and what is new still does')
+  t.same(receiver.open(sender.seal('new')), { body: 'new' }, 'and new packets are still accepted')
 })
 
 t.test('keys differ by secret, cluster and purpose', async t => {

@@ -30,7 +30,7 @@ for (const [what, more] of [
   ['another secret', { secrets: ['another secret, also long enough'] }],
   ['another cluster with the same secret', { cluster: 'other' }],
 ] as const) {
-  t.test(`who has ${what} is refused, by packet and by stream`, async t => {
+  t.test(`a peer with ${what} is refused, by packet and by stream`, async t => {
     await using member = await start('member')
     await using stranger = await start('stranger', { ...more, seeds: [member.address] } as Partial<GossipNodeOptions>)
     await until(() => member.status().strangers >= 2 && stranger.status().streamFailures >= 2)
@@ -109,7 +109,7 @@ t.test('leaving alone, and stopping twice, are no trouble', async t => {
   t.notOk(node.set('k', 'v'))
 })
 
-t.test('a bug ends gossip and nothing else, and is told', async t => {
+t.test('a bug stops only gossip, and is reported', async t => {
   await using first = await start('first')
   let isTold = false
   await using second = await start('second', {

@@ -34,7 +34,7 @@ t.test('a killed process is found dead by both others, and its row is gone', asy
   )
 })
 
-t.test('a stopped process loses its stream, comes back, and accuses nobody of its own silence', async t => {
+t.test('a paused process loses its stream, returns, and suspects no member because of the pause', async t => {
   await using stack = new AsyncDisposableStack()
   const [first, second, third] = await three(stack)
   for (const member of [first, second, third]) member.set('outstanding', member.id)

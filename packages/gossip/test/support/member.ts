@@ -10,7 +10,7 @@ import {
 
 export const addressOf = (id: string): string => `${id}.test:7000`
 
-/** A claim about a member, made by itself unless somebody else is named. */
+/** A claim about a member. By default the member itself makes it. */
 export function claim(id: string, state: Claim['state'] = 'alive', more: Partial<Claim> = {}): Claim {
   return { id, address: addressOf(id), incarnation: 10, state, from: state === 'alive' ? id : 'accuser', ...more }
 }
@@ -33,7 +33,7 @@ export class Driven {
     })
   }
 
-  /** Hears claims in a packet of `b`. */
+  /** Receives claims in a packet from `b`. */
   hear(...claims: Claim[]): void {
     this.receive({ kind: 'gossip', from: 'b', claims })
   }
@@ -66,7 +66,7 @@ export class Driven {
     this.nowMs = untilMs
   }
 
-  /** Answers every ping at once, in the name of whom it is for. */
+  /** Answers every ping at once, on behalf of its recipient. */
   readonly answerAll = (packet: Packet): void => {
     if (packet.kind !== 'ping') return
     this.receive({ kind: 'ack', from: packet.to, claims: [], sequence: packet.sequence, view: this.view })

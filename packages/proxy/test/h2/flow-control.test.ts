@@ -35,7 +35,7 @@ function windowUpdate(streamId: number, increment: number): Buffer {
   return frame(FrameType.WINDOW_UPDATE, 0, streamId, uint32(increment))
 }
 
-t.test('sending stops at the stream window and goes on when it opens', async t => {
+t.test('sending stops at the stream window and resumes when it opens', async t => {
   const rig = readyRig('server')
   const [stream] = responding(rig, 1)
   t.equal(stream!.sendData(Buffer.alloc(100 * KIB), 0, 100 * KIB), false, 'asks to wait')
@@ -105,7 +105,7 @@ t.test('an initial window of one octet is obeyed', async t => {
   t.equal(dataBytes(rig.frames()), 1)
 })
 
-t.test('a source is told once all of its data has left', async t => {
+t.test('a source is notified when all its data has been sent', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, GET))
   const [stream] = rig.requests
@@ -145,7 +145,7 @@ t.test('a source that ignores back-pressure loses its stream', async t => {
   t.equal(reset?.payload.readUInt32BE(0), ErrorCode.CANCEL)
 })
 
-t.test('what is received is credited in large steps', async t => {
+t.test('received data is credited in large steps', async t => {
   const rig = readyRig('server', { limits: { streamWindowBytes: 100_000, connectionWindowBytes: 200_000 } })
   rig.push(headers(1, POST, 0))
   const updates: string[] = []
@@ -182,7 +182,7 @@ t.test('DATA beyond a window', async t => {
   for (let i = 0; i < 5; i++) stream.push(data(1, Buffer.alloc(16_384)))
   const reset = stream.frames().find(it => it.type === FrameType.RST_STREAM)
   t.equal(reset?.payload.readUInt32BE(0), ErrorCode.FLOW_CONTROL_ERROR, 'of the stream')
-  t.equal(stream.connection.heldBytes, 0, 'what was held is gone')
+  t.equal(stream.connection.heldBytes, 0, 'the buffered data is released')
 
   const whole = readyRig('server', {
     limits: { streamWindowBytes: 200_000, connectionWindowBytes: 66_000, receiveBufferBytesMax: 0 },

@@ -127,7 +127,7 @@ t.test('an answer of the engine ends an upload', async t => {
     [FrameType.HEADERS, FrameType.RST_STREAM],
   )
   rig.push(frame(FrameType.DATA, 0, 1, Buffer.alloc(100)))
-  t.same(rig.frames(), [], 'what was under way is ignored')
+  t.same(rig.frames(), [], 'frames in flight are ignored')
 })
 
 function headOf(...fields: string[]): Http2RequestHead {
@@ -136,7 +136,7 @@ function headOf(...fields: string[]): Http2RequestHead {
   return head
 }
 
-t.test('a head tells what an exchange asks', async t => {
+t.test('a head provides the values that an exchange needs', async t => {
   const head = headOf(
     ...M,
     ...S,
@@ -171,7 +171,7 @@ t.test('a head tells what an exchange asks', async t => {
   t.same(seen, ['host=A.Example:81', 'cookie=a=1', 'cookie=b=2', 'x-y=1', 'x-y=2', 'expect=100-Continue'])
 })
 
-t.test('what clients send as it was typed gets what HTTP/1.1 would make of it', async t => {
+t.test('sloppy client input is repaired as in HTTP/1.1', async t => {
   const rig = readyRig('server')
   const odd = [...M, ...S, ':path', '/\xc3\xa4?q=\xe9', ...A, 'x-a', ' b\t', 'x-blank', ' ', 'expect', '']
   // Twice: the second time by index, from the table.

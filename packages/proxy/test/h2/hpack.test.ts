@@ -323,7 +323,7 @@ const fieldArbitrary = fc
     ([name, value, isSensitive]) => new HeaderField(name, Buffer.from(value, 'utf8').toString('latin1'), isSensitive),
   )
 
-t.test('what the encoder says, the decoder understands, whatever happens to the tables', async t => {
+t.test("the decoder reads the encoder's output in any state of the tables", async t => {
   const step = fc.oneof(
     { weight: 8, arbitrary: fc.array(fieldArbitrary, { maxLength: 12 }) },
     { weight: 1, arbitrary: fc.constantFrom(0, 64, 200, 1000, 4096, 100_000) },
@@ -352,7 +352,7 @@ t.test('what the encoder says, the decoder understands, whatever happens to the 
   )
 })
 
-t.test('what is indexed and what is not', async t => {
+t.test('the encoder indexes only suitable fields', async t => {
   const rows = [
     ['an ordinary field costs one octet the second time', 'x-tenant', 'blue', 1],
     ['a path is written again', ':path', '/orders/17', 12],

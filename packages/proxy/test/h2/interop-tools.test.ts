@@ -9,7 +9,7 @@ import { echo, pattern, TestServer } from './support/sockets.ts'
 const run = promisify(execFile)
 const TIMEOUT_MS = 30_000
 
-/** What a tool says of itself; empty when it is not installed. */
+/** The version output of a tool. Empty if it is not installed. */
 function versionOf(tool: string): string {
   try {
     return execFileSync(tool, ['--version'], { encoding: 'utf8', timeout: TIMEOUT_MS })

@@ -57,7 +57,7 @@ t.test('a request and its response, frame by frame', async t => {
   t.equal(rig.connection.streamCount, 0)
 })
 
-t.test('a client hears interim, head, data, trailers and end', async t => {
+t.test('a client receives interim, head, data, trailers and end', async t => {
   const rig = readyRig('client')
   const recorder = new Recorder()
   rig.connection.request(fieldsOf(...GET), true, recorder)
@@ -136,7 +136,7 @@ t.test('an answer before the request has ended stops the upload without an error
   )
   t.equal(frames[1]!.payload.readUInt32BE(0), ErrorCode.NO_ERROR)
   rig.push(data(1, 'more'), data(1, 'end', Flag.END_STREAM))
-  t.same(rig.frames(), [], 'what was under way is ignored')
+  t.same(rig.frames(), [], 'frames in flight are ignored')
 })
 
 t.test('resets reach the handler once, and only from the other side', async t => {
@@ -177,7 +177,7 @@ t.test('a server drains in two steps and loses no request', async t => {
   t.equal(ping!.type, FrameType.PING)
   t.same(rest, [])
   rig.push(headers(3, GET))
-  t.equal(rig.requests.length, 2, 'a request that was under way is served')
+  t.equal(rig.requests.length, 2, 'a request in flight is served')
   rig.push(frame(FrameType.PING, Flag.ACK, 0, ping!.payload))
   const [second] = rig.frames()
   t.equal(second!.type, FrameType.GOAWAY)
@@ -243,7 +243,7 @@ t.test('error codes have their names', async t => {
   t.equal(errorCodeName(0xabc), '0xabc')
 })
 
-t.test('a lost transport is told to every stream', async t => {
+t.test('a lost transport is reported to every stream', async t => {
   const rig = readyRig('client')
   const recorder = new Recorder()
   rig.connection.request(fieldsOf(...GET), true, recorder)
@@ -253,7 +253,7 @@ t.test('a lost transport is told to every stream', async t => {
   t.equal(rig.connection.request(fieldsOf(...GET), true, recorder), null)
 })
 
-t.test('a connection error is explained and told to every stream once', async t => {
+t.test('a connection error is explained and reported to every stream once', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0), headers(3, POST, 0), frame(FrameType.PING, 0, 0, Buffer.alloc(3)))
   const last = rig.frames().at(-1)!
@@ -264,7 +264,7 @@ t.test('a connection error is explained and told to every stream once', async t 
   t.equal(rig.requests.length, 2, 'nothing more is read')
 })
 
-t.test('calls on a stream that is over are ignored', async t => {
+t.test('calls on a closed stream are ignored', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, GET))
   const [stream] = rig.requests
@@ -286,7 +286,7 @@ t.test('pings are answered with their payload', async t => {
   t.equal(pong!.payload.toString(), '12345678')
 })
 
-t.test('the preface is told from HTTP/1.1 as early as possible', async t => {
+t.test('the preface is distinguished from HTTP/1.1 as early as possible', async t => {
   const guess = (text: string): string => guessPreface(Buffer.from(text), 0, text.length)
   t.equal(guess(''), 'more')
   t.equal(guess('P'), 'more')

@@ -132,7 +132,7 @@ t.test('streams beyond the limit are refused, and their blocks still decoded', a
   t.equal(rig.requests[2]?.request?.get('a'), 'b', 'the refused request filled the table')
 })
 
-t.test('answers that nobody reads do not pile up', async t => {
+t.test('unread responses do not pile up', async t => {
   const rig = readyRig('server', { limits: { concurrentStreamsMax: 4 } })
   rig.onRequest = stream => {
     stream.sendHead(fieldsOf(':status', '204'), true)
@@ -157,7 +157,7 @@ t.test('an honest peer is served on a transport that is never quite empty', asyn
   rig.io.isStuck = true
   for (let i = 0; i < 500; i++) {
     rig.push(headers(i * 2 + 1, GET), frame(FrameType.PING, 0, 0, Buffer.alloc(8)))
-    // What was written before leaves, without word of it; the newest answer is still there.
+    // Earlier writes are sent without a notification. The newest response is still pending.
     rig.io.unstick()
     rig.io.isStuck = true
     rig.turn()

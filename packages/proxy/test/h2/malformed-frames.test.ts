@@ -283,7 +283,7 @@ for (const [title, bytes, verdict] of CLIENT_ROWS) {
     rig.frames()
     rig.push(...bytes)
     t.equal(verdictOf(rig.frames()), verdict)
-    t.match(recorder.events.at(-1), /^reset (malformed|connection)/, 'and its handler hears of it')
+    t.match(recorder.events.at(-1), /^reset (malformed|connection)/, 'and its handler is notified')
   })
 }
 
@@ -295,7 +295,7 @@ t.test('the first frame must be SETTINGS', async t => {
   }
 })
 
-t.test('what is unusual but right is accepted', async t => {
+t.test('unusual but valid frames are accepted', async t => {
   const rows: readonly (readonly [title: string, bytes: Buffer[]])[] = [
     ['an unknown frame type', [frame(0x42, 0xff, 0, Buffer.alloc(10)), frame(0x42, 0xff, 9)]],
     ['an unknown setting', [settings([0xfafa, 1])]],

@@ -304,7 +304,7 @@ t.test('GOAWAY twice: a request is not sent a third time', async t => {
   t.equal(backend.connections.length, 2)
 })
 
-t.test('draining: GOAWAY, what is under way ends, then the connection; new connections are not taken', async t => {
+t.test('draining sends GOAWAY, finishes running streams, closes, and accepts no new connections', async t => {
   const pairing = await createPairing(t, 'h2', 'h2c')
   const gate = Promise.withResolvers<void>()
   pairing.handler = (_request, response) => void gate.promise.then(() => response.end('to the end'))

@@ -49,7 +49,7 @@ each('a request without a body', async (t, pairing) => {
   t.equal(answer.headers['content-length'], '5')
   t.equal(answer.headers['x-answer'], 'yes')
   t.equal(answer.headers['x-extra-response'], '1')
-  t.same(answer.headers['set-cookie'], ['a=1'], 'nobody forges our cookies')
+  t.same(answer.headers['set-cookie'], ['a=1'], 'our cookies cannot be forged')
   t.notOk(answer.headers.connection === 'close')
   t.equal(seenUrl, '/some/path?with=query')
   t.equal(seen.host ?? seen[':authority'], 'service.example')
@@ -131,7 +131,7 @@ each('a body with a length goes both ways', async (t, pairing) => {
   pairing.handler = echo
   const body = pattern(200_000)
   const answer = await pairing.ask({ method: 'POST', body })
-  t.equal(answer.headers['x-length'], '200000', 'the length is told to the backend')
+  t.equal(answer.headers['x-length'], '200000', 'the backend gets the length')
   t.ok(answer.body.equals(body))
   t.match(await pairing.outcome(), { kind: 'completed', status: 200 })
 })
@@ -157,7 +157,7 @@ each('a streamed body goes both ways, unchanged and in order', async (t, pairing
   t.equal(String(again.body), 'small', 'the connections serve again')
 })
 
-t.test('h2 to h2c: a gRPC client whose backend dies is told that it is unavailable', async t => {
+t.test('h2 to h2c: a gRPC client whose backend dies gets UNAVAILABLE', async t => {
   const pairing = await createPairing(t, 'h2', 'h2c')
   pairing.handler = (_request, response) => {
     response.writeHead(200, { 'content-type': 'application/grpc' })
@@ -198,7 +198,7 @@ t.test('h1 to h2c: trailers behind a body with a length, for a client that asks 
     response.writeHead(200, { 'content-length': '5' })
     response.end('hell')
   }
-  t.ok((await pairing.ask({ headers: { te: 'trailers' } })).error, 'what is too short is still broken off')
+  t.ok((await pairing.ask({ headers: { te: 'trailers' } })).error, 'a short body is still aborted')
 })
 
 each('trailers pass where the protocols carry them', async (t, pairing) => {

@@ -52,12 +52,12 @@ function chunked(prng: Prng, payload: string, trailers: string): string {
   return `${text}0\r\n${trailers}\r\n`
 }
 
-/** What a backend does with one request. */
+/** A backend's response to one request. */
 interface Answer {
   readonly isHead: boolean
-  /** Sent as soon as the head is there. */
+  /** Sent as soon as the head has arrived. */
   readonly early: string
-  /** Sent once all of the request is there. */
+  /** Sent when the whole request has arrived. */
   readonly late: string
 }
 
@@ -123,7 +123,7 @@ function randomConversation(prng: Prng): Conversation {
   return { requests, answers }
 }
 
-/** Answers whatever comes on a connection as `answers` says, and keeps what each request was. */
+/** Answers requests according to `answers`, and records them. */
 class ScriptedBackend {
   readonly seen: string[] = []
   readonly #answers: readonly Answer[]
@@ -164,7 +164,7 @@ function isWhole(head: string, body: string): boolean {
   return body.length >= Number(/\r\ncontent-length: (\d+)/i.exec(head)?.[1] ?? 0)
 }
 
-/** One conversation through the relay; what the backend got, and what the client did. */
+/** Runs one conversation through the relay, and returns the data that backend and client received. */
 async function converse(
   harness: Harness,
   { requests, answers }: Conversation,

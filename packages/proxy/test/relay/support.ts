@@ -16,7 +16,7 @@ import {
 } from '../../src/index.ts'
 import { TEST_POLICY } from '../support/harness.ts'
 
-/** What a client speaks here. */
+/** The client protocols in these tests. */
 export type ClientProtocol = 'h1' | 'h2'
 export type Handler = (request: http.IncomingMessage, response: http.ServerResponse) => void
 
@@ -142,7 +142,7 @@ export class Pairing {
     })
   }
 
-  /** Resolves when `condition` holds; looked at whenever something happened here. */
+  /** Resolves when `condition` holds. It is checked after every event. */
   when(condition: () => boolean): Promise<void> {
     const holds = new Promise<void>(resolve => {
       const check = (): void => {
@@ -222,8 +222,8 @@ function createBackend(
 }
 
 /**
- * Resolves when a position has stood still for many turns of the event loop. Client, engine and backend all live in this
- * loop, and loopback makes nobody wait: what does not move then waits for somebody who does not read.
+ * Resolves when a position has not changed for many turns of the event loop. Client, engine and backend share this
+ * loop, and loopback has no delay. So the data must be waiting for a peer that does not read.
  */
 export async function standsStill(position: () => number): Promise<void> {
   const TURNS = 300
@@ -236,7 +236,7 @@ export async function standsStill(position: () => number): Promise<void> {
   }
 }
 
-/** Collects what comes back on a request. */
+/** Collects the response to a request. */
 export function gather(request: http.ClientRequest | http2.ClientHttp2Stream): Promise<Answer> {
   return new Promise(resolve => {
     const pieces: Buffer[] = []

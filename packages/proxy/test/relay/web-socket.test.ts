@@ -108,7 +108,7 @@ t.test('a handshake that is not accepted as it must be, or not at all', async t 
   t.match(await refusing.outcome(), { kind: 'completed', status: 403 })
 })
 
-t.test('the tunnel breaks with its backend, and the backend hears of a client that cancels', async t => {
+t.test('the tunnel breaks with its backend, and the backend notices a client that cancels', async t => {
   const pairing = await createPairing(t, 'h2', 'http')
   const sockets: Socket[] = []
   pairing.backendPort = await startBackend(t, (request, socket) => {
@@ -136,7 +136,7 @@ t.test('draining closes WebSockets of HTTP/2 clients with 1001, and takes the ot
   pairing.backendPort = await startBackend(t, (request, socket) => {
     socket.on('data', (frame: Buffer) => {
       atBackend.resolve(frame)
-      // What it got is masked; what a server says is not.
+      // The received frame is masked, but a server's frames are not.
       socket.end(Buffer.from('880203e9', 'hex'))
     })
     switchProtocols(request, socket)

@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/index.ts'
 
-/** A clock that moves only when told. */
+/** A clock that only the test advances. */
 export class FakeClock implements Clock {
   #nowMs = 1_000
   readonly #tickers = new Set<{ periodMs: number; dueMs: number; tick: () => void }>()
@@ -15,7 +15,7 @@ export class FakeClock implements Clock {
     return () => this.#tickers.delete(ticker)
   }
 
-  /** Moves on, running every tick on its way. */
+  /** Advances the clock, and runs every tick that becomes due. */
   advance(ms: number): void {
     const untilMs = this.#nowMs + ms
     for (;;) {

@@ -15,7 +15,7 @@ interface Teardown {
   teardown(callback: () => void | Promise<void>): void
 }
 
-/** What the tests' owner does by default. */
+/** The default header policy of the tests. */
 export const TEST_POLICY: HeaderPolicy = {
   dropRequest: { names: ['authorization'], prefixes: ['x-waiter-'] },
   withholdRequest: ['x-forwarded-for'],

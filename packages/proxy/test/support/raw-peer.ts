@@ -1,10 +1,10 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { within } from '@waiter/testkit'
 
-/** One end of a TCP connection under a test's control: what it received, and waiting for more. */
+/** One end of a TCP connection that a test controls. It records its input and can wait for more. */
 export class RawPeer {
   readonly socket: Socket
-  /** Joined only when somebody looks: long bodies come in thousands of pieces. */
+  /** Joined only on access, because long bodies come in thousands of pieces. */
   #pieces: Buffer[] = []
   receivedLength = 0
   hasEnded = false
@@ -76,7 +76,7 @@ export class RawPeer {
     await this.when(() => this.isClosed, 'the connection to close')
   }
 
-  /** @param what is told when it does not come true in time */
+  /** @param what describes the condition in the timeout error */
   async when(condition: () => boolean, what = String(condition)): Promise<void> {
     const holds = new Promise<void>((resolve, reject) => {
       const check = (): void => {
@@ -118,7 +118,7 @@ export class RawBackend {
   port = 0
   #taken = 0
   readonly #waiters: (() => void)[] = []
-  /** Run for each connection at once, before anybody takes it. */
+  /** Runs for each new connection, before a test takes it. */
   onPeer: ((peer: RawPeer) => void) | null = null
 
   constructor() {
@@ -138,7 +138,7 @@ export class RawBackend {
     this.port = (this.server.address() as { port: number }).port
   }
 
-  /** The next connection nobody has taken. */
+  /** The next connection that has not been taken. */
   async next(): Promise<RawPeer> {
     while (this.#taken >= this.peers.length)
       await within(new Promise<void>(resolve => this.#waiters.push(resolve)), 'another connection to the backend')

@@ -7,7 +7,7 @@ import { deriveTicketKeys, TICKET_ROTATION_MS } from '../../src/tls/ticket-keys.
 const pem = await makeCertificate({ names: ['a.example', '*.b.example', '127.0.0.1'] })
 const other = await makeCertificate({ names: ['c.example'] })
 
-t.test('a certificate says what it is for, and until when', async t => {
+t.test('a certificate reports its names and its expiry', async t => {
   const certificate = loadCertificate(pem)
   t.same(certificate.names, ['a.example', '*.b.example'])
   t.ok(certificate.validFromMs <= Date.now() && certificate.validToMs > Date.now() + 24 * 3_600_000)
@@ -22,7 +22,7 @@ t.test('nothing that prints it shows the key', async t => {
     t.notMatch(text, secret)
 })
 
-t.test('what is wrong is said, without a word of the key', async t => {
+t.test('errors name the problem and do not reveal the key', async t => {
   const secret = other.key.split('\n')[1] as string
   const cut = (text: string): string => text.slice(0, text.length / 2)
   const rows: [sentence: string, given: { cert: string; key: string }, message: RegExp][] = [

@@ -124,7 +124,7 @@ t.test('TLS 1.2 and 1.3; HTTP/2, else HTTP/1.1', async t => {
     const both = await shakeHands(t, port, { maxVersion: version, ALPNProtocols: ['http/1.1', 'h2'] })
     t.equal(both.alpnProtocol, 'h2', 'our choice, if the client can')
   }
-  t.equal((await shakeHands(t, port)).alpnProtocol, false, 'who offers nothing is served all the same')
+  t.equal((await shakeHands(t, port)).alpnProtocol, false, 'a client without ALPN is still served')
   t.match(await failureOf(port, { ALPNProtocols: ['x'] }), /NO_APPLICATION_PROTOCOL/)
   t.match(
     await failureOf(port, { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' }),
@@ -132,7 +132,7 @@ t.test('TLS 1.2 and 1.3; HTTP/2, else HTTP/1.1', async t => {
   )
 })
 
-t.test('new certificates count for new connections; those that are there go on', async t => {
+t.test('new certificates apply to new connections; existing ones keep working', async t => {
   const { harness, port } = await createTlsHarness(t)
   const old = new RawPeer(await shakeHands(t, port, { servername: 'second.example' }))
   harness.proxy.setCertificates([renewed])
@@ -156,7 +156,7 @@ t.test('a session is resumed, also by another engine that knows the secret', asy
   }
 })
 
-t.test('nobody holds a handshake open', async t => {
+t.test('a client cannot hold a handshake open', async t => {
   const { harness, port } = await createTlsHarness(t, { handshakeTimeoutMs: 150 })
   const clients = await Promise.all([dial(port), dial(port), dial(port)])
   const [silent, dripping, halfClosed] = clients as [RawPeer, RawPeer, RawPeer]
@@ -188,7 +188,7 @@ t.test('with too many handshakes the oldest unfinished one goes, and honest clie
   t.equal(harness.proxy.stats().tlsHandshakes, 4, 'the honest client took one place')
 })
 
-t.test('garbage is refused, a client that speaks HTTP is told to speak HTTPS', async t => {
+t.test('garbage is refused, and a plain HTTP client is asked to use HTTPS', async t => {
   const { harness, port } = await createTlsHarness(t)
   const garbage = await dial(port)
   garbage.write(Buffer.alloc(4_000, 7))

@@ -33,14 +33,14 @@ t.test('which certificate a client gets', async t => {
   for (const [sentence, name, certificate] of rows) t.equal(table.find(name), certificate, sentence)
 })
 
-t.test('what a certificate can be for', async t => {
+t.test('the names that a certificate may have', async t => {
   for (const name of ['a', 'a.b', '*.a.b', 'xn--bcher-kva.example', '_x.a', 'a-b.c'])
     t.equal(normalizeServerName(name), name)
   for (const name of ['', '.', '*', '*.', 'a*.b', 'a.*.b', '-a.b', 'a-.b', 'a b', 'a/b', 'ä.b', 'a..b', '**.b'])
     t.equal(normalizeServerName(name), undefined, JSON.stringify(name))
 })
 
-t.test('a name is found whatever else is there; a wildcard covers one label', async t => {
+t.test('a name is found among any other names; a wildcard covers one label', async t => {
   const label = fc.stringMatching(/^[a-z0-9]{1,8}$/)
   const name = fc.array(label, { minLength: 2, maxLength: 4 }).map(labels => labels.join('.'))
   t.doesNotThrow(() =>

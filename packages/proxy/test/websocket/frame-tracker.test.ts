@@ -49,7 +49,7 @@ t.test('it stands between frames exactly where one ends, however the bytes come'
   )
 })
 
-t.test('told to stop, it stops at the end of the frame under way', async t => {
+t.test('a stop takes effect at the end of the current frame', async t => {
   const bytes = Buffer.concat([frame(0x01, 300), frame(0x80, 5), frame(0x81, 0)])
   const tracker = new FrameTracker()
   t.equal(tracker.advance(bytes, 0, bytes.length, true), 0, 'at once, when there is none')
@@ -71,7 +71,7 @@ t.test('a close frame is known from its header on', async t => {
   t.ok(tracker.isAtBoundary)
 })
 
-t.test('what is no WebSocket is never taken for one at a boundary again', async t => {
+t.test('a stream that is not a WebSocket never reports a frame boundary again', async t => {
   const tracker = new FrameTracker()
   const bytes = Buffer.alloc(40, 0xff)
   t.equal(tracker.advance(bytes, 0, 40, false), 40)

@@ -152,7 +152,7 @@ t.test('a client that dies is one for the backend', async t => {
   t.match(await outcome, { kind: 'completed', tunnelEnd: 'client' })
 })
 
-t.test('draining closes both with 1001, after what is under way', async t => {
+t.test('draining closes both sides with 1001, after the current frame', async t => {
   const { harness, client, backend, outcome } = await join(t)
   const messages: number[] = []
   client.on('message', (data: Buffer) => messages.push(data.length))
@@ -165,7 +165,7 @@ t.test('draining closes both with 1001, after what is under way', async t => {
   await closing
 })
 
-t.test('a client that does not answer does not keep the backend from hearing of it', async t => {
+t.test('the backend gets a close frame even if the client does not answer', async t => {
   const { harness, client, backend, outcome } = await join(t)
   // @ts-expect-error: the way to make it deaf
   client._socket.pause()
@@ -176,7 +176,7 @@ t.test('a client that does not answer does not keep the backend from hearing of 
   t.match(await outcome, { tunnelEnd: 'drain' })
 })
 
-t.test('an upgrade that is under way when draining begins is closed as soon as it is there', async t => {
+t.test('an upgrade that completes during a drain is closed at once', async t => {
   const harness = await createHarness(t)
   const { client, upstream, outcome } = await harness.forwarded(
     get('/', 'Connection: Upgrade', 'Upgrade: WebSocket', 'Sec-WebSocket-Key: k'),
@@ -186,7 +186,7 @@ t.test('an upgrade that is under way when draining begins is closed as soon as i
   await client.until('\x88\x0c\x03\xe9Going away')
   client.socket.end()
   await upstream.ended()
-  t.match(upstream.text, /\r\n\r\n\x88\x8c/, 'the backend is told as a client tells')
+  t.match(upstream.text, /\r\n\r\n\x88\x8c/, 'the backend gets a frame in the client format')
   t.match(await outcome, { tunnelEnd: 'drain' })
 })
 
@@ -216,7 +216,7 @@ t.test('never in the middle of a frame: the rest of it comes first, or nothing a
   }
 })
 
-t.test('both are told why they are closed when nothing passes for long', async t => {
+t.test('both sides get the reason when an idle tunnel is closed', async t => {
   const { harness, client, backend, outcome } = await join(t)
   const closes = [closeOf(client), closeOf(backend)]
   harness.clock.advance(61_000)
@@ -236,7 +236,7 @@ t.test('and when they have been there for too long, however busy', async t => {
   t.match(await outcome, { tunnelEnd: 'age' })
 })
 
-t.test('ends that are closing already are not told again', async t => {
+t.test('sides that are already closing get no second close frame', async t => {
   const { harness, client, backend } = await join(t)
   const closes = [closeOf(client), closeOf(backend)]
   client.close(4_002, 'mine')

@@ -6,7 +6,7 @@ const main = fileURLToPath(new URL('../../src/node/chaos/main.ts', import.meta.u
 const run = (...words: string[]) => spawnSync(process.execPath, [main, ...words], { encoding: 'utf8' })
 
 t.test('three real processes lose nothing under kill -9, SIGSTOP and partitions', async t => {
-  // What a busy machine leaves time for differs; every run must be clean, and together they must have had every fault.
+  // A busy machine may not reach every fault in one run. Every run must pass, and together they must cover all faults.
   const RUNS_MAX = 4
   const total: Record<string, number> = {}
   const NEEDED = { killLeader: 1, pauseLeader: 1, isolateLeader: 1, acknowledged: 20, reads: 20 }

@@ -6,7 +6,10 @@ import { recover } from '../../src/node/wal/recovery.ts'
 import { IDS, interrupted, Life } from './support/crash-life.ts'
 import type { FaultDisk } from './support/fault-disk.ts'
 
-/** What may be left of the last record: its first byte, all but the first or last of its head, and around its payload. */
+/**
+ * The lengths at which the last record is torn: its first byte, all but the first or last of its head, and around its
+ * payload.
+ */
 const tornLengths = (bytes: number): number[] =>
   [1, 8, 9, 10, bytes >> 1, bytes - 1].filter((length, at, all) => length < bytes && all.indexOf(length) === at)
 
@@ -46,8 +49,8 @@ function* aftermaths({ cluster }: Life): Generator<Aftermath> {
 }
 
 /**
- * What the nodes know when they start from these disks. Where that is equal they go on alike, whichever bytes of a torn record are
- * left: `wal.test.ts` cuts a log at every byte and writes on.
+ * The state that the nodes recover from these disks. With equal state they behave alike, whichever bytes of a torn
+ * record are left: `wal.test.ts` cuts a log at every byte and continues to write.
  */
 async function knowledgeOf(disks: ReadonlyMap<NodeId, FaultDisk>): Promise<string> {
   const known = [...disks.values()].map(async disk => {

@@ -50,7 +50,7 @@ t.test('D2 D6 the power fails again while they come back', async t => {
 
 t.test('D2 D6 whatever call one node dies at, it comes back, agrees and has lost nothing', async t => {
   const { calls, atStart } = await countCalls()
-  // Before that there is nobody to live on.
+  // Before that call, no other node runs that could survive.
   for (let k = atStart + 1; k <= calls; k++) await nodeDiesAt(t, k, LOSSES[k % LOSSES.length]!)
   t.ok(calls > atStart + 50, `${calls} places`)
 })

@@ -56,7 +56,7 @@ const good: Evidence = {
   dumps: [dump, { ...dump, member: 2 }],
 }
 
-/** The same run with one operation told otherwise. */
+/** The same run with one operation changed. */
 const told = (which: number, change: Partial<ClientOperation>): Evidence => ({
   ...good,
   operations: operations.map((operation, index) => (index === which ? { ...operation, ...change } : operation)),
@@ -128,7 +128,7 @@ for (const [story, evidence, violation] of [
   })
 }
 
-t.test('what nobody told the client is explained by what took effect, and by nothing else', async t => {
+t.test('an unanswered operation is explained only by the writes that took effect', async t => {
   const unknown = told(2, { returnMs: undefined, action: { kind: 'unknown', command: second } })
   t.same(judge(unknown).violations, [])
   const never = told(2, { returnMs: undefined, action: { kind: 'unknown', command: write(9, 'k', 'nine') } })

@@ -37,7 +37,7 @@ for (const segmentBytesMax of [120, 1 << 20]) {
 createLogStorageContract(t, 'write-ahead log on the real file system', () => {
   const directory = mkdtempSync(join(tmpdir(), 'raft-wal-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
-  // The process goes, the power does not: everything written is there.
+  // The process dies without a power failure, so all writes survive.
   let lock: LockOutcome | undefined
   const fileSystem: FileSystem = { ...nodeFileSystem, lock: async path => (lock = await nodeFileSystem.lock(path)) }
   return {

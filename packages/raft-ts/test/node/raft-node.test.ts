@@ -48,7 +48,7 @@ t.test('a follower refuses proposals, names the leader and says that nothing hap
   await cluster.stopAll()
 })
 
-t.test('D2 nothing is acknowledged and nobody is heard of while the sync is out', async t => {
+t.test('D2 nothing is acknowledged while the sync is pending', async t => {
   const cluster = await withLeader()
   const gates = [2, 3].map(id => {
     const gate = Promise.withResolvers<void>()
@@ -122,7 +122,7 @@ t.test('deadlines and signals end the wait and say what may have happened', asyn
   await cluster.stopAll()
 })
 
-t.test('queues are bounded: what does not fit is dropped at once', async t => {
+t.test('queues are bounded: the excess is dropped at once', async t => {
   const cluster = await withLeader({ limits: { maxQueuedProposals: 10 } })
   const outcomes = await Promise.allSettled(
     Array.from({ length: 15 }, (_, at) => cluster.node(1).propose(put(`k${at}`))),
@@ -148,7 +148,7 @@ t.test('callers that wait are bounded, readers too', async t => {
   await cluster.stopAll()
 })
 
-t.test('what nobody could apply or carry never enters the log', async t => {
+t.test('data that cannot be applied or transported never enters the log', async t => {
   const cluster = new TestCluster({ limits: { maxProposalBytes: 1000 } })
   await cluster.startAll()
   const leader = await cluster.elect(1)
@@ -167,7 +167,7 @@ t.test('what nobody could apply or carry never enters the log', async t => {
   await cluster.stopAll()
 })
 
-t.test('leadership is handed over, and everybody is told', async t => {
+t.test('leadership is transferred, and all nodes learn of it', async t => {
   const cluster = await withLeader()
   const transferred = cluster.node(1).transferLeader(3)
   await cluster.settle()
@@ -214,7 +214,7 @@ t.test('a leader whose disk hangs loses leadership, and says that its storage st
   await cluster.stopAll()
 })
 
-t.test('D8 a failed sync ends the node, tells everybody and acknowledges nothing', async t => {
+t.test('D8 a failed sync ends the node, is reported to all callers and acknowledges nothing', async t => {
   const cluster = await withLeader()
   const { disk } = cluster.member(1)
   const node = cluster.node(1)
@@ -329,7 +329,7 @@ t.test('D8 a disk that fills up while a snapshot is received ends the node', asy
   await cluster.stopAll()
 })
 
-t.test('C7 D9 a newcomer starts empty, is sent a snapshot that knows of it, and becomes a voter', async t => {
+t.test('C7 D9 a newcomer starts empty, is sent a snapshot that includes it, and becomes a voter', async t => {
   const cluster = await withLeader()
   await cluster.node(1).propose(put('before'))
   cluster.add(4)
@@ -346,7 +346,7 @@ t.test('C7 D9 a newcomer starts empty, is sent a snapshot that knows of it, and 
   await cluster.stopAll()
 })
 
-t.test('C6 a membership change that nobody can make is refused for good', async t => {
+t.test('C6 an impossible membership change is refused permanently', async t => {
   const cluster = await withLeader()
   const changes = [1, 2, 3].map(id => ({ kind: 'remove', id }) as const)
   const refused = cluster.node(1).changeMembers({ changes, transition: 'auto', context: NO_DATA })
@@ -368,7 +368,7 @@ t.test('D6 who is left after a change of voters leads again after a power failur
   await cluster.stopAll()
 })
 
-t.test('stopping tells whoever waits, and a stopped node asks nothing of anybody', async t => {
+t.test('stopping fails pending calls, and a stopped node refuses new ones', async t => {
   const cluster = await withLeader()
   cluster.network.isolate(1, [2, 3])
   const waiting = failure(cluster.node(1).propose(put('a')))

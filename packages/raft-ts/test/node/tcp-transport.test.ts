@@ -81,7 +81,7 @@ for (const [story, serverSecurity, stranger] of [
   ['with a certificate of another authority', tlsOf(1), { security: tlsOf(2, otherAuthority()) }],
   ["with another member's certificate", tlsOf(1), { security: tlsOf(3) }],
 ] as const) {
-  t.test(`a stranger is heard by nobody: one ${story}`, async t => {
+  t.test(`messages of a stranger are not delivered: one ${story}`, async t => {
     const { inbox, address } = await started(t, 1, serverSecurity)
     const {
       group = 'test',
@@ -103,7 +103,7 @@ function otherAuthority() {
   return other
 }
 
-t.test('it is said why somebody was refused, once a second', async t => {
+t.test('the reason for a refusal is reported, once a second', async t => {
   const lines: string[] = []
   const log: Logger = { ...silentLogger, warn: (fields, text) => lines.push(`${text} ${JSON.stringify(fields)}`) }
   const { address } = await started(t, 1, tlsOf(1), { log })
@@ -117,7 +117,7 @@ t.test('it is said why somebody was refused, once a second', async t => {
   t.ok(lines.length <= 3, lines.join('\n'))
 })
 
-t.test('nothing is told to an imposter: who answers must be the node that was wanted', async t => {
+t.test('nothing is sent to an imposter: the peer must be the intended node', async t => {
   for (const [own, imposter] of [
     [tlsOf(1), tlsOf(3)],
     [tlsOf(1), TRUSTED],
@@ -253,7 +253,7 @@ for (const [kind, security] of [
     return { here, there }
   }
 
-  t.test(`who loses its connections and listens no more is gone: ${kind}`, async t => {
+  t.test(`a peer that loses its connections and stops listening is gone: ${kind}`, async t => {
     const { here, there } = await pair(t)
     await there.transport.stop()
     await here.inbox.until(() => here.inbox.gone.length > 0)
@@ -261,9 +261,9 @@ for (const [kind, security] of [
     t.same(there.inbox.gone, [])
   })
 
-  t.test(`whose connections break, and who listens, is not gone: ${kind}`, async t => {
+  t.test(`a peer that loses its connections but still listens is not gone: ${kind}`, async t => {
     const { here, there } = await pair(t)
-    // At its address somebody answers, only to break every connection; those from it break, too.
+    // A server at its address resets every connection. Its outgoing connections break too.
     const proxy = createServer(socket => socket.resetAndDestroy())
     proxy.listen(0, HOST)
     await once(proxy, 'listening')
@@ -280,14 +280,14 @@ for (const [kind, security] of [
     t.same(here.inbox.gone, [])
   })
 
-  t.test(`who cannot be called but calls is not gone: ${kind}`, async t => {
+  t.test(`an unreachable peer with an outgoing connection is not gone: ${kind}`, async t => {
     const here = await started(t, 1, security)
     const free = createServer()
     free.listen(0, HOST)
     await once(free, 'listening')
     const { port } = free.address() as AddressInfo
     const there = await started(t, 2, security, { peers: new Map([[1, here.address]]) })
-    // To it stands a connection that breaks, and then nobody listens at that address; from it one that stands.
+    // The connection to it breaks, and its address then refuses connections. The connection from it stays open.
     const held = new Promise<Socket>(resolve => free.once('connection', resolve))
     here.transport.setPeer(2, { host: HOST, port })
     here.transport.send([beat(1, 2)])

@@ -180,11 +180,11 @@ t.test('D8 a failed sync fails every later call with the same error, and the dis
   t.equal(await failure(wal.saveSnapshot({ index: 1, term: 1, conf: CONF }, [])), error)
   t.equal(await failure(wal.receiveSnapshot({ index: 9, term: 1, conf: CONF })), error)
   t.equal(disk.calls, calls)
-  t.equal(wal.reader.lastIndex(), 1, 'what is not durable is not seen')
+  t.equal(wal.reader.lastIndex(), 1, 'only durable data is visible')
   await wal.close()
 })
 
-t.test('every call to the disk may fail: what was resolved is there at the next start', async t => {
+t.test('completed writes survive a failure of any disk call', async t => {
   for (let call = 1; ; call++) {
     const disk = new FaultDisk()
     disk.failAt = { call, code: 'ENOSPC' }
@@ -213,7 +213,7 @@ t.test('every call to the disk may fail: what was resolved is there at the next 
   }
 })
 
-t.test('what could be read once stays: it is synced before anything is built on it', async t => {
+t.test('recovered data is synced before anything depends on it', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk)
   await append(wal, 1, 1, 0)
@@ -277,41 +277,44 @@ t.test('a log that says itself that it is durable is not written anew', async t 
   )
 })
 
-t.test('D4 a received snapshot whose record was lost in a crash replaces a log that disagrees, for good', async t => {
-  for (const [what, id, expected] of [
-    ['the log disagrees there', { index: 2, term: 5 }, [2, 2]],
-    ['the log is shorter', { index: 9, term: 5 }, [9, 9]],
-    ['the log agrees there', { index: 2, term: 1 }, [2, 4]],
-  ] as const) {
-    const disk = new FaultDisk()
-    const wal = await open(disk)
-    await append(wal, 1, 4, 0)
-    const sink = await wal.receiveSnapshot({ ...id, conf: CONF })
-    await sink.finish()
-    // The name is durable, the record that names it is not.
-    let isNamed = false
-    disk.onCall = (_, call) => {
-      isNamed ||= call.startsWith('rename')
-      if (isNamed && call.startsWith('append')) disk.crash()
+t.test(
+  'D4 a received snapshot whose record was lost in a crash replaces a log that disagrees, permanently',
+  async t => {
+    for (const [what, id, expected] of [
+      ['the log disagrees there', { index: 2, term: 5 }, [2, 2]],
+      ['the log is shorter', { index: 9, term: 5 }, [9, 9]],
+      ['the log agrees there', { index: 2, term: 1 }, [2, 4]],
+    ] as const) {
+      const disk = new FaultDisk()
+      const wal = await open(disk)
+      await append(wal, 1, 4, 0)
+      const sink = await wal.receiveSnapshot({ ...id, conf: CONF })
+      await sink.finish()
+      // The name is durable, the record that names it is not.
+      let isNamed = false
+      disk.onCall = (_, call) => {
+        isNamed ||= call.startsWith('rename')
+        if (isNamed && call.startsWith('append')) disk.crash()
+      }
+      const snapshot = { ...id, conf: CONF }
+      wal.write({ hardState: { term: 5, vote: 0, commit: id.index }, snapshot, entries: [] }).catch(() => undefined)
+      await new Promise(resolve => setImmediate(resolve))
+      disk.onCall = () => undefined
+      disk.restart('everything unsynced is lost', createPrng(1))
+      const again = await open(disk)
+      t.same([again.snapshot?.index, again.reader.lastIndex()], expected, what)
+      t.ok(again.reader.initialState().hardState.term >= id.term)
+      t.ok(again.reader.initialState().hardState.commit >= id.index)
+      const next = again.reader.lastIndex() + 1
+      await again.write({ hardState: undefined, snapshot: undefined, entries: [entry(next, 5)] })
+      await again.close()
+      const third = await open(disk)
+      t.equal(third.reader.lastIndex(), next, `${what}: and goes on from there`)
+      t.equal(readAll(third).at(-1)?.term, 5)
+      await third.close()
     }
-    const snapshot = { ...id, conf: CONF }
-    wal.write({ hardState: { term: 5, vote: 0, commit: id.index }, snapshot, entries: [] }).catch(() => undefined)
-    await new Promise(resolve => setImmediate(resolve))
-    disk.onCall = () => undefined
-    disk.restart('everything unsynced is lost', createPrng(1))
-    const again = await open(disk)
-    t.same([again.snapshot?.index, again.reader.lastIndex()], expected, what)
-    t.ok(again.reader.initialState().hardState.term >= id.term)
-    t.ok(again.reader.initialState().hardState.commit >= id.index)
-    const next = again.reader.lastIndex() + 1
-    await again.write({ hardState: undefined, snapshot: undefined, entries: [entry(next, 5)] })
-    await again.close()
-    const third = await open(disk)
-    t.equal(third.reader.lastIndex(), next, `${what}: and goes on from there`)
-    t.equal(readAll(third).at(-1)?.term, 5)
-    await third.close()
-  }
-})
+  },
+)
 
 t.test('writes that overlap share one sync; old files go when a snapshot covers them', async t => {
   const disk = new FaultDisk()

@@ -44,7 +44,7 @@ export class TestNode {
     return this.raw.status()
   }
 
-  /** With asynchronous storage: what waits to be written and to be applied. */
+  /** The pending writes and applies of asynchronous storage. */
   readonly appendWork: MsgStorageAppend[] = []
   readonly applyWork: MsgStorageApply[] = []
 

@@ -29,14 +29,14 @@ interface Command {
 }
 
 /**
- * Runs protocol conversations written as text: a command, a line `----`, what must come of it, an empty line.
- * Nodes handle one Ready and messages wait in the air until a command moves them, so that any order can be told.
+ * Runs protocol scripts. Each step has a command, a line `----`, the expected output and an empty line. Nodes handle
+ * one Ready, and messages stay in flight until a command delivers them, so a script can express any order.
  */
 export class ScriptRunner {
   readonly #nodes = new Map<number, TestNode>()
   #air: Message[] = []
 
-  /** Runs all commands of a script; returns the script with what came of them in place of what was expected. */
+  /** Runs all commands of a script. Returns the script with the actual output in place of the expected one. */
   run(script: string): string {
     const blocks = script.trimEnd().split(/\n\n(?=\S)/)
     return `${blocks.map(block => this.#runBlock(block)).join('\n\n')}\n`

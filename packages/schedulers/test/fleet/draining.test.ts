@@ -31,7 +31,7 @@ async function rig(test: Test) {
   return { fleet, view, hosts, leaving, untilLeaving }
 }
 
-t.test('nothing is started on a host that drains, and what it runs is to be replaced', async test => {
+t.test('a draining host gets no new instances, and its instances are marked for replacement', async test => {
   const { fleet, view, hosts, untilLeaving } = await rig(test)
   fleet.setDraining(new Set(['a']))
   await untilLeaving('a')
@@ -61,7 +61,7 @@ t.test('hosts that all drain keep what they run, and start what is asked for', a
   test.same(leaving(), [])
 })
 
-t.test('a host is left as long as another one is heard that can take what it runs', async test => {
+t.test('a host is evacuated only while another reachable host can take its instances', async test => {
   const { fleet, hosts, untilLeaving } = await rig(test)
   const [, b, c] = hosts
   fleet.setDraining(new Set(['a', 'b']))

@@ -39,7 +39,7 @@ t.test('instances of one service are spread, and each says where it is', async t
   test.equal(view.services.get('s')?.requested, 4)
 })
 
-t.test('the hosts that run a service hear that it is used; one that is cut off is not asked', async test => {
+t.test('the use of a service is reported to its hosts, except disconnected ones', async test => {
   const { fleet, view, timers, hosts } = rig(test)
   const [a, b, c] = hosts
   await fleet.create(SERVICE, 2, FENCE)
@@ -103,7 +103,7 @@ t.test('a service all of whose hosts are given up can be started elsewhere', asy
   test.not(hostsOf(view.inState('s', 'healthy'))[0], hostsOf(view.inState('s', 'healthy'))[1])
 })
 
-t.test('what was deleted or changed while a host was away holds there when it is back', async test => {
+t.test('deletions and changes that a host missed are applied when it returns', async test => {
   const { fleet, view, timers, hosts } = rig(test)
   const [a] = hosts
   const other = createExampleDefinition('t', 'true')
@@ -128,7 +128,7 @@ t.test('what was deleted or changed while a host was away holds there when it is
   test.notOk(view.services.has('s'))
 })
 
-t.test('a host that leaves for good takes its instances with it; the service stays to be decided about', async test => {
+t.test('a removed host takes its instances with it; the service stays listed', async test => {
   const { fleet, view, hosts } = rig(test)
   await fleet.create(SERVICE, 1, FENCE)
   const [only] = await view.untilHealthy('s', 1)
@@ -167,7 +167,7 @@ for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
   })
 }
 
-t.test('what no host would do otherwise is not asked of the others', async test => {
+t.test('an order that every host would refuse is not tried on other hosts', async test => {
   const { fleet, hosts } = rig(test)
   for (const host of hosts) host.refusal = 'WTR_UNSUPPORTED_SERVICE'
   await test.rejects(fleet.create(SERVICE, 1, FENCE), { code: 'WTR_UNSUPPORTED_SERVICE' })
@@ -203,7 +203,7 @@ t.test('one instance runs on a host and the next one fails there: it is started 
   test.equal(host.requested('s'), 1)
 })
 
-t.test('what is requested and does not run can be taken back, on whichever host it is', async test => {
+t.test('requested instances that do not run can be cancelled on any host', async test => {
   const { fleet, view, hosts } = rig(test)
   await fleet.create(SERVICE, 3, FENCE)
   await view.untilHealthy('s', 3)
@@ -215,7 +215,7 @@ t.test('what is requested and does not run can be taken back, on whichever host 
   test.equal(view.inState('s', 'healthy').length, 3)
 })
 
-t.test('without any host that answers, nothing can be started, and the reason is said', async test => {
+t.test('without a reachable host nothing starts, and the reason is reported', async test => {
   const { fleet, view, timers, hosts } = rig(test)
   await view.until('a listing', () => view.listings === 1)
   for (const host of hosts) await host.cutOff()
@@ -243,7 +243,7 @@ t.test('a new leader waits a moment for hosts that do not answer, and begins wit
   test.equal(hosts[0].requested('s'), 2)
 })
 
-t.test('orders of a deposed leader are refused by every host that its successor has told', async test => {
+t.test('orders of a deposed leader are refused by every host that its successor has contacted', async test => {
   const { fleet, view, hosts } = rig(test)
   await fleet.create(SERVICE, 3, FENCE)
   await view.untilHealthy('s', 3)

@@ -231,7 +231,7 @@ t.test('an edited definition cannot move a service to another user or namespace'
   }
 })
 
-t.test('what keeps pods from starting is an error in the words of Kubernetes', async t => {
+t.test('pods that cannot start cause an error with the message from Kubernetes', async t => {
   const { admin, lead } = await createWorld(t)
   await admin.call('POST', `${DEFAULT}/resourcequotas`, { metadata: { name: 'q' }, spec: { hard: { cpu: '4' } } })
   const { scheduler, view, fence } = await lead({
@@ -258,7 +258,7 @@ t.test('what keeps pods from starting is an error in the words of Kubernetes', a
   }
 })
 
-t.test('a crashing init container is an error, and an outdated warning is none', async t => {
+t.test('a crashing init container is an error, and an outdated warning is not', async t => {
   const state = { waiting: { reason: 'CrashLoopBackOff', message: 'back-off 10s' } }
   t.same(readPodTrouble({ initContainerStatuses: [{ name: 'init', state }] }), {
     code: 'init-container-failed',

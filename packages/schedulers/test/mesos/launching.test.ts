@@ -54,7 +54,7 @@ t.test('reserved resources and GPUs are used', async t => {
   t.match(mesos.launched()[0]?.resources, [{ name: 'cpus', role: 'web' }, { name: 'mem', role: '*' }, { name: 'gpus' }])
 })
 
-t.test('a service that fits nowhere says so, blocks nobody, and starts when an agent comes', async t => {
+t.test('a service that fits nowhere says so, blocks no other, and starts when an agent comes', async t => {
   const { mesos, lead, callsOf, skipUntil } = await startRig(t, { agents: [{ cpus: 1 }] })
   const { scheduler, view } = lead()
   await scheduler.create(define({ cpus: 4 }, 'large'), 1, FENCE)

@@ -11,7 +11,7 @@ const FAILURES_MAX = 2
 export class MemoryHost extends MemoryScheduler implements FleetHost {
   readonly hostId: string
   readonly orders: MemoryOrder[] = []
-  /** Services that it heard are in use. */
+  /** The services that were reported to it as used. */
   readonly used: ServiceId[] = []
   /** Every start is refused with this. */
   refusal: 'WTR_NO_ACCOUNT' | 'WTR_NO_FREE_PORT' | 'WTR_UNSUPPORTED_SERVICE' | undefined
@@ -57,7 +57,7 @@ export class MemoryHost extends MemoryScheduler implements FleetHost {
     return this.machine.services.get(id)?.definition
   }
 
-  /** The network between it and everybody else is gone; what it runs goes on. Resolves when they know. */
+  /** Disconnects the host from all others. Its instances keep running. Resolves when the others have noticed. */
   async cutOff(): Promise<void> {
     this.#isCutOff = true
     this.endWatches()

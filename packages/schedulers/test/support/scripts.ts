@@ -1,7 +1,7 @@
 import type { Behaviour } from '../../src/contract.ts'
 import type { Script } from '../../src/memory/index.ts'
 
-/** What instances in memory do for each behaviour of the contract. */
+/** The in-memory script for each behaviour of the contract. */
 export const SCRIPTS: Readonly<Record<Behaviour, Script>> = {
   healthy: { answer: () => 200 },
   fails: { exitCode: 3 },

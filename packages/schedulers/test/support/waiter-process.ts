@@ -1,4 +1,7 @@
-/** A Waiter of its own process, for tests that kill it: opens a data directory, starts a service, says so, and stays. */
+/**
+ * A Waiter in a separate process, for tests that kill it. It opens a data directory, starts a service, reports that,
+ * and keeps running.
+ */
 import { createExampleDefinition, SchedulerView } from '../../src/contract.ts'
 import { createProcessScheduler } from '../../src/index.ts'
 

@@ -1,8 +1,8 @@
 import type { Timer, Timers } from '../../src/timers.ts'
 
 /**
- * Real time that can jump: what processes really do takes its real time, and grace periods, back-off and quarantine
- * pass at once when a test says so.
+ * Real time that a test can advance. Processes take their real time, but grace periods, back-off and quarantine can be
+ * skipped.
  */
 export class WarpTimers implements Timers {
   #skewMs = 0

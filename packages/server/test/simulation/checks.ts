@@ -21,7 +21,7 @@ interface DemandSample {
   readonly outstanding: ReadonlyMap<ServiceId, number>
 }
 
-/** What must hold at every moment (README.md, S1 to S7). */
+/** The invariants that must always hold (README.md, S1 to S7). */
 export class Checks {
   readonly #world: World
   violation: { readonly check: string; readonly message: string; readonly atMs: number } | undefined
@@ -250,7 +250,7 @@ export class Checks {
       this.fail('fence', `the scheduler does what a leader of term ${term} orders, in term ${this.#highestTerm}`)
   }
 
-  /** What the agent calls; looks at what it applies. */
+  /** Wraps the agent's host, to check everything that the agent applies. */
   watchHost(router: SimRouter): AgentHost {
     let lastTerm = 0
     let lastVersion = 0

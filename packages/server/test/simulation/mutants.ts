@@ -8,7 +8,7 @@ import type { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse } fro
 export interface Mutant {
   readonly name: string
   readonly story: string
-  /** The check that must see it: what else goes wrong does not count. */
+  /** The check that must detect it. Other failures do not count. */
   readonly shownBy: string
   /** Changes the leader's messages to routers. */
   readonly leaderSays?: (message: AttachResponse, forge: (message: AttachRequest) => void) => readonly AttachResponse[]

@@ -19,7 +19,7 @@ export const SETTINGS: LeaderSettings = {
   decisionFloorMs: 100,
   decisionIntervalMs: 1_000,
   routerDeadAfterMs: 5_000,
-  // What runs is never cut off for being slow: then every kill must find its instance idle.
+  // Slow requests are never cut off, so every kill must find its instance idle.
   drainTimeoutMs: 1e12,
   settleMs: 5_000,
   killGraceMsMin: 3_000,
@@ -163,7 +163,7 @@ export class SimControl {
    * @param ownTerm writes count only while this member leads in this term
    */
   #storeFor(process: SimProcess, store: KeyValueStore, ownTerm?: Term): KeyValueStore {
-    // As `RaftStore` does: what this member cannot have agreed on, it forwards to the next leader, and after some time gives up.
+    // Like `RaftStore`: a write that this member cannot commit is forwarded to the next leader, until it times out.
     const agree = async (term?: Term): Promise<void> => {
       const STORE_PATIENCE_MS = 3_000
       const STORE_RETRY_MS = 50

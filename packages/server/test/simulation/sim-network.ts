@@ -65,7 +65,7 @@ export class ClientEnd extends Emitter {
 /** The answering end, as `ServerDuplexStream` and `ServerWritableStream` are used. */
 export class ServerEnd extends Emitter {
   readonly #stream: SimStream
-  /** What has come while nobody reads. */
+  /** Messages that have arrived but have not been read. */
   readonly #unread: (() => void)[] = []
   #isPaused = false
 
@@ -243,7 +243,7 @@ export interface Listener {
   serve(kind: string, call: ServerEnd, stream: SimStream): void
 }
 
-/** Hosts, what cuts them off from each other, and the streams between their processes. */
+/** Hosts, the partitions between them, and the streams between their processes. */
 export class SimNetwork {
   readonly time: SimTime
   readonly #random: Prng
@@ -338,7 +338,7 @@ export class SimNetwork {
       if (stream.client === process || stream.server === process) this.#breakIfSilent(stream)
   }
 
-  /** One stream breaks: what was under way on it is lost. */
+  /** Breaks one stream. Its messages in flight are lost. */
   breakOne(): void {
     const open = this.#open()
     open[this.#random.below(Math.max(1, open.length))]?.break(() => this.latencyMs())

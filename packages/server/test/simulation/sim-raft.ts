@@ -19,7 +19,7 @@ export class SimRaft {
   process: SimProcess | undefined
   #node: RawNode | undefined
   term: Term = 0
-  /** 0: nobody, as far as it knows. */
+  /** 0 if it knows no leader. */
   leader = 0
   leads = false
 

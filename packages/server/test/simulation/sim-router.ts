@@ -15,7 +15,7 @@ import type { RunningRequest, SimInstance } from './sim-scheduler.ts'
 import { SimProcess } from './sim-time.ts'
 import type { World } from './world.ts'
 
-/** Nobody gives up waiting: whatever is accepted must be served. */
+/** Requests never time out in the queue, so every accepted request must be served. */
 const QUEUE_TIMEOUT_MS = 3_600_000
 
 interface Bytes<T> {
@@ -44,8 +44,8 @@ export class SimRouter {
   readonly #world: World
   readonly requests = new Set<SimRequest>()
   /**
-   * Declared dead although it lives: it may use what others have, until that leader or a later one tells it what it
-   * has.
+   * Falsely declared dead. It may use the slots of other routers until that leader or a later one sends it an
+   * assignment.
    */
   isGivenUp = false
   givenUpIn: Term = 0

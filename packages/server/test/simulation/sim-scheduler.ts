@@ -14,7 +14,7 @@ export interface SimInstance {
   readonly runs: Set<RunningRequest>
 }
 
-/** What the scheduler is asked before it stops anything. */
+/** Called before the scheduler stops anything. */
 export type OnStop = (stop: {
   readonly service: MemoryService
   readonly instances: readonly SimInstance[]
@@ -84,7 +84,7 @@ export class SimScheduler {
     return record && this.#withRuns(record)
   }
 
-  /** A new leader takes the scheduler over: from now on nobody of a lower term may act. */
+  /** A new leader takes over the scheduler. Lower terms may no longer act. */
   claim(process: SimProcess, fence: Fence): Promise<void> {
     return this.#call(process, fence, () => undefined, { isSafe: true })
   }
@@ -187,7 +187,7 @@ export class SimScheduler {
   }
 }
 
-/** What one control node receives from the scheduler, in order, a moment later. */
+/** Delivers the scheduler's events to one control node, in order and with a delay. */
 class SimWatch implements AsyncIterableIterator<SchedulerEvent> {
   readonly process: SimProcess
   readonly #time: SimTime

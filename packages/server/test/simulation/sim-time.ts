@@ -24,7 +24,7 @@ export class SimTime {
     this.#witness = witness
   }
 
-  /** @param what is rendered only if anybody wants to know */
+  /** @param what is rendered only if it is needed */
   note(what: () => readonly unknown[]): void {
     this.#witness?.(JSON.stringify([this.#nowMs, ...what()]))
   }
@@ -62,7 +62,7 @@ export class SimTime {
   }
 }
 
-/** A process: what it has to do waits while it is paused, and never happens once it has ended. */
+/** A simulated process. Its tasks wait while it is paused, and are dropped when it ends. */
 export class SimProcess {
   readonly name: string
   readonly host: string

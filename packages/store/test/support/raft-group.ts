@@ -45,7 +45,7 @@ export class RaftGroup {
     return this.stores.get(id)!
   }
 
-  /** Whom a majority of those that are up believe to lead. */
+  /** The leader according to a majority of the running members. */
   async leader(): Promise<RaftStore> {
     for (;;) {
       const up = [...this.stores.values()]

@@ -1,4 +1,4 @@
-/** A member in a process of its own. Told what to be by its parent, and tells it what it sees. */
+/** A member in a separate process. Its parent configures it and receives its view. */
 import { silentLogger } from '@waiter/base'
 import { GossipNode, type GossipNodeOptions } from '../../../src/node/index.ts'
 

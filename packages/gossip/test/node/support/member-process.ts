@@ -6,7 +6,7 @@ import type { Member } from '../../../src/index.ts'
 
 const main = fileURLToPath(new URL('./member-main.ts', import.meta.url))
 
-/** What a member says when it is asked. */
+/** A member's answer to a query. */
 export interface Answer {
   readonly members: readonly Member[]
   readonly rows: Readonly<Record<string, Readonly<Record<string, string>>>>
@@ -62,7 +62,7 @@ export class MemberProcess implements AsyncDisposable {
     if (!this.news.slice(since).some(isIt)) await this.#next(isIt)
   }
 
-  /** Until what it answers is right. */
+  /** Waits until the member's answer passes the check. */
   async knows(isRight: (answer: Answer) => boolean): Promise<Answer> {
     const deadlineMs = performance.now() + WAIT_MS_MAX
     for (;;) {

@@ -15,7 +15,7 @@ import { TimerWheel, WheelTimer } from '../../../src/time/timer-wheel.ts'
 import { FakeClock } from '../../support/fake-clock.ts'
 import { Flag, type Frame, FrameType, frame, PREFACE, pairsOf, parseFrames, settings } from './wire.ts'
 
-/** A transport in memory: the kernel takes everything, or nothing until told. */
+/** An in-memory transport. It accepts everything, or nothing until the test unblocks it. */
 export class MemoryIo implements Http2Io {
   isStuck = false
   hasEnded = false
@@ -57,7 +57,7 @@ export class MemoryIo implements Http2Io {
   }
 }
 
-/** What a handler heard, in words. */
+/** Records the calls to a handler as text. */
 export class Recorder implements Http2StreamHandler {
   readonly events: string[] = []
   readonly chunks: Buffer[] = []
@@ -102,7 +102,7 @@ export class Recorder implements Http2StreamHandler {
   }
 }
 
-/** One engine, its transport, its time and what its owner was told. */
+/** One engine with its transport, its clock and the calls to its owner. */
 export class Rig {
   readonly clock: FakeClock = new FakeClock()
   readonly io: MemoryIo = new MemoryIo()
@@ -142,7 +142,7 @@ export class Rig {
     this.connection.start()
   }
 
-  /** Ends the turn: what was written leaves. */
+  /** Ends the turn, which flushes the output. */
   turn(): void {
     while (this.#deferred.length > 0) for (const run of this.#deferred.splice(0)) run()
   }
@@ -159,7 +159,7 @@ export class Rig {
     return parseFrames(this.io.take())
   }
 
-  /** The peer's half of the handshake; what the engine says meanwhile is dropped. */
+  /** Performs the peer's half of the handshake, and discards the engine's output. */
   shakeHands(...pairs: (readonly [id: number, value: number])[]): void {
     if (this.connection.role === 'server') this.push(PREFACE)
     this.push(settings(...pairs), frame(FrameType.SETTINGS, Flag.ACK, 0))

@@ -49,7 +49,7 @@ export function pairsOf(fields: readonly HeaderField[]): [string, string][] {
   return fields.map(field => [field.name, field.value])
 }
 
-/** A field block of literals that touches no table: what a test means is what arrives. */
+/** A field block of literals. It uses no table, so the fields arrive exactly as given. */
 export function block(...flat: string[]): Buffer {
   const parts: Buffer[] = []
   for (let i = 0; i + 1 < flat.length; i += 2) {

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Who signs, and what it has signed. */
+/** A certificate authority and the certificates that it has signed. */
 export interface Authority {
   readonly ca: string
   issue(name: string): { readonly key: string; readonly cert: string }

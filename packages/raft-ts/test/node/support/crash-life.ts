@@ -5,12 +5,12 @@ import { put, TestCluster } from './test-cluster.ts'
 
 export const IDS: readonly NodeId[] = [1, 2, 3]
 
-/** Who complains when something must not be. */
+/** The assertions that report a violation. */
 export interface Judge {
   fail(message: string): unknown
 }
 
-/** What a node has told others: it must still hold after any crash. */
+/** A node's promises to other nodes. They must hold after any crash. */
 interface Told {
   term: number
   vote: { term: number; candidate: NodeId } | undefined
@@ -42,7 +42,7 @@ export class Life {
     this.cluster.network.onSent = message => this.#onSent(message)
   }
 
-  /** The life of the same nodes after their disks came back as these; what they told others before still binds them. */
+  /** Restarts the same nodes from these disks. Their earlier promises still apply. */
   after(disks: ReadonlyMap<NodeId, FaultDisk>): Life {
     const next = new Life(disks)
     for (const key of this.acknowledged) next.acknowledged.add(key)
@@ -70,7 +70,7 @@ export class Life {
     this.callsAtStart = this.#calls
     await this.#lead(1)
     await this.#write(2)
-    // What the cut-off leader wrote is overwritten.
+    // The isolated leader's entries are overwritten.
     const old = cluster.member(1).node
     cluster.network.isolate(1, [2, 3])
     for (const key of ['x', 'y']) old?.propose(put(key), { timeoutMs: 1000 }).catch(() => undefined)
@@ -78,7 +78,7 @@ export class Life {
     await this.#write(2)
     cluster.network.heal()
     await this.#equal()
-    // Somebody misses so much that only a snapshot helps.
+    // One node falls so far behind that it needs a snapshot.
     cluster.network.isolate(3, [1, 2])
     await this.#write(7)
     cluster.network.heal()
@@ -88,7 +88,7 @@ export class Life {
     await this.#equal()
   }
 
-  /** Everybody is back, agrees, and has what was acknowledged. */
+  /** Checks that all nodes are back, agree, and have every acknowledged write. */
   async verify(t: Judge, what: string): Promise<void> {
     await this.startMissing()
     this.#checkTold(t, what)
@@ -126,13 +126,13 @@ export class Life {
     if (node !== undefined && node.role === 'follower') node.campaign()
     await this.cluster.until('somebody leads', () => this.cluster.leader !== undefined)
     if (node !== undefined && this.cluster.leader !== node) {
-      // The one who is asked may die of it: time decides.
+      // The target may crash during the transfer. The timeout handles that.
       this.cluster.leader!.transferLeader(id, { timeoutMs: 1000 }).catch(() => undefined)
       for (let ticks = 0; ticks < 12 && node.role !== 'leader'; ticks++) await this.cluster.tick()
     }
   }
 
-  // Faster than time: somebody's log is good enough to lead.
+  // Elects a leader without waiting for a timeout. Some node's log is recent enough.
   async #elect(): Promise<void> {
     for (const { node } of this.cluster.running) {
       if (this.cluster.leader !== undefined) return
@@ -146,7 +146,7 @@ export class Life {
       const key = `k${++this.#writes}`
       for (let attempt = 0; !this.acknowledged.has(key); attempt++) {
         if (attempt > 50) throw new Error(`${key} is not taken`)
-        // Who died has come back by now.
+        // Restart the nodes that have crashed.
         if (attempt > 0) await this.startMissing()
         const { leader } = this.cluster
         const written = leader?.propose(put(key), { timeoutMs: 1000 }).then(
@@ -187,7 +187,7 @@ export class Life {
 
   #onSent(message: Message): void {
     const told = this.#told.get(message.from)
-    // A pre-vote's term is a question, not a place where anybody is.
+    // The term of a pre-vote is only proposed. No node has entered it.
     if (told === undefined || message.type === 'MsgPreVote' || message.type === 'MsgPreVoteResp') return
     told.term = Math.max(told.term, message.term)
     if (!isPromise(message.type) || !('reject' in message) || message.reject) return
@@ -195,7 +195,7 @@ export class Life {
     if (message.type === 'MsgAppResp') told.acknowledged = { term: message.term, index: message.index }
   }
 
-  // D2: whatever was told to others before the crash is on the disk after it.
+  // D2: every promise made before the crash is on disk after it.
   #checkTold(t: Judge, what: string): void {
     for (const { id, node } of this.cluster.running) {
       const { hardState, lastIndex } = node!.status()

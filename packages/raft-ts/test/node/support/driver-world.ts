@@ -254,7 +254,7 @@ export class DriverWorld {
     client.isBusy = false
   }
 
-  /** A failure that nobody expected ends the run. */
+  /** An unexpected failure ends the run. */
   #own(work: Promise<void>): void {
     work.catch(error => this.#failures.push(error))
   }
@@ -318,7 +318,7 @@ export class DriverWorld {
     client.session = 0
   }
 
-  /** What it came to; undefined: refused, or nobody knows. */
+  /** Returns the result, or undefined if the command was refused or its outcome is unknown. */
   async #propose(client: Client, command: KeyValueCommand) {
     const chosen = this.#members[this.#random.below(3)]!
     const member = this.#members.find(({ id }) => id === client.hint) ?? chosen
@@ -386,7 +386,7 @@ export class DriverWorld {
 
 function newDeath(): PromiseWithResolvers<never> {
   const death = Promise.withResolvers<never>()
-  // Whoever waits is told; perhaps nobody does.
+  // The promise may have no listener when it is rejected.
   death.promise.catch(() => undefined)
   return death
 }

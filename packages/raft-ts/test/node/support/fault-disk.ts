@@ -1,7 +1,7 @@
 import type { Prng } from '@waiter/base'
 import type { AppendFile, FileSystem, ReadFile } from '../../../src/node/index.ts'
 
-/** What a power failure leaves of everything that was not synced. */
+/** How a power failure affects unsynced data. */
 export type Loss =
   | 'everything unsynced is lost'
   | 'nothing is lost'
@@ -45,7 +45,7 @@ const never = (): Promise<never> => new Promise(() => undefined)
 export class FaultDisk {
   /** Calls that change something, over all processes. */
   calls = 0
-  /** Told before each such call; may call `crash`, and the call then never comes back. */
+  /** Called before each such call. If it calls `crash`, that call never returns. */
   onCall: (call: number, what: string) => void = () => undefined
   /** The call with this number fails with this error. */
   failAt: { readonly call: number; readonly code: string } | undefined
@@ -55,7 +55,7 @@ export class FaultDisk {
   #names = new Map<string, Inode>()
   #unsyncedNames: NameChange[] = []
   #epoch = 0
-  /** By path, in which epoch it was taken: who has crashed holds nothing. */
+  /** The epoch in which each path was locked. A crash releases all locks. */
   readonly #locks = new Map<string, number>()
   #busy = 0
 
@@ -64,7 +64,7 @@ export class FaultDisk {
     return this.#busy
   }
 
-  /** The process dies. What it had called for may or may not have reached the disk. */
+  /** The process dies. Its pending writes may or may not have reached the disk. */
   crash(): void {
     this.#epoch++
     this.#busy = 0

@@ -5,7 +5,7 @@ import type { LogStorage, SnapshotId } from '../../../src/node/index.ts'
 
 /** How the contract opens, loses and reopens one implementation. */
 export interface StorageUnderTest {
-  /** Opens what is there; the first time it is empty. */
+  /** Opens the storage. It is empty the first time. */
   open(): Promise<LogStorage>
   /** False when a crash can only be played while nothing is being written. */
   readonly crashesAnywhere: boolean
@@ -15,7 +15,7 @@ export interface StorageUnderTest {
 
 const CONF: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [4], learnersNext: [], autoLeave: false }
 
-/** What every `LogStorage` must do; called by the test of each implementation. */
+/** The contract of `LogStorage`. The test of each implementation calls it. */
 export function createLogStorageContract(t: Test, name: string, create: () => StorageUnderTest): void {
   t.test(`${name}: starts empty`, async t => {
     const log = await create().open()
@@ -25,7 +25,7 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await log.close()
   })
 
-  t.test(`${name}: what was written is there after a restart and after a crash`, async t => {
+  t.test(`${name}: written data survives a restart and a crash`, async t => {
     const under = create()
     const log = await under.open()
     const change: Entry = {
@@ -122,7 +122,7 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await check(await under.open())
   })
 
-  t.test(`${name}: a received snapshot that nobody names leaves no trace`, async t => {
+  t.test(`${name}: a received snapshot that is never installed leaves no trace`, async t => {
     const under = create()
     const log = await under.open()
     await log.write({ hardState: state(1, 0, 1), snapshot: undefined, entries: entries(1, 3, 1) })

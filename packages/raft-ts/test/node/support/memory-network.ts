@@ -10,12 +10,12 @@ import {
 /** Connects nodes of one process. Everything passes through the wire format; nothing waits for a clock. */
 export class MemoryNetwork {
   readonly #handlers = new Map<NodeId, TransportHandler>()
-  /** Pairs that do not hear each other, as `from>to`. */
+  /** Disconnected pairs, as `from>to`. */
   readonly #cut = new Set<string>()
   /** Batches and snapshots that have not arrived. */
   inFlight = 0
   snapshotsSent = 0
-  /** Told of everything that leaves a node. */
+  /** Called for every message that a node sends. */
   onSent: (message: Message) => void = () => undefined
 
   /** The end of one node. A node that starts again gets a new one, and the old one is dead. */
@@ -59,7 +59,7 @@ export class MemoryNetwork {
     this.#handlers.delete(id)
   }
 
-  /** And its host says so to those who knock. */
+  /** Reports the node as gone, as a host does by refusing connections. */
   tellGone(id: NodeId): void {
     for (const [other, handler] of this.#handlers) if (!this.#cut.has(`${other}>${id}`)) handler.onGone(id)
   }

@@ -39,7 +39,7 @@ export interface ClusterOptions {
   readonly segmentBytesMax?: number
   readonly bootstrapTerm?: number
   readonly raft?: RaftNodeOptions<KeyValueResult>['raft']
-  /** What the nodes find when they start; empty ones otherwise. */
+  /** The disks that the nodes start from. Default: empty disks. */
   readonly disks?: ReadonlyMap<NodeId, FaultDisk>
 }
 
@@ -47,7 +47,7 @@ export interface ClusterOptions {
 export class TestCluster {
   readonly network = new MemoryNetwork()
   readonly members = new Map<NodeId, Member>()
-  /** Nothing comes to rest any more: whoever waits for it, a test's script that was interrupted, waits for ever. */
+  /** The cluster never settles again, so an interrupted test script waits forever. */
   isHalted = false
   readonly options: ClusterOptions
   readonly #firstMembers: readonly NodeId[]
@@ -158,7 +158,7 @@ export class TestCluster {
     }
   }
 
-  /** The one of the newest term: another may not know yet that it is none any more. */
+  /** The leader of the newest term. An older one may not know yet that it was deposed. */
   get leader(): RaftNode<KeyValueResult> | undefined {
     const leaders = this.running.map(({ node }) => node!).filter(({ role }) => role === 'leader')
     return leaders.sort((a, b) => b.status().hardState.term - a.status().hardState.term)[0]

@@ -11,7 +11,7 @@ export interface TransportsUnderTest {
   restartSecond(): Promise<Transport>
 }
 
-/** A handler that keeps what it is told and wakes whoever waits for it. */
+/** A handler that records its calls and wakes the tests that wait for them. */
 export class Inbox implements TransportHandler {
   readonly messages: Message[] = []
   readonly unreachable: number[] = []
@@ -87,7 +87,7 @@ async function* chunksOf(content: Buffer, size: number): AsyncGenerator<Snapshot
 
 const patient = (): AbortSignal => new AbortController().signal
 
-/** What every `Transport` must do. Called by the test of each implementation. */
+/** The contract of `Transport`. The test of each implementation calls it. */
 export function createTransportContract(t: Test, name: string, create: () => Promise<TransportsUnderTest>): void {
   const start = async (t: Test) => {
     const under = await create()
@@ -111,20 +111,20 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     t.same(here.messages, [beat(1, 2, 1)])
   })
 
-  t.test(`${name}: a peer nobody knows is reported at once`, async t => {
+  t.test(`${name}: an unknown peer is reported at once`, async t => {
     const { first, here } = await start(t)
     first.send([beat(0, 1, 9)])
     await here.until(() => here.unreachable.includes(9))
-    t.same(here.unreachable, [9], 'told')
+    t.same(here.unreachable, [9], 'it is reported')
   })
 
   t.test(`${name}: a full queue drops and reports instead of growing`, async t => {
     const { first, here } = await start(t)
     for (let index = 0; index < 400; index++) first.send([bigAppend(index, 256 * 1024)])
-    t.ok(here.unreachable.includes(2), 'told before anything could have been sent')
+    t.ok(here.unreachable.includes(2), 'it is reported before anything could have been sent')
   })
 
-  t.test(`${name}: a peer that goes is reported, and heard again when it comes back`, async t => {
+  t.test(`${name}: a lost peer is reported, and is reachable again when it returns`, async t => {
     const { first, second, here, there, restartSecond } = await start(t)
     first.send([beat(1)])
     await there.until(() => there.messages.length === 1)
@@ -136,7 +136,7 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     t.teardown(() => again.stop())
     let isHeard = false
     const heard = inbox.until(() => inbox.messages.length > 0).then(() => (isHeard = true))
-    // Whoever is unreachable is tried again: the protocol's own heartbeats do that.
+    // Retry an unreachable peer, as the protocol's heartbeats do.
     while (!isHeard) {
       first.send([beat(2)])
       await new Promise<void>(resolve => setImmediate(resolve))
