@@ -2,7 +2,7 @@ import type { OddCase } from './generate.ts'
 import type { Observation, SeenRequest } from './observation.ts'
 import type { Reading } from './strict-reading.ts'
 
-/** In what two proxies differ. */
+/** The aspects in which two proxies can differ. */
 export type Aspect =
   | 'refused by Waiter only'
   | 'refused by the peer only'

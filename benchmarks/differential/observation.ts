@@ -1,6 +1,6 @@
 /** One request as the backend received it; all text is Latin-1, a character for a byte. */
 export interface SeenRequest {
-  /** Which case it belongs to; -1 when nothing in it tells. */
+  /** The id of its case, or -1 if the request does not show it. */
   readonly caseId: number
   readonly method: string
   readonly target: string

@@ -82,7 +82,7 @@ export function namesTheService(request: ReadRequest): boolean {
   )
 }
 
-/** What a backend is asked for: the absolute form becomes the origin form, and raw octets are encoded. */
+/** The target that a backend gets: the absolute form becomes the origin form, and raw octets are encoded. */
 export function forwardedTarget({ method, target }: ReadRequest): string {
   const origin = target.replace(/^https?:\/\/[^/?]*\/?/i, '/')
   if (method === 'OPTIONS' && /^https?:\/\/[^/?]*$/i.test(target)) return '*'

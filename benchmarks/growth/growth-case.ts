@@ -3,7 +3,7 @@
  * `cases/` exports one as `growthCase`, and takes part by being there.
  */
 export interface GrowthCase {
-  /** As `--case` calls it. */
+  /** The name for `--case`. */
   readonly name: string
   /** Describes the operation, and the quantity that grows. */
   readonly about: string
@@ -18,7 +18,7 @@ export interface GrowthCase {
 }
 
 export interface Measured {
-  /** Of one unit of work. */
+  /** The cost of one operation. */
   readonly cost: number
   /** Whatever else is worth knowing. */
   readonly figures: Readonly<Record<string, number>>

@@ -48,7 +48,7 @@ export interface Habits {
   readonly slowPauseMs: number
 }
 
-/** Clients of all sorts over kept connections; tells the ledger what became of each request. */
+/** Clients of all kinds, on keep-alive connections. The outcome of each request goes to the ledger. */
 export class Clients {
   readonly #port: number
   readonly #ledger: Ledger

@@ -73,7 +73,7 @@ const TICK_MS = 10
 /** Requests behind schedule that are made up for; more than that, the machine was too slow. */
 const LAG_MS_MAX = 1_000
 const SAMPLE_MS = 60_000
-/** Of a short run. */
+/** Even a short run takes this many samples. */
 const SAMPLES_MIN = 6
 const FINISH_MS_MAX = 30_000
 /** The TCP states of an unused port. The kernel keeps `time-wait` for a minute. */
@@ -265,7 +265,7 @@ function countDescriptors(observers: readonly Observer[]): Record<string, number
   return Object.fromEntries(observers.map(({ role, pid }) => [role, descriptors(pid).length]))
 }
 
-/** Waits until everything has come to rest, or says how it stands when it does not. */
+/** Waits until everything is idle, or reports the state if that does not happen. */
 async function settle(
   { waiter, serviceId, observers }: Parts,
   before: Record<string, number>,

@@ -22,9 +22,7 @@ const REFUSALS = [400, 405, 408, 413, 414, 431, 500, 501, 502, 503, 504, 505]
 
 type Routes = readonly { readonly port: number; readonly backendPort: number }[]
 
-/**
- * A client's connection keeps one backend connection: a proxy that has read to the end of a response goes on with it.
- */
+/** Each client connection keeps one backend connection, so a proxy that finds the end of a response reuses it. */
 const haproxyConfig = (routes: Routes, refusalFile: string): string => `global
   nbthread 1
   tune.bufsize ${4 * HEAD_KIB_MAX * 1024}

@@ -13,8 +13,8 @@ const WRITES = 2_000
 const TURN_MS_MAX = 100
 
 /**
- * What `token-write` measures from outside, from within: the processor's time, which does not depend on what else the machine does.
- * So many writes that a snapshot is taken at both sizes.
+ * Measures the writes of `token-write` inside the process, in CPU time, which other load does not affect. There are
+ * enough writes to cause a snapshot at both sizes.
  */
 export const growthCase: GrowthCase = {
   name: 'store-write',

@@ -23,7 +23,7 @@ export interface GossipOptions {
   readonly incarnation: number
   readonly random: Prng
   readonly nowMs: number
-  /** Where others may be found. Also what heals a group that fell apart (S2), so it should name most members. */
+  /** Addresses of other members. They also reunite a partitioned group (S2), so they should include most members. */
   readonly seeds?: readonly Address[]
   readonly settings?: Partial<GossipSettings>
   readonly rules?: Rules
@@ -179,7 +179,7 @@ export class Gossip {
     }
   }
 
-  /** Returns what to send back on the same stream. */
+  /** Returns the replies for the same stream. */
   receiveStream(message: StreamMessage, nowMs: number): StreamMessage[] {
     this.#noticeTime(nowMs)
     switch (message.kind) {

@@ -5,7 +5,7 @@ import { type VoteResult, voterIds } from './quorum.ts'
 import { broadcastAppend } from './replication.ts'
 import { type ConfChange, type EntryId, type LogIndex, NONE } from './types.ts'
 
-/** What an election asks: whether it could be won, to be elected, or to be elected although there is a leader. */
+/** A pre-vote, a normal election, or an election that overrides the current leader. */
 export type CampaignKind = 'preElection' | 'election' | 'transfer'
 
 /** Starts an election if this node may lead (rules E1–E3). */
@@ -32,7 +32,7 @@ export function onVoteRequest(machine: Machine, message: MsgVote): void {
     (machine.vote === NONE && machine.leader === NONE) ||
     (isPreVote && message.term > machine.term)
   if (canVote && machine.log.isUpToDate({ index: message.index, term: message.logTerm })) {
-    // The answer to a pre-vote carries the term that was asked for; the asker is there only in thought.
+    // A pre-vote response carries the requested term, which the candidate has not entered yet.
     machine.send({ type, to: message.from, term: message.term, reject: false, ...knownCommit })
     if (!isPreVote) {
       machine.electionElapsed = 0
@@ -62,9 +62,9 @@ export function onVoteResponse(machine: Machine, message: MsgVoteResp): void {
 }
 
 /**
- * Learns from a vote's answer, of whatever term, how far the log is committed (rule E9). Only when a membership change is
- * among it: since changes take effect when applied, a candidate may need a majority of a half that is long gone, while
- * those who know that it is gone lack the log to lead.
+ * Learns the commit index from a vote response of any term (rule E9), but only if that commits a membership change.
+ * Changes take effect when they are applied. Without this rule a candidate could need a majority of a removed half,
+ * while the nodes that know of the removal lack the log to lead.
  */
 export function learnCommit(machine: Machine, { knownCommit }: MsgVoteResp): void {
   const { log, role } = machine

@@ -2,9 +2,8 @@ import { applyConfChange } from './config-change.ts'
 import type { ConfChange, ConfState } from './types.ts'
 
 /**
- * The configurations in which a candidate must win (rule E11): the one that it has applied, and each that its log goes
- * on to. It may have lost track of what is committed: a node that knows better counts by one of these, or by what
- * follows them.
+ * The configurations in which a candidate must win (rule E11): the applied one, and each later one in its log. Its
+ * commit index may be behind, and a better informed node uses one of these configurations or a following one.
  */
 export function computeElectorates(conf: ConfState, changes: readonly ConfChange[]): readonly ConfState[] {
   const confs = [conf]

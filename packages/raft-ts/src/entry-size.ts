@@ -39,7 +39,7 @@ export function limitEntries(entries: readonly Entry[], maxBytes: number): reado
   return sliceLimited(entries, { from: 0, to: entries.length, maxBytes })
 }
 
-/** `entries.slice(from, to)` within `maxBytes`, but at least one. Costs what it returns, not what there is. */
+/** `entries.slice(from, to)` within `maxBytes`, but at least one. The cost depends only on the result's size. */
 export function sliceLimited(
   entries: readonly Entry[],
   range: { readonly from: number; readonly to: number; readonly maxBytes: number },

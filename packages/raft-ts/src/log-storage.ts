@@ -2,11 +2,11 @@ import type { Term } from '@waiter/base'
 import type { ConfState, Entry, HardState, LogIndex, Snapshot } from './types.ts'
 
 /**
- * What the core reads of the durable log. Synchronous: a driver keeps the tail since the last compaction in memory and
- * writes it to disk on its own; the core only ever sees here what the driver has reported durable.
+ * The core's synchronous view of the durable log. A driver keeps the tail since the last compaction in memory, and
+ * writes it to disk itself. The core sees only the entries that the driver has reported as durable.
  */
 export interface LogReader {
-  /** What a starting node knows: its hard state and the configuration as of its last applied entry or snapshot. */
+  /** The state of a starting node: its hard state and the configuration as of its last applied entry or snapshot. */
   initialState(): { readonly hardState: HardState; readonly conf: ConfState }
   /** Index of the first entry that can still be read: one after the last compacted. */
   firstIndex(): LogIndex

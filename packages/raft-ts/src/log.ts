@@ -4,7 +4,7 @@ import type { LogReader } from './log-storage.ts'
 import type { Entry, EntryId, LogIndex, Snapshot } from './types.ts'
 import { Unstable } from './unstable.ts'
 
-/** The log as the protocol sees it: the durable part, the part on its way to the disk, and how far it is decided. */
+/** The protocol's view of the log: the durable part, the part that is being written, and the commit index. */
 export class RaftLog {
   readonly storage: LogReader
   readonly unstable: Unstable

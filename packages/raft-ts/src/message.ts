@@ -58,7 +58,7 @@ export interface MsgVote extends Envelope {
 export interface MsgVoteResp extends Envelope {
   readonly type: 'MsgVoteResp' | 'MsgPreVoteResp'
   readonly reject: boolean
-  /** The last entry the voter knows to be committed: a candidate may still count by a configuration that is over (rule E9). */
+  /** The last entry the voter knows to be committed: a candidate may still use an outdated configuration (rule E9). */
   readonly knownCommit?: EntryId
 }
 /** Leader to follower: your log no longer reaches mine; take this state instead. */
@@ -114,8 +114,8 @@ export interface MsgReadIndexResp extends Envelope {
   readonly index: LogIndex
 }
 /**
- * To `APPEND_THREAD`, with asynchronous storage only: make this durable, in this order, and after what was asked for
- * before; then deliver `responses` to whom they name, this node included.
+ * Sent to `APPEND_THREAD`, only with asynchronous storage. Make this data durable in order, after all earlier requests.
+ * Then deliver `responses` to their recipients, including this node.
  */
 export interface MsgStorageAppend extends Envelope {
   readonly type: 'MsgStorageAppend'

@@ -166,7 +166,7 @@ export class RawNode {
     return ready
   }
 
-  /** Looks at what `ready()` would say, without taking it. */
+  /** Returns the next `ready()` without consuming it. */
   peekReady(): Ready {
     return collectReady(this.#machine, this.#baseline)
   }

@@ -49,7 +49,8 @@ function sendSnapshot(machine: Machine, to: NodeId, progress: Progress): boolean
   if (!progress.isRecentlyActive) return false
   const snapshot = machine.log.snapshot()
   if (snapshot === undefined || snapshot.index === 0) return false
-  // It would be ignored, and asked for again at once: a newcomer waits until a snapshot knows of it (rules S4, S6).
+  // The snapshot would be ignored and requested again at once. A new member waits for one that includes it (rules S4,
+  // S6).
   if (machine.settings.snapshotsToMembersOnly && !isMember(snapshot.conf, to)) return false
   progress.becomeSnapshot(snapshot.index)
   machine.send({ type: 'MsgSnap', to, snapshot })

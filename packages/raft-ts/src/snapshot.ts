@@ -28,7 +28,7 @@ function restore(machine: Machine, snapshot: Snapshot): boolean {
   const { log } = machine
   if (snapshot.index <= log.committed) return false
   if (machine.role !== 'follower') {
-    // Cannot happen: a snapshot of this term makes a follower first. Step out of the way should it do so all the same.
+    // This cannot happen, because a snapshot of this term first makes the node a follower. If it does, step down.
     machine.becomeFollower(machine.term + 1, NONE)
     return false
   }

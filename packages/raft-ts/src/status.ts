@@ -36,7 +36,7 @@ export interface Status {
   readonly progress: readonly ProgressStatus[]
 }
 
-/** Copies what can be known of a node. */
+/** Returns a copy of a node's observable state. */
 export function computeStatus(machine: Machine): Status {
   const { log, tracker } = machine
   return {

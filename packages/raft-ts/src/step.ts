@@ -97,7 +97,7 @@ function isNewerTermSettled(machine: Machine, message: Message): boolean {
       return false
     }
   }
-  // A question in a later term, and the yes to this node's own question: nobody is in that term yet (rule E4).
+  // A pre-vote request and a granted pre-vote carry a term that no node has entered yet (rule E4).
   const isQuestion = type === 'MsgPreVote' || (type === 'MsgPreVoteResp' && !message.reject)
   if (isQuestion && !machine.rules.adoptsPreVoteTerm(type)) return true
   const isFromLeader = type === 'MsgApp' || type === 'MsgHeartbeat' || type === 'MsgSnap'
@@ -114,7 +114,8 @@ function onOlderTerm(machine: Machine, message: Message): void {
   } else if (message.type === 'MsgPreVote') {
     machine.send({ type: 'MsgPreVoteResp', to: message.from, reject: true, ...tellCommit(machine) })
   } else if (message.type === 'MsgStorageAppendResp') {
-    // Of an earlier term: the entries may have been replaced since, and come back with the same name. The rest stands.
+    // This response is from an earlier term. Its entries may since have been replaced and then restored with the same
+    // ids. The rest of it is still valid.
     onStateStored(machine, message)
   }
 }

@@ -6,10 +6,7 @@ const UNTIL_MS_MAX = 30_000
 /** Events remembered for the message of a failed wait. */
 const HISTORY_EVENTS_MAX = 200
 
-/**
- * Follows a scheduler's watch and keeps what it tells: for tests that wait for something to become true instead of
- * sleeping.
- */
+/** Follows a scheduler's watch and keeps its state, so that tests can wait for a condition instead of sleeping. */
 export class SchedulerView implements AsyncDisposable {
   readonly services: Map<ServiceId, ServiceRecord> = new Map()
   /** Every version of every instance record that was reported, in order; bounded. */

@@ -83,10 +83,10 @@ export interface HostScheduler extends Scheduler {
    */
   stop(): Promise<void>
   /**
-   * Stops everything that runs here, all in parallel, forgets the services and lets go.
+   * Stops all instances in parallel, forgets the services, and stops the scheduler.
    *
-   * @param graceMs from SIGTERM to SIGKILL; services that ask for more get that
-   * @param announce receives how long that is at most
+   * @param graceMs the time from SIGTERM to SIGKILL; services that ask for more get more
+   * @param announce receives the longest of these times
    */
   stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void>
 }
@@ -216,8 +216,9 @@ export interface InstanceRecord extends InstanceRef {
   readonly findings?: StartFindings
   readonly logDirectory: string | null
   /**
-   * Absent: its host answers. `lost`: it does not at present; what is known of the instance is what was true then, and it
-   * cannot be stopped. `given-up`: it has not for so long that the instance does not count as one of those requested.
+   * Absent while its host answers. `lost`: the host is not answering, so this record may be stale and the instance
+   * cannot be stopped. `given-up`: the host has been silent for so long that the instance no longer counts as
+   * requested.
    */
   readonly hostContact?: 'lost' | 'given-up'
   /** Its platform is unreachable, so it cannot be stopped. Its health is still checked. */

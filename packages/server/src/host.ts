@@ -34,12 +34,12 @@ export function instanceNetworkOf({ advertise, listen }: HostContext): { readonl
 /** Ports by which nodes of this host call each other and are called. 0: any that is free. */
 export interface NodePorts {
   readonly isFixed: boolean
-  /** Of the control node on this seat, from 0. */
+  /** The gRPC port of the control node on this seat. Seats count from 0. */
   grpc(seat: number): number
   raft(seat: number): number
   /** Of a router, from 0, where others borrow slots. */
   peers(router: number): number
-  /** Of a router, where it gossips: UDP and TCP. */
+  /** The gossip port of a router, for UDP and TCP. */
   gossip(router: number): number
 }
 

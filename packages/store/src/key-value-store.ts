@@ -70,7 +70,7 @@ export interface Write {
   readonly value: string | undefined
 }
 
-/** What a store offers besides, of which the members each take writes: the same write may be put to several of them. */
+/** An extension for stores whose members all accept writes. It allows sending the same write to several members. */
 export interface WriteSessions {
   openSession(): Promise<number>
   /**

@@ -1,7 +1,6 @@
 /**
- * The port alone: its types, the limits that every implementation keeps, and a mirror of what any of them holds. What
- * other shells may import at run time, so that an implementation elsewhere (over the network, replicated) refuses
- * exactly what these here refuse.
+ * The store's port: its types, the limits of all implementations, and a mirror for any of them. Other shells may import
+ * this at run time, so that a remote or replicated implementation refuses exactly the same input.
  */
 export { outcomeUnknown, storeLimit, storeUnavailable, watchLagged } from './errors.ts'
 export type {

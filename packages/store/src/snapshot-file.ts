@@ -8,7 +8,7 @@ export const SNAPSHOT_KIND = 'waiter-snapshot'
 export interface SnapshotHeader {
   /** Name of the cluster it was taken of. */
   readonly cluster: string
-  /** Of the software that took it. */
+  /** The release that took the snapshot. */
   readonly release: string
   /** ISO 8601. */
   readonly created: string
@@ -44,7 +44,7 @@ export async function* frameSnapshot(
   yield Buffer.from(`{"crc32c":"${renderChecksum(checksum)}"}\n`)
 }
 
-/** As the last line of a file has it. */
+/** Formats a checksum for the last line of a file. */
 export function renderChecksum(checksum: number): string {
   return checksum.toString(16).padStart(8, '0')
 }

@@ -7,8 +7,8 @@ import { createWatchHub, type WatchLimits } from './watch-hub.ts'
 export type StateChange = Exclude<Change, { readonly kind: 'synced' }>
 
 /**
- * What is in a store, in memory: entries in order, the version of the last write, and the watchers. Holds only what is
- * durable: implementations apply a write after it is safe, and before they acknowledge it.
+ * The content of a store in memory: entries in order, the version of the last write, and the watchers. Holds only what
+ * is durable: implementations apply a write after it is safe, and before they acknowledge it.
  */
 export interface StoreState {
   version(): Version

@@ -18,7 +18,7 @@ export interface MembersFile {
   readonly 'has-first-state': boolean
   /** No id from here on was ever given to a member, as far as is known here. */
   readonly 'next-id': number
-  /** Of this host. */
+  /** The members on this host. */
   readonly members: readonly StoredMember[]
 }
 

@@ -29,10 +29,10 @@ export interface KeepOptions {
 }
 
 /**
- * Brings the members to what the store says, as long as this node leads, and the store to what is known of them. Ends
- * with `signal`.
+ * While this node leads, changes the Raft membership to match the store, and records the members' state in the store.
+ * Ends with `signal`.
  *
- * @param nextId no id from here on was ever given out
+ * @param nextId this id and all higher ones are unused
  */
 export async function keepMembers(member: RaftMember, nextId: number, options: KeepOptions): Promise<void> {
   const { signal, log } = options
@@ -85,7 +85,7 @@ async function look(member: RaftMember, options: KeepOptions): Promise<boolean> 
   return false
 }
 
-/** The first leader of a group says which id comes next; it is never taken away. */
+/** The first leader of a group stores the next id. That key is never deleted. */
 async function ensureNextId(member: RaftMember, nextId: number): Promise<void> {
   if ((await member.store.get(NEXT_ID_KEY)) !== undefined) return
   const next = Math.max(nextId, ...idsInGroup(member).map(id => id + 1))
@@ -128,7 +128,7 @@ async function tidyRecords(member: RaftMember): Promise<boolean> {
   return hasWritten
 }
 
-/** @param subscribe what ends the pause early; returns what ends that */
+/** @param subscribe registers a callback that ends the pause early, and returns a function that unregisters it */
 function pause(
   ms: number,
   signal: AbortSignal,

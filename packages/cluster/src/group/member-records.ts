@@ -2,7 +2,7 @@ import type { Logger } from '@waiter/base'
 import type { MemberAddress } from '@waiter/control'
 import type { Change, KeyValueStore, Version } from '@waiter/store'
 
-/** Where the store keeps who the control nodes are: one record for each, under its id. */
+/** The store has one record for each control node below this prefix, keyed by its id. */
 export const MEMBER_PREFIX = 'members/'
 /** The id that the next control node gets. */
 export const NEXT_ID_KEY = 'next-member-id'
@@ -26,7 +26,7 @@ export interface MemberRecord {
   readonly 'is-forced': boolean
 }
 
-/** A record with what it takes to replace it. */
+/** A record, with the version that is needed to replace it. */
 export interface StoredRecord {
   readonly id: number
   readonly version: Version

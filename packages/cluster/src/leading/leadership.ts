@@ -54,7 +54,7 @@ export class Leadership<R extends Reign> {
     })
   }
 
-  /** Nothing changes any more, whatever becomes of the leadership. @returns what runs, if anything does */
+  /** Ignores all further changes of leadership. @returns the running reign, if any */
   async freeze(): Promise<R | undefined> {
     this.#isFrozen = true
     if (this.#current === undefined) this.#wanted?.end.abort()

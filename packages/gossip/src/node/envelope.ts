@@ -17,8 +17,8 @@ const NONCE_BYTES = BODY_AT - NONCE_AT
 /** Bytes that a packet has beside its body. */
 export const ENVELOPE_BYTES: number = BODY_AT + MAC_BYTES
 /**
- * No packet that is sent is longer: with the heads of IPv6 and UDP it passes in one piece where a packet may have 1,280 bytes, the
- * least that IPv6 allows, and what some VPNs have.
+ * The largest packet that is sent. With IPv6 and UDP headers it fits an MTU of 1,280 bytes, which is the minimum of
+ * IPv6 and the MTU of some VPNs.
  */
 export const SENT_BYTES_MAX = 1_232
 /** Earlier releases send packets of up to this size. */

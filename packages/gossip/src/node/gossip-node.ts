@@ -39,7 +39,7 @@ export interface GossipNodeOptions {
   readonly seeds?: readonly Address[]
   readonly settings?: Partial<GossipSettings>
   readonly log: Logger
-  /** Another member's row says something new. */
+  /** Called when another member's row has changed. */
   readonly onRow?: (id: MemberId) => void
   /** Called if a bug has stopped this member. The log has the details. */
   readonly onFailed?: () => void

@@ -9,7 +9,7 @@ const CONNECTIONS_MAX = 1_024
 /** Connections that have not proved themselves; the oldest goes when there are more. */
 const PENDING_MAX = 64
 const HANDSHAKE_MS_MAX = 2_000
-/** A peer that says nothing for so long is gone or has nothing to say; it may connect again. */
+/** A stream is closed after this idle time. The peer may connect again. */
 export const IDLE_MS_MAX = 60_000
 /** Bytes that wait for a peer that does not read; with more it is cut off. */
 export const BUFFERED_BYTES_MAX = 16_777_216

@@ -8,7 +8,7 @@ const PAUSE_MS_MAX = 6_000
 const DOWN_MS_MEAN = 5_000
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f']
 
-/** Does to a group what its profile says, and lets its members write. */
+/** Injects the faults of a profile into a group, and makes its members write. */
 export class FaultInjector {
   readonly #group: SimGroup
   readonly #checks: Checks

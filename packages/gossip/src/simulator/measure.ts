@@ -24,7 +24,7 @@ export interface Measurement {
   readonly idlePacketsPerSecond: number
 }
 
-/** Of several runs. */
+/** The distribution over several runs. */
 export interface Spread {
   readonly p50: number
   readonly max: number
@@ -73,7 +73,7 @@ export function measure(size: number, runs: number): Measurement {
   }
 }
 
-/** Notes who is called dead, and when first. */
+/** Records which members are declared dead, and when that first happens. */
 class DeathWatch {
   readonly calledDeadAtMs = new Map<string, number>()
   group: SimGroup | undefined

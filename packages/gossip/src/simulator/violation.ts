@@ -1,7 +1,7 @@
 /** Something that must never be has been seen. Ends the run. */
 export class Violation extends Error {
   override readonly name: string = 'Violation'
-  /** Which check noticed. */
+  /** The check that failed. */
   readonly check: string
 
   constructor(check: string, message: string) {

@@ -4,7 +4,7 @@ export interface BodySink {
   readonly wantsPayload: boolean
   /** `bytes` are valid only during the call. */
   onRequestBody(bytes: Buffer, start: number, end: number): void
-  /** Of a chunked body taken as framed, the decoder says whether its last CRLF was part of that. */
+  /** For a chunked body that keeps its framing, the decoder shows whether the final CRLF was included. */
   onRequestEnd(): void
   onRequestMalformed(detail: string): void
   /** The client sends too slowly. */

@@ -108,9 +108,9 @@ export class RequestBody {
   }
 
   /**
-   * Gives body bytes to the sink. It may do anything from within, also end the exchange.
+   * Passes body bytes to the sink. The sink may call anything, and may even end the exchange.
    *
-   * @returns false when there was nothing to give, or nobody to give it to
+   * @returns false if there were no bytes or no sink
    */
   feed(input: InputBuffer): boolean {
     const sink = this.#sink

@@ -12,8 +12,8 @@ export interface HeaderPolicy {
   /** Lower-case response field names removed. */
   readonly dropResponse?: { readonly names: readonly string[]; readonly prefixes: readonly string[] }
   /**
-   * A `set-cookie` of a backend whose name begins so (case-sensitive; `name=`: the whole name) is removed: nobody forges our
-   * cookies.
+   * Removes a backend's `set-cookie` if the name has one of these prefixes, so that backends cannot forge our cookies.
+   * Prefixes are case-sensitive, and `name=` matches a whole name.
    */
   readonly dropResponseCookiePrefixes?: readonly string[]
 }

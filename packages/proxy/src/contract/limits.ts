@@ -27,7 +27,9 @@ export interface ProxyLimits {
   readonly bodyBytesPerSecondMin?: number
   /** @deprecated Has no effect. */
   readonly bodyRateWindowMs?: number
-  /** Bytes kept for a request that nobody reads yet (queued body, pipelined requests) before the socket is paused. */
+  /**
+   * Bytes kept for a request that is not being read yet (queued body, pipelined requests) before the socket is paused.
+   */
   readonly clientInputBytesMax: number
   /** An unread request body up to this size is read and dropped to save the connection; beyond it we close. */
   readonly discardBytesMax: number
@@ -80,7 +82,7 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   trailerBytesMax: 8 * KIB,
   headTimeoutMs: 10_000,
   clientIdleTimeoutMs: 60_000,
-  // What nginx grants (client_body_timeout): the pauses of real uploads are shorter, and applications are used to it.
+  // The same as nginx's client_body_timeout. Real uploads have shorter pauses, and applications expect this value.
   bodyIdleTimeoutMs: 60_000,
   grpcBodyIdleTimeoutMs: 900_000,
   clientInputBytesMax: 64 * KIB,

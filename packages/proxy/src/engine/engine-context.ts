@@ -23,7 +23,7 @@ const SPARE_SCANNERS_MAX = 1024
 /** `:method`, `:scheme`, `:authority`, `:path`. */
 const PSEUDO_FIELDS_MAX = 4
 
-/** What all connections of one server share. Mutable on purpose: counters and the drain flag live here. */
+/** The state that all connections of one server share. Mutable on purpose: counters and the drain flag live here. */
 export class EngineContext {
   readonly limits: ProxyLimits
   /** The same for heads of responses. */

@@ -54,7 +54,7 @@ export function renderRefusal(
   return { text, body }
 }
 
-/** The Connection line that tells a client what becomes of its connection. */
+/** The Connection header line that announces whether the connection stays open. */
 export function renderConnection(keepAlive: boolean, minorVersion: number): string {
   if (!keepAlive) return 'connection: close\r\n'
   return minorVersion === 0 ? 'connection: keep-alive\r\n' : ''

@@ -23,11 +23,14 @@ const SP = 0x20
 const HTAB = 0x09
 const SEMICOLON = 0x3b
 const CHUNK_SIZE_DIGITS_MAX = 8
-/** Of a response's chunk: zeros in front count. */
+/** The digits of a chunk size in a response, including leading zeros. */
 const RESPONSE_SIZE_DIGITS_MAX = 64
 /** One more digit would still be counted exactly. */
 const RESPONSE_CHUNK_BYTES_MAX = 2 ** 48
-/** Extension bytes of one whole body: nobody uses them, and unbounded ones are a known way to burn a proxy's CPU. */
+/**
+ * The extension bytes of one whole body. Extensions are unused in practice, and unlimited ones can exhaust a proxy's
+ * CPU.
+ */
 const CHUNK_EXTENSION_BYTES_MAX = 4096
 /** Extension bytes of one chunk of a response. */
 const RESPONSE_EXTENSION_BYTES_MAX = 16 * 1024
@@ -47,16 +50,16 @@ export interface BodyDecoderOptions {
 }
 
 /**
- * Finds the end of one message body and checks its chunk framing. `decode` may be given any segmentation.
+ * Finds the end of one message body and checks its chunk framing. `decode` accepts any segmentation.
  *
- * Raw relaying: bytes from `rawStart` up to `rawEnd` may be sent on as they are. For a chunked body they end with the
- * last-chunk line; then come the trailers (see `forEachTrailer`), unless there are none and the final CRLF was in the
- * same call: then it is part of the raw range and `hasRelayedEnd` says so.
+ * For raw relaying, the bytes from `rawStart` to `rawEnd` may be forwarded unchanged. In a chunked body they end with
+ * the last-chunk line, and the trailers follow (see `forEachTrailer`). If there are no trailers and the final CRLF was
+ * in the same call, it is part of the raw range and `hasRelayedEnd` is true.
  *
- * Chunk extensions stay here: nobody uses them, and recipients disagree about where a quoted one ends. Requests are read
- * strictly. Of responses is forgiven what nginx and HAProxy forgive: zeros before a size, blanks behind it, control
- * characters in an extension, LF without CR. The blanks stay here and the CRs are added, so that the client gets nothing
- * that two recipients could read in two ways.
+ * Chunk extensions are dropped: they are unused in practice, and recipients disagree about where a quoted one ends.
+ * Requests are parsed strictly. Responses may have the flaws that nginx and HAProxy tolerate: zeros before a size,
+ * spaces after it, control characters in an extension, and LF without CR. The spaces are dropped and the CRs are added,
+ * so the client gets nothing ambiguous.
  */
 export class BodyDecoder {
   readonly #trailerLimits: HeadLimits

@@ -10,12 +10,11 @@ const FIELD_LINE = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+)[ \t]*:(.*)$/
 const CONTROL_CHARACTERS = /[\0-\x08\x0b-\x1f\x7f]/g
 
 /**
- * Writes the head of a response anew when the strict scanner refuses it. Applications that run behind nginx and HAProxy
- * run here too, and the client never sees what was odd: whatever comes out of this is read once more by the strict rules.
+ * Rewrites a response head that the strict scanner refuses, so that applications that work behind nginx and HAProxy
+ * work here too. The result is scanned again by the strict rules, so the client never sees the flaws.
  *
- * Forgiven is what both of them forgive, and what RFC 9112 tells a proxy to repair (blanks before a colon §5.1, folded
- * lines §5.2). Everything of which two recipients could make two different messages is refused: a bare CR, different
- * lengths, codings that we do not know.
+ * It repairs the flaws that both of them tolerate, and those that RFC 9112 requires a proxy to repair (spaces before a
+ * colon §5.1, folded lines §5.2). It refuses everything ambiguous: a bare CR, different lengths and unknown codings.
  */
 export class HeadRepair {
   readonly #bytesMax: number

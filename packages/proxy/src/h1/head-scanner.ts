@@ -352,7 +352,7 @@ export class HeadScanner {
     return Scan.MORE
   }
 
-  /** Of the octets around a value. */
+  /** Whether an octet counts as whitespace around a value. */
   #isBlank(byte: number): boolean {
     if (byte === HTAB) this.hasOuterTabs = true
     return byte === SP || byte === HTAB

@@ -10,7 +10,7 @@ import { type HeadLimits, HeadScanner, Scan } from './head-scanner.ts'
 export class ResponseHead {
   readonly scanner: HeadScanner
   readonly #bytesMax: number
-  /** Of a head that breaks a rule; most never do. */
+  /** Only needed for a head that breaks a rule, which is rare. */
   #repair: HeadRepair | null = null
   text = ''
   status = 0
@@ -19,7 +19,7 @@ export class ResponseHead {
   contentLength = -1
   isChunked = false
   keepAlive = false
-  /** 101 that says so in Connection too. */
+  /** Whether this is a 101 whose Connection field also has `upgrade`. */
   hasUpgrade = false
   upgradeProtocol = ''
   hasDate = false
@@ -50,8 +50,8 @@ export class ResponseHead {
   }
 
   /**
-   * Called with the same first byte (`base`) and a growing end, until it is done (see `length`) or bad (see `error`). What
-   * the strict rules refuse gets a second chance: see `HeadRepair`.
+   * Called with the same first byte (`base`) and a growing end, until it is done (see `length`) or bad (see `error`). A
+   * head that the strict rules refuse goes to `HeadRepair`.
    */
   scan(bytes: Buffer, base: number, end: number, isHeadRequest: boolean): number {
     if (this.#repair === null) {

@@ -62,7 +62,7 @@ export interface Http2ConnectionOptions {
 }
 
 const LAST_STREAM_ID = 0x7fffffff
-/** What a server that has not spoken yet is trusted with: the least that RFC 9113 §6.5.2 recommends. */
+/** The stream limit that is assumed before a server's SETTINGS: the minimum that RFC 9113 §6.5.2 recommends. */
 const STREAMS_BEFORE_SETTINGS_MAX = 100
 /** Payload of the PING between the two GOAWAY frames. */
 const DRAIN_PING = Buffer.from('wtrdrain', 'latin1')
@@ -374,7 +374,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
       return
     }
     this.outbound.applyPeerSettings()
-    // Before the DATA that a wider window lets go: until then the peer counts by its old settings (RFC 9113 §6.5.3).
+    // Acknowledge before sending DATA into a larger window. Until then the peer uses its old settings (RFC 9113
+    // §6.5.3).
     this.outbound.output.writeSettingsAck()
     this.#noteControlFrame()
     const change = this.#peer.initialWindowBytes - before
@@ -442,7 +443,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#countReset()
   }
 
-  /** A connection error: says why, tells every stream, and closes once that has left. */
+  /** Handles a connection error: sends the reason, notifies every stream, and closes once the reason is sent. */
   fail(code: number, detail: string): void {
     if (this.#isOver) return
     this.outbound.output.writeGoaway(this.#lastProcessedId, code, detail)

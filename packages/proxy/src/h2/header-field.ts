@@ -38,8 +38,8 @@ export class HeaderField {
 }
 
 /**
- * Some clients send what they were given: a value with blanks around it, a target with raw UTF-8. HTTP/1.1 has ways to
- * say both, so they get what they would get there.
+ * Some clients send their input unchanged, such as a value with surrounding spaces or a target with raw UTF-8. Both are
+ * repaired as in HTTP/1.1.
  */
 function repair({ name, value, about, isSensitive }: HeaderField): HeaderField | null {
   const { kind } = about

@@ -1,14 +1,14 @@
 /** The transport below a connection: a socket, or what a test puts in its place. */
 export interface Http2Io {
   /**
-   * Sends `chunks` in order, in one system call where possible. True when the kernel has taken all of it, so that the
-   * memory may be used again at once. Else it belongs to the write, until `onTaken` is called or, if the transport
-   * cannot tell, for good.
+   * Sends `chunks` in order, in one system call if possible. Returns true if the kernel has taken everything, so that
+   * the memory can be reused at once. Otherwise the write owns the memory until `onTaken` is called, or forever if the
+   * transport cannot report that.
    */
   write(chunks: readonly Buffer[], onTaken: () => void): boolean
   /** Octets given to `write` and not yet taken by the kernel. */
   readonly writableLength: number
-  /** FIN behind what was written. */
+  /** Sends FIN after the written data. */
   endWriting(): void
   /** Closes at once; nothing is reported back. */
   destroy(): void

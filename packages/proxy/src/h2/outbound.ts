@@ -159,7 +159,7 @@ export class Outbound implements Flushable {
     return false
   }
 
-  /** Ends the stream behind what waits. */
+  /** Ends the stream after its queued data. */
   endData(side: SendSide, trailers: readonly HeaderField[] | null): void {
     side.isEnding = true
     side.trailers = trailers

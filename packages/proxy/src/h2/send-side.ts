@@ -61,7 +61,7 @@ export class SendSide {
     return end - start
   }
 
-  /** Drops what waits; nothing is sent any more. */
+  /** Drops the queued data. Nothing more is sent. */
   close(): void {
     this.isOver = true
     this.#chunks = null

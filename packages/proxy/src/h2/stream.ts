@@ -17,7 +17,7 @@ export interface StreamReset {
   readonly isUnprocessed: boolean
 }
 
-/** What happens on a stream. Byte ranges are valid only during the call. After `onReset` nothing follows. */
+/** The events of a stream. Byte ranges are valid only during the call. After `onReset` nothing follows. */
 export interface Http2StreamHandler {
   /** The final response head (client role). */
   onHead(head: Http2ResponseHead): void

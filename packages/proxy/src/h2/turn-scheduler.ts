@@ -8,9 +8,9 @@ export const SLAB_BYTES: number = 68 * 1024
 const SPARE_SLABS_MAX = 64
 
 /**
- * Collects what all connections of a process have to say in one turn of the event loop, and lets each say it in one
- * write when the turn's reads are done. Also lends them the memory: a connection holds a slab only while it has
- * something unsent.
+ * Collects the output of all connections during one turn of the event loop. After the turn's reads, each connection
+ * sends its output in one write. The scheduler also lends the memory: a connection holds a slab only while it has
+ * unsent data.
  */
 export class TurnScheduler {
   readonly #defer: (run: () => void) => void

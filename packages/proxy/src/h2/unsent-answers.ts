@@ -1,8 +1,8 @@
 /**
- * Counts answers that the peer cannot have seen yet because their octets are still with us.
+ * Counts the responses that the peer cannot have seen, because they are still buffered here.
  *
- * A transport need never be quite empty (TLS hardly ever is), so this works by marks: what was answered before a mark
- * is forgotten once the octets up to it were taken. The count is at most the true one plus what was answered since.
+ * A transport may never be completely empty (TLS rarely is), so this uses marks. Responses before a mark are forgotten
+ * once the octets up to the mark are sent. The count is at most the true count plus the responses since the mark.
  */
 export class UnsentAnswers {
   #older = 0

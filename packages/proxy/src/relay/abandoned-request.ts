@@ -12,11 +12,11 @@ export interface AbandonedRequestOptions {
 }
 
 /**
- * A request that nobody waits for any more, while its backend may still work on it. Our side of the connection is closed,
- * which tells the backends that look. It is free when it has answered or closed its own side.
+ * A request whose response is no longer needed, but which the backend may still be working on. Our side of the
+ * connection is closed, which some backends notice. The backend is free once it has answered or closed its side.
  *
- * One that streams on for ever notices nothing while it is read: soon after the half-close, it is cut, so that its
- * next write fails.
+ * A backend that streams forever notices nothing while it is read. So its connection is destroyed soon after the
+ * half-close, and its next write fails.
  */
 export class AbandonedRequest implements UpstreamHandler {
   readonly #connection: UpstreamConnection

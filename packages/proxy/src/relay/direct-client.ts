@@ -10,7 +10,7 @@ import type { RelayBodySink } from './sides.ts'
 export interface DirectBackend {
   /** The connection that carries the response. Null once it is gone. */
   readonly connection: UpstreamConnection | null
-  /** Writes what was gathered. */
+  /** Writes the buffered data. */
   flush(): void
 }
 

@@ -12,8 +12,8 @@ import type { RelayUpstreamHandler } from './sides.ts'
 const UPGRADE_REQUIRED = 426
 
 /**
- * An HTTP/1.1 backend of an HTTP/1.x client: heads go on by slices, bodies as they are framed. `DirectClient` is its
- * other half.
+ * An HTTP/1.1 backend of an HTTP/1.x client: heads are forwarded as slices, and bodies keep their framing.
+ * `DirectClient` is its other half.
  */
 export class DirectUpstream extends Http1UpstreamSide<string> implements DirectBackend {
   readonly #front: DirectClient

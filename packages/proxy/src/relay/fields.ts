@@ -50,13 +50,13 @@ export function statusField(status: number): HeaderField {
 }
 
 /**
- * Adds the fields of lines made by `renderHeader`. What an owner adds is mostly the same for all requests but for its
- * last line, an id: everything before it is looked up as one.
+ * Adds the fields of lines made by `renderHeader`. Usually only the last line, an id, differs between requests. So all
+ * earlier lines are looked up together.
  */
 export function pushLines(fields: HeaderField[], text: string): void {
   if (text === '') return
   const lastStart = text.lastIndexOf('\r\n', text.length - 3) + 2
-  // Not found is -1, which makes 1 of it.
+  // A failed search returns -1, which gives 1 here.
   if (lastStart > 1) {
     const common = text.slice(0, lastStart)
     let known = commonLines.get(common)
@@ -72,7 +72,7 @@ export function pushLines(fields: HeaderField[], text: string): void {
   }
 }
 
-/** Adds what a target has to say in a response's head; its location takes the place of the backend's. */
+/** Adds a target's fields to a response head. Its location replaces the backend's. */
 export function pushTargetLines(fields: HeaderField[], target: ForwardTarget | null): HeaderField[] {
   if (target === null) return fields
   const { extraResponseHead, lateResponseHead, replacedLocation } = target
@@ -112,7 +112,7 @@ export function renderFields(fields: readonly HeaderField[]): string {
   return text
 }
 
-/** Fields of a response that came over HTTP/2, less what policy and protocol keep here. */
+/** The fields of an HTTP/2 response, without those that the policy or the protocol drops. */
 export function collectResponse(fields: readonly HeaderField[], status: number, policy: CompiledPolicy): HeaderField[] {
   const { responseTable, isDroppedCookie } = policy
   const kept: HeaderField[] = []
@@ -132,7 +132,9 @@ export function collectResponse(fields: readonly HeaderField[], status: number, 
   return kept
 }
 
-/** Trailers that go on: nothing that frames, routes or authenticates, and nothing that the policy drops. */
+/**
+ * The trailers to forward. Framing, routing and authentication fields are dropped, as are those that the policy names.
+ */
 export function collectTrailers(
   trailers: readonly HeaderField[] | null,
   table: CompiledPolicy['responseTable'],

@@ -73,7 +73,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   abstract sendBody(bytes: Buffer, start: number, end: number): void
   abstract sendEnd(): void
 
-  /** Writes what was gathered. */
+  /** Writes the buffered data. */
   flush(): void {
     const { connection, text } = this
     if (connection === null || text === '') return

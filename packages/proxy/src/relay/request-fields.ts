@@ -12,7 +12,7 @@ import { collectTrailers, pushLines } from './fields.ts'
 /** A request for a backend: its head and the data needed to forward it. */
 export interface OutgoingRequest {
   readonly head: H1RequestHead | Http2RequestHead
-  /** Of an HTTP/1.1 head: where its fields are. */
+  /** The field offsets of an HTTP/1.1 head. */
   readonly scanner: HeadScanner | null
   readonly policy: CompiledPolicy
   /** Lines made by `renderHeader`. */
@@ -144,9 +144,9 @@ function pushHttp1Fields(
 }
 
 /**
- * The head of a request that came over HTTP/2 for an HTTP/1.1 backend.
+ * Renders the head of an HTTP/2 request for an HTTP/1.1 backend.
  *
- * @param webSocketKey what an extended CONNECT becomes an upgrade with, or null
+ * @param webSocketKey the key for turning an extended CONNECT into an upgrade, or null
  */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: one pass over the fields of every request
 export function renderHttp1Request(request: OutgoingRequest, webSocketKey: string | null): string {

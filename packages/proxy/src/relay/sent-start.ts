@@ -1,8 +1,8 @@
 import type { HeaderField } from '../h2/index.ts'
 
 /**
- * Octets kept of a request's body until its response begins. A backend that has not looked at a stream has not widened
- * its window either, which is 64 KiB unless it wants another: beyond that there is nothing to repeat as a rule.
+ * This much of a request body is kept until the response begins. A backend that has not processed a stream has not
+ * enlarged its window, which is 64 KiB by default. So a retry rarely needs more.
  */
 const KEPT_BYTES_MAX = 65_536
 

@@ -129,8 +129,8 @@ export interface RelayUpstream {
   /** Aborts the request. The handler gets no more calls. */
   destroy(): void
   /**
-   * The response is not wanted any more: says so to the backend and waits until it has noticed. False: it cannot tell, or
-   * has nothing to do.
+   * Signals to the backend that the response is no longer needed, and waits until it has noticed. Returns false if that
+   * cannot be detected, or the backend has nothing to do.
    */
   abandon(isAnswering: boolean, onFree: () => void): boolean
   writeTunnel(bytes: Buffer, start: number, end: number): void

@@ -94,7 +94,7 @@ export class ClientSocket {
     this.#writer.writeBytes(bytes)
   }
 
-  /** @param onSent told, never at once, when `bytes` may be changed again; with an error when they were not sent */
+  /** @param onSent called asynchronously once `bytes` may be reused; with an error if they were not sent */
   writePair(text: string, bytes: Uint8Array, onSent?: (error?: Error | null) => void): void {
     this.#writer.writePair(text, bytes, onSent)
   }

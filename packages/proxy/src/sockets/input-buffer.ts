@@ -29,7 +29,7 @@ export class InputBuffer {
     this.pushCopy(source, 0, length)
   }
 
-  /** Copies what is left of lent memory. */
+  /** Copies the unread rest of borrowed memory. */
   keepLent(): void {
     if (!this.#isLent) return
     this.#isLent = false

@@ -22,7 +22,10 @@ export class TextWriter {
   #isEnded = false
   #deferred = ''
 
-  /** @param onFailed told of a write that fails; true: the socket stays, to be read. Otherwise it is destroyed, as by Node */
+  /**
+   * @param onFailed called if a write fails. If it returns true, the socket stays readable. Otherwise it is destroyed,
+   * as in Node.
+   */
   constructor(
     socket: Socket,
     WriteRequest: WriteRequestConstructor | null,
@@ -90,7 +93,7 @@ export class TextWriter {
     else this.#await(request, handle, text.length)
   }
 
-  /** @param onSent told, never at once, when `bytes` may be changed again; with an error when they were not sent */
+  /** @param onSent called asynchronously once `bytes` may be reused; with an error if they were not sent */
   writeBytes(bytes: Uint8Array, onSent?: (error?: Error | null) => void): void {
     this.flush()
     this.#socket.write(bytes, onSent)
@@ -140,8 +143,8 @@ export class TextWriter {
 }
 
 /**
- * Node destroys a socket whose write fails, and with it what the peer had said before. A write that is never called back
- * leaves the stream as it is: nothing more is written, and reading goes on.
+ * Node destroys a socket after a failed write, which loses the peer's unread data. If the write's callback is never
+ * called, the stream stays intact: writing stops and reading continues.
  */
 function surviveFailedWrites(socket: Socket, onFailed: (error: NodeJS.ErrnoException) => boolean): void {
   const { _write, _writev } = socket

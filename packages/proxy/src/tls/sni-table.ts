@@ -33,7 +33,7 @@ export class SniTable<T> {
     }
   }
 
-  /** @param serverName what the client says it wants; nothing, when it does not */
+  /** @param serverName the name that the client sent by SNI, if any */
   find(serverName: string | undefined): T {
     const name = serverName === undefined ? undefined : normalizeServerName(serverName)
     if (name === undefined || name.startsWith('*')) return this.#fallback

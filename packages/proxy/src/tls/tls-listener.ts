@@ -8,7 +8,7 @@ import { deriveTicketKeys, TICKET_ROTATION_MS } from './ticket-keys.ts'
 /** The first is for clients without SNI, and for names that no other certificate matches. */
 export type Certificates = readonly [Certificate, ...Certificate[]]
 
-/** How a TLS listener shows who it is. */
+/** The identity and settings of a TLS listener. */
 export interface TlsTerms {
   readonly certificates: Certificates
   /** Encrypts session tickets. Processes that share it resume each other's sessions. */

@@ -2,7 +2,10 @@ import type { UpstreamConnection } from './upstream-connection.ts'
 
 /** Assumed of a backend that has not shown how long it keeps idle connections. */
 const KEPT_MS_GUESS = 2_000
-/** How much earlier than the backend closes them we stop to use them: its FIN may be on its way, and we may be busy. */
+/**
+ * We stop using a connection this long before the backend closes it, because its FIN may be in flight or we may be
+ * busy.
+ */
 const MARGIN_MS_MAX = 1_000
 
 /**

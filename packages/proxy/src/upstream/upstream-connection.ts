@@ -82,7 +82,7 @@ export class UpstreamConnection {
   /** The backend accepts no more of the request. Its response must still be read. */
   #writeFailure: UpstreamFailure | null = null
   #hasRequestBody = false
-  /** Of the present request. */
+  /** The writes of the current request. */
   #writeCount = 0
 
   constructor(context: EngineContext, owner: UpstreamConnectionOwner, host: string, port: number) {

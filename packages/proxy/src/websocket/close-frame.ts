@@ -6,7 +6,7 @@ export const CloseCode = { GOING_AWAY: 1001, INTERNAL_ERROR: 1011 } as const
 const FINAL_CLOSE = 0x88
 const MASKED = 0x80
 const MASK_BYTES = 4
-/** Of a control frame, less the code. */
+/** The payload limit of a control frame, minus the close code. */
 const REASON_BYTES_MAX = 123
 
 /**

@@ -11,14 +11,14 @@ const MASK_BYTES = 4
  * is kept, whatever extension gives the bits a meaning.
  */
 export class FrameTracker {
-  /** Of the present frame's header, how many bytes have come. */
+  /** The bytes of the current frame's header that have arrived. */
   #headerBytes = 0
   /** How many it has; known after two. */
   #headerLength = 2
   #lengthBytes = 0
   #opcode = 0
   #payload = 0
-  /** Of the present frame's payload, how many bytes are still to come. */
+  /** The remaining payload bytes of the current frame. */
   #remaining = 0
   #isLost = false
   /** A close frame has begun: nothing may follow it. */

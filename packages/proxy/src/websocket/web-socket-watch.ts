@@ -19,7 +19,7 @@ class Direction {
   readonly #tracker = new FrameTracker()
   /** This frame waits for the end of the current one. */
   #closeFrame: Buffer | null = null
-  /** Our close frame has been sent: whatever comes after it goes nowhere. */
+  /** Our close frame has been sent. Later data is dropped. */
   #isCut = false
 
   constructor(write: Write) {
@@ -61,11 +61,12 @@ export interface WebSocketWatchOptions {
 }
 
 /**
- * Follows a WebSocket through a tunnel, so that it can be ended as its protocol wants. Frames pass as they are, also
- * their bits, codes and sizes; only a close frame is ever added, and only between two frames.
+ * Tracks a WebSocket in a tunnel, so that it can be closed properly. Frames pass unchanged, including their bits, codes
+ * and sizes. Only a close frame is ever added, and only between two frames.
  *
- * To end it the client gets a close frame. Its answer passes to the backend, whose own end then ends the tunnel; what the backend
- * sends meanwhile goes nowhere. A client that does not answer in time leaves it to us to tell the backend.
+ * To close it, the client gets a close frame. Its answer is forwarded to the backend, whose close then ends the tunnel.
+ * Data from the backend is dropped in the meantime. If the client does not answer in time, we send the backend a close
+ * frame.
  */
 export class WebSocketWatch {
   readonly #toClient: Direction

@@ -73,7 +73,7 @@ export class ByteWriter {
   }
 }
 
-/** Bytes that do not say what they should. Its message names the place. */
+/** The error for bytes that cannot be decoded. Its message names the place. */
 export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes'
 }

@@ -103,7 +103,7 @@ export class AppliedMachine<R> {
     this.#sinceSnapshot = { entries: 0, bytes: 0 }
   }
 
-  /** @returns what came of the entry: the machine's result, or the members from now on */
+  /** @returns the state machine's result, or the new configuration */
   apply(entry: Entry, raw: RawNode): R | ConfState {
     const { machine, metrics, tell } = this.#options
     let result: R | ConfState
@@ -163,8 +163,8 @@ export class AppliedMachine<R> {
   }
 
   /**
-   * What is kept before a snapshot spares a follower that is a little behind the snapshot. It costs memory, so it is bounded in
-   * bytes as well: by the log that a small state makes between snapshots, or a part of a large one.
+   * Entries kept before a snapshot let a slightly lagging follower catch up without it. They cost memory, so their
+   * bytes are limited too: to the log between two snapshots of a small state, or to a share of a large state.
    */
   #lastToForget(snapshotIndex: LogIndex): LogIndex {
     const { storage, limits } = this.#options

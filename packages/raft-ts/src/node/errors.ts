@@ -23,7 +23,7 @@ export type RaftNodeErrorCode =
   | 'RAFT_STOPPED'
   /** The options are invalid. The message has the details. */
   | 'RAFT_BAD_OPTIONS'
-  /** The proposal is larger than any may be, nothing the state machine knows, or a membership change that nobody can make. */
+  /** The proposal is too large, is unknown to the state machine, or is an impossible membership change. */
   | 'RAFT_BAD_PROPOSAL'
   /** The peer sent something that is not this protocol. */
   | 'RAFT_BAD_PEER'
@@ -107,7 +107,7 @@ export function logFailed(directory: string, cause: unknown): RaftNodeError {
   )
 }
 
-/** The log ends before what it says was committed. */
+/** The log ends before its own commit index. */
 export function logTooShort(
   directory: string,
   { commit, lastIndex }: { readonly commit: LogIndex; readonly lastIndex: LogIndex },

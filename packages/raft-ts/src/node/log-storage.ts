@@ -16,7 +16,7 @@ export interface LogBatch {
 }
 
 /**
- * Where a node keeps what it promised: hard state, entries and snapshots. One owner at a time.
+ * The durable storage of a node: hard state, entries and snapshots. One owner at a time.
  *
  * After any rejected call the storage is in an unknown state: every later call is rejected with the same error, nothing
  * is retried, and the node must end (rule D8). `createLogStorageContract` in the tests says what each implementation

@@ -4,8 +4,8 @@ import type { LogBatch, LogStorage, SnapshotId, SnapshotSink, SnapshotSource } f
 import { LogMirror, type MirrorContent } from './mirror.ts'
 
 /**
- * What a `MemoryLogStorage` writes to: outlives it like a disk outlives a process. For tests, and for nodes that may
- * forget everything (under a new id each time, rule D7).
+ * The disk of a `MemoryLogStorage`. It outlives the storage, as a disk outlives a process. Use it for tests, and for
+ * nodes that may lose all data (they need a new id each time, rule D7).
  */
 export class MemoryDisk {
   #hardState: HardState = EMPTY_HARD_STATE
@@ -47,7 +47,7 @@ export class MemoryDisk {
     this.#snapshot = id
   }
 
-  /** The process dies. Of what was begun and not finished, any beginning survives. */
+  /** Simulates a crash. A random prefix of the unfinished writes survives. */
   crash(random: Prng): void {
     this.epoch++
     const pending = this.#pending

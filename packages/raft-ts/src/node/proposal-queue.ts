@@ -19,7 +19,7 @@ interface Queued<R> {
   readonly request: Request<Committed<R>>
 }
 
-/** Limits of what waits on one node. */
+/** Limits on the pending proposals of one node. */
 export interface ProposalLimits {
   /** Proposals not yet handed to the protocol; more are dropped. */
   readonly maxQueuedProposals: number

@@ -35,11 +35,11 @@ import type { Transport } from './transport.ts'
 const SPREAD_STEPS = 3
 
 /**
- * One member of a group: owns the protocol, the disk, the network and the state machine, and moves what is to be done
- * between them in the order written at `Ready` (rules D1–D8). One `Ready` at a time: while its write is with the disk
- * nothing leaves this node, heartbeats included, so that a leader whose disk hangs is replaced by one whose disk works.
+ * One member of a group. It owns the protocol, the disk, the network and the state machine, and drives them in the
+ * order that `Ready` documents (rules D1–D8). It handles one `Ready` at a time, and sends nothing during the write, not
+ * even heartbeats. So a leader with a stuck disk is replaced.
  *
- * Whatever is asked for while the disk is busy goes into the log together, under the next sync.
+ * Proposals that arrive while the disk is busy are written together, with the next sync.
  */
 export class RaftNode<R> implements AsyncDisposable {
   readonly id: NodeId
@@ -162,8 +162,8 @@ export class RaftNode<R> implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the state machine of this node contains everything that was committed when it was asked: what is read
-   * from it then is linearizable. Works on followers too.
+   * Resolves when this node has applied everything that was committed at the time of the call. A read of the state
+   * machine is then linearizable. It also works on followers.
    */
   async read(options: RequestOptions = {}): Promise<LogIndex> {
     const request = this.#request<LogIndex>(options)

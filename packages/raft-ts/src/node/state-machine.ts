@@ -10,13 +10,13 @@ import {
 } from '../index.ts'
 
 /**
- * What a group replicates. Deterministic: equal entries make equal states and results on every node. Synchronous: a
- * machine lives in memory, or in a store that answers at once.
+ * The state that a group replicates. It must be deterministic: equal entries give equal states and results on every
+ * node. It must be synchronous: the data is in memory, or in a store that answers at once.
  */
 export interface StateMachine<R> {
   /**
-   * What the machine kept over a restart: applied index and members as of it, stored in one atomic write with its data
-   * (rule D6). undefined: it starts empty, and is restored from the newest snapshot.
+   * The applied index and its configuration that survived a restart. They must be stored atomically with the data (rule
+   * D6). If undefined, the machine starts empty and is restored from the newest snapshot.
    */
   readonly recovered: { readonly applied: LogIndex; readonly conf: ConfState } | undefined
   /**
@@ -43,7 +43,7 @@ export class KeyValueStateMachine implements StateMachine<KeyValueResult> {
     this.map = new KeyValueMachine(options)
   }
 
-  /** Shorthand for what readers want most. */
+  /** A shorthand for the most common read. */
   get(key: string): KeyValueEntry | undefined {
     return this.map.get(key)
   }

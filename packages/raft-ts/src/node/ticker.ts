@@ -6,8 +6,8 @@ export interface Ticker {
 }
 
 /**
- * Ticks by the clock of this process. Ticks that are missed (a paused process, a busy event loop) are not made up for:
- * an election must not be lost to time nobody could have used.
+ * Ticks by the clock of this process. Missed ticks (a paused process, a busy event loop) are not made up, so a pause
+ * does not count towards an election timeout.
  */
 export function createIntervalTicker(tickMs: number): Ticker {
   return {

@@ -1,6 +1,6 @@
 import type { LogIndex } from '../types.ts'
 
-/** What has been committed anywhere, ever, as the simulator saw it: the truth that nodes are compared with. */
+/** Every entry that any node has ever committed. Nodes are checked against it. */
 export class CommitLedger {
   /** Index 1 is the snapshot every first member starts from. */
   readonly #terms: number[] = [0, 1]

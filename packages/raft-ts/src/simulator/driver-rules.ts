@@ -1,8 +1,8 @@
 import type { HardState } from '../types.ts'
 
 /**
- * What a driver must do right, each as one replaceable decision: the counterpart of the core's `Rules` for the planted
- * bugs that live outside of the core.
+ * The decisions that a driver must get right. Each can be replaced to plant a bug outside the core, as `Rules` allows
+ * inside it.
  */
 export interface DriverRules {
   /** D2: the part of the hard state that is written. */

@@ -5,7 +5,7 @@ import { exponentialMs, type FaultKind } from './profile.ts'
 import type { SimNode } from './sim-node.ts'
 import type { World } from './world.ts'
 
-/** Does to the cluster what the profile says, each kind in its own rhythm, until it is stopped. */
+/** Injects the profile's faults, each kind at its own rate, until it is stopped. */
 export class FaultInjector {
   readonly #world: World
   readonly #operator: Operator

@@ -120,7 +120,10 @@ export class Healing {
     throw new Violation('liveness', `leader ${leader.id} was unseated by one broken link to ${follower}`)
   }
 
-  /** One member whose connection to the leader flaps, and is taken for the leader's end each time, disturbs nobody (rule E10). */
+  /**
+   * A member whose connection to the leader flaps does not disrupt the group, even if it takes each flap for the
+   * leader's exit (rule E10).
+   */
   #checkRumours(): void {
     const { settings, tickMs } = this.#world.profile
     const leader = this.#world.leader()!

@@ -10,8 +10,8 @@ export interface Effect {
 }
 
 /**
- * Knows what clients may rely on, in linear time (one look per event): every write takes effect at most once, answers
- * are what was applied, reads are not older than what was committed when they were asked for.
+ * Checks the guarantees for clients in linear time. Every write takes effect at most once, answers match the applied
+ * results, and a read sees everything that was committed before it began.
  */
 export class Oracle {
   /** By write, where it took effect. */

@@ -54,7 +54,7 @@ export interface Profile {
   readonly settings: Omit<RaftOptions, 'id' | 'random'>
 }
 
-/** A generator of its own for each part of a run, so that a draw more in one does not shift the others. */
+/** Each part of a run gets its own generator, so that an extra draw in one part does not affect the others. */
 export function forkPrng(seed: number, label: string): Prng {
   let hash = 2166136261 ^ seed
   for (let at = 0; at < label.length; at++) hash = Math.imul(hash ^ label.charCodeAt(at), 16777619)

@@ -4,7 +4,7 @@ export interface HostCapacity {
   readonly memMb: number
 }
 
-/** A host as the choice of places sees it. Counts are of what is requested, not of what is used at the moment. */
+/** A host as placement sees it. The figures are requested resources, not current use. */
 export interface HostLoad {
   readonly hostId: string
   readonly capacity: HostCapacity

@@ -50,12 +50,12 @@ export interface HostReport {
 }
 
 /**
- * Runs instances on several hosts, each by the scheduler of that host, and shows them as one.
+ * Runs instances on several hosts through each host's scheduler, and presents them as one scheduler.
  *
- * It keeps nothing of its own that matters: every host keeps what it runs, how many are requested there, and the
- * highest term that has ordered anything. The next leader lists the hosts. What a service requests is the sum over
- * its hosts; new ones go where {@link chooseHosts} says; the leader chooses which ones end. A call to change something
- * resolves when the host has reported its effect.
+ * It has no essential state. Every host stores its instances, their requested count, and the highest term that has
+ * given it an order, and the next leader lists the hosts. The requested count of a service is the sum over its hosts.
+ * {@link chooseHosts} places new instances, and the leader chooses which ones stop. A change resolves when the host has
+ * reported its effect.
  */
 export class FleetScheduler implements Scheduler {
   readonly name: string
@@ -347,7 +347,7 @@ export class FleetScheduler implements Scheduler {
 
   // -- services -----------------------------------------------------------------------------------------------------
 
-  /** Where it failed to start it is tried elsewhere; where it came up it may be started again. */
+  /** A service avoids a host after a failed start there, and may use it again after a successful one. */
   #learn(follower: HostFollower, record: InstanceRecord): void {
     const { hostId } = follower.host
     const { serviceId } = record

@@ -12,7 +12,7 @@ export type HostContact = 'up' | 'lost' | 'given-up'
 export interface ContactLimits {
   /** The restart of one of its processes, or a broken connection, should go unnoticed. */
   readonly lostAfterMs: number
-  /** Long enough for a short interruption of the network; short enough for people who wait for what ran there. */
+  /** Long enough to bridge a short network outage, and short enough for users who wait for the host's services. */
   readonly givenUpAfterMs: number
 }
 

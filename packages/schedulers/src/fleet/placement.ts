@@ -32,7 +32,7 @@ export class Placement {
   /**
    * Requests `count` more instances.
    *
-   * @throws WaiterError what the last host said when none takes them, or what any said that no other would see otherwise
+   * @throws WaiterError the last host's error if all refuse, or an error that every host would give
    */
   async start(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const refusing = new Set<HostFollower>()

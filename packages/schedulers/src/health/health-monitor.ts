@@ -14,7 +14,10 @@ const EARLY_PROBE_MS_MIN = 1
 const EARLY_MS = 40
 /** Distance while it answers, but not with 2xx: its status page may do work. */
 const NOT_READY_PROBE_MS_MIN = 10
-/** Distance while it answers as an application without a status page does, and only has to go on doing so. */
+/**
+ * The probe interval while the instance answers like an application without a status page, and only has to keep doing
+ * so.
+ */
 const SETTLING_PROBE_MS_MIN = 50
 /** Later probes are this part of the waiting time apart: a slow start is noticed at most 2 % late, however slow. */
 const PROBE_DISTANCE_PART = 0.02
@@ -33,7 +36,7 @@ const CROWD_DISTANCE_MS = 2
 const FIRST_INTERVAL_CUT_MAX = 0.5
 /** First patience with an instance that starts; doubled with each time-out, because slow health pages are slow, not dead. */
 const ANSWER_MS_MIN = 1000
-/** And with one that has served. */
+/** The timeout of a check for an instance that has served. */
 const ANSWER_MS_MAX = 5000
 /** A slow check is reported after this time, so that the listener can still mark the instance as busy. */
 const LATE_MS = 1000

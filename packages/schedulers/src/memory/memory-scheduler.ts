@@ -27,8 +27,8 @@ export interface MemoryOrder {
 const OUTPUT = Buffer.from('abc')
 
 /**
- * The reference for {@link Scheduler}, for tests and benchmarks: it keeps the contract and starts no process. What runs is
- * the {@link MemoryMachine}'s; another scheduler of the same machine finds it there.
+ * The reference for {@link Scheduler}, for tests and benchmarks: it keeps the contract and starts no process. Instances
+ * belong to the {@link MemoryMachine}, where another scheduler of that machine finds them.
  */
 export class MemoryScheduler implements Scheduler {
   readonly name = 'memory'

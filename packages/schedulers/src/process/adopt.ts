@@ -21,8 +21,8 @@ export interface Adoption {
 }
 
 /**
- * Takes over what an earlier Waiter left in the data directory: running instances go on running, ended ones are
- * recorded, and processes that no file accounts for are killed. Nothing unreadable stops it.
+ * Adopts the state that an earlier Waiter left in the data directory. Running instances keep running, ended ones are
+ * recorded, and processes without a file are killed. Unreadable files do not stop it.
  */
 export async function adoptServices(context: InstanceContext): Promise<Adoption> {
   const services = new Map<ServiceId, ServiceState>()
@@ -106,7 +106,7 @@ function describeLost(context: InstanceContext, stored: StoredInstance): Instanc
   }
 }
 
-/** Removes files and working directories of instances that nobody knows any more and that were last touched before `beforeMs`. */
+/** Removes files and working directories of forgotten instances that were last touched before `beforeMs`. */
 export async function removeForgottenDirectories(
   { files, isClosed }: InstanceContext,
   services: ReadonlyMap<ServiceId, ServiceState>,

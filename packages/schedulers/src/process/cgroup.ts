@@ -117,7 +117,7 @@ export async function moveToCgroup(path: string, pid: number): Promise<void> {
   await writeFile(join(path, 'cgroup.procs'), String(pid))
 }
 
-/** Itself first, then what is within. */
+/** Lists the folder itself, then its subfolders. */
 function listFolders(path: string): string[] {
   try {
     const entries = readdirSync(path, { withFileTypes: true })

@@ -77,7 +77,7 @@ export function removeWhenEmpty(cgroup: Cgroup, log: Logger): Promise<void> | un
 
 async function retryRemoval(cgroup: Cgroup, log: Logger): Promise<void> {
   for (let tries = 1; tries < REMOVAL_TRIES_MAX; tries++) {
-    // Real time, whatever the scheduler's timers say: it is the kernel that takes it.
+    // Wait in real time, not by the scheduler's timers, because the kernel needs it.
     await pause(REMOVAL_RETRY_MS)
     if (cgroup.remove()) return
   }

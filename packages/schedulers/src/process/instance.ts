@@ -36,7 +36,7 @@ export interface InstanceContext {
   readonly advertise: string | undefined
   password(id: string): string
   startingCount(): number
-  /** Of all services. */
+  /** The running instances of all services. */
   runningCount(): number
   /** Chance from 0 up to 1. */
   chance(): number
@@ -180,7 +180,7 @@ export class Instance {
     this.#context.onFailure(this)
   }
 
-  /** For adopted processes, whose end no event tells: whether its number is free. */
+  /** Checks whether the pid is free. An adopted process has no exit event. */
   checkGone(): void {
     if (this.setup.child !== null || this.#exit !== null) return
     if (!hasProcess(this.setup.pid)) this.#onExit({ code: null, signal: null })

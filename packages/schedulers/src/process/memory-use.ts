@@ -12,8 +12,8 @@ const OWN_KIB = /^(?:Pss_Anon|Pss_Shmem|SwapPss): +(\d+) kB$/gm
 const ALL_KIB = /^Pss: +(\d+) kB$/m
 
 /**
- * What a process uses of memory, from its `smaps_rollup`: of a page that n processes share, one n-th. Files that it has
- * mapped do not count: they are cache, which Linux takes back when memory is short.
+ * The memory use of a process, from its `smaps_rollup`. A page that n processes share counts as 1/n. Mapped files do
+ * not count: they are cache, which Linux reclaims when memory is short.
  */
 export function parseOwnBytes(smapsRollup: string): number {
   let kib = 0

@@ -20,7 +20,7 @@ const SWEEP_RARITY = 600
 const ROUND_SHARE_MAX = 0.001
 /** Only these rounds detect the exit of an adopted process. */
 const GONE_SHARE_MAX = 0.0025
-/** And no rarer than this. */
+/** The longest interval between two rounds. */
 const ROUND_INTERVAL_MS_MAX = 30_000
 const MICROSECONDS_PER_MS = 1_000
 const BYTES_PER_MIB = 1024 * 1024

@@ -2,10 +2,7 @@ const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/b
 /** Where programs are, the language and the time zone. Anything else could be a secret. */
 const PASSED_ON = /^(?:PATH|LANG|LC_[A-Z]+|TZ)$/
 
-/**
- * What instances get of the environment in which Waiter was started: the PATH, locale and time zone of the shell, and
- * no other variable.
- */
+/** The variables that instances inherit from the shell that started Waiter: only PATH, locale and time zone. */
 export function selectStarterEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
 ): Readonly<Record<string, string>> {

@@ -6,11 +6,11 @@ import { isNode, type LookAtAncestor, listStarters } from './starter.ts'
 const SYSTEMCTL_MS_MAX = 2_000
 
 /**
- * How many files the shell that started Waiter lets its programs open (`ulimit -S -n`); null: unknown, or no limit.
+ * The soft limit of open files (`ulimit -S -n`) of the shell that started Waiter. Null if it is unknown or unlimited.
  *
- * Node raises the soft limit of its own process to the hard one, and what it starts inherits that. Programs that use
- * select(), or close every possible file when they start, suffer. So the limit is that of who started Waiter. Systemd
- * does not give its services the limits that it has itself: it is asked for those of this one.
+ * Node raises its own soft limit to the hard limit, and its children inherit that. This harms programs that use
+ * select(), or that close every possible descriptor at their start. So instances get the limit of Waiter's starter.
+ * Systemd does not pass its own limits to its services, so it is asked for the limit of this unit.
  */
 export function findOpenFilesLimit(
   parentPid: number = process.ppid,

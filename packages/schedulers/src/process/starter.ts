@@ -6,7 +6,7 @@ import { readStat } from './process-table.ts'
 const ANCESTORS_MAX = 16
 /** The last digit of the ignored signals, in hexadecimal: SIGHUP is the first of them. */
 const IGNORES_HANG_UP = /^SigIgn:\s*[\da-f]*[13579bdf]$/m
-/** Shells tell a program so how it was called. */
+/** Shells put the path of the called program into the variable `_`. */
 const CALLED_NOHUP = /(?:^|\0)_=(?:[^\0]*\/)?nohup(?:\0|$)/
 
 /** The facts about a process that show who started Waiter, and how. */
@@ -49,7 +49,7 @@ export function listStarters(pid: number, look: LookAtAncestor = readAncestor): 
  */
 export function isStartedByNohup(pid: number = process.pid, look: LookAtAncestor = readAncestor): boolean {
   const starters = listStarters(pid, look)
-  // Of the shell the environment tells nothing: its terminal may have been started by nohup.
+  // The shell's own environment proves nothing, because nohup may have started its terminal.
   return starters.some(({ ignoresHangUp }) => ignoresHangUp) || starters.slice(0, -1).some(({ wasNohup }) => wasNohup)
 }
 

@@ -27,7 +27,7 @@ const CORRUPT_FILES_MAX = 20
 /** A state file larger than this is not one of ours. */
 const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
 
-/** What is written about one instance, before it is spawned (`pid` null) and whenever something lasting changes. */
+/** The stored state of one instance. It is written before the spawn (`pid` is null) and after every lasting change. */
 export interface StoredInstance {
   readonly format: 1
   /** This boot of the machine: pid and start time mean nothing in another. */
@@ -72,7 +72,7 @@ export class StateFiles {
     this.#log = log
     makePassable(join(dataDir, 'instances'))
     makePassable(join(dataDir, 'work'))
-    // One spelling for ever: working directories are recognised by their path in the environment of processes.
+    // Use the canonical path: working directories are recognised by their path in the environment of processes.
     this.dataDir = realpathSync(dataDir)
     this.#instancesDir = join(this.dataDir, 'instances')
     this.sandboxes = new Sandboxes(join(this.dataDir, 'work'), this.#instancesDir)

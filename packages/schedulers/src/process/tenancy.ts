@@ -22,7 +22,7 @@ export class Tenancy {
   /**
    * Takes the directory over.
    *
-   * @param fence for whom; without it no term counts
+   * @param fence the new owner's term; without it terms are not checked
    * @throws WaiterError `WTR_FENCED` when a higher term has acted before
    */
   constructor(dataDir: string, fence?: Fence) {

@@ -11,11 +11,11 @@ const REAL_USER = /^Uid:\s*(\d+)/m
 export type ReadWorkplace = (entry: ProcessEntry) => string | null
 
 /**
- * Finds the directory of an instance in which an orphan works: as the user who owns the directory, with it as working
- * directory or with a file there open for writing. That tells daemons that have left everything else behind.
+ * Finds the instance directory that an orphan works in. The orphan must run as the directory's owner, and have it as
+ * its working directory or have a file there open for writing. This identifies daemons that have dropped all other
+ * marks.
  *
- * Each process is looked at once: one that leaves the place later was seen there, and one that comes there later is not
- * made a member by that.
+ * Each process is checked once. It stays a member if it leaves later, and does not become one if it arrives later.
  */
 export class Workplaces {
   readonly #sandboxOf: (path: string) => string | null

@@ -11,7 +11,7 @@ import { toIdentityProvider } from './to-identity-provider.ts'
 const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]']
 
 /**
- * What the pure rules of services and tokens need of the configuration.
+ * Extracts the settings for the pure rules of services and tokens.
  *
  * @throws WaiterError WTR_CONFIG when defaults or profiles break those rules
  */

@@ -54,7 +54,7 @@ export interface ControlStart extends ChildContext {
 
 export interface RouterStart extends ChildContext {
   readonly kind: 'start-router'
-  /** Which of the node's workers, from 1. */
+  /** The number of this worker in its node, from 1. */
   readonly worker: number
   /** Its number for the leader and for gossip. It differs from that of the worker that it replaces in a reload. */
   readonly seat: number
@@ -89,7 +89,7 @@ export type StartMessage = ControlStart | RouterStart
 
 export interface StopMessage {
   readonly kind: 'stop'
-  /** How long what runs may take to finish. */
+  /** How long running work may take to finish. */
   readonly graceMs: number
   /** For a control process: it is the last one, so it also stops its instances. */
   readonly stopsInstances: boolean
@@ -103,7 +103,7 @@ export interface MembersMessage {
   readonly members: readonly MemberAddress[]
 }
 
-/** Where the other workers of a router's node are asked what they measured: again whenever one has another address. */
+/** The addresses where a router gets the measurements of its node's other workers. Sent again when one changes. */
 export interface SiblingsMessage {
   readonly kind: 'siblings'
   /** `host:port` of each. */
@@ -136,7 +136,7 @@ export interface ChildAddresses {
   /** For a control process: its Raft address, and since when it has had that address. */
   readonly raftAddress?: string | undefined
   readonly sinceMs?: number | undefined
-  /** Of a router: where other routers reach it. */
+  /** For a router: the address that other routers connect to. */
   readonly peerAddress?: string | undefined
   /** Of a router: its name for as long as it lives. */
   readonly routerId?: string | undefined

@@ -26,9 +26,9 @@ interface Entry {
   readonly source: CertificateSource
   certificate: Certificate
   loadedAtMs: number
-  /** Of the files that were tried last. */
+  /** The stamp of the files that were last tried. */
   triedStamp: string
-  /** Of the files at the last look. */
+  /** The stamp of the files at the last check. */
   seenStamp: string
   /** Why the files as they are now are not in use. */
   problem: string | null

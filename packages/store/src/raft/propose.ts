@@ -13,7 +13,7 @@ export type ProposeOutcome =
       readonly why: string
     }
 
-/** Puts a command to this node, which must lead. A node that has ended, or a command that nobody can read, is an error. */
+/** Proposes a command on this node, which must be the leader. A stopped node or an unreadable command is an error. */
 export async function proposeHere(
   node: RaftNode<KeyValueResult>,
   command: Uint8Array,

@@ -56,7 +56,8 @@ export interface RaftStore extends KeyValueStore, WriteSessions {
   /** Puts another member's command into the log; this node must lead. */
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   /**
-   * As `compareAndSet`, for what only the leader of this term may say: such a write is never put to a later leader.
+   * Like `compareAndSet`, for writes that only the leader of this term may make. They are never forwarded to a later
+   * leader.
    *
    * @throws {WaiterError} `WTR_STORE_UNAVAILABLE` also when this node does not lead in that term any more
    */
@@ -71,12 +72,11 @@ interface Submission {
 }
 
 /**
- * A store that a group of nodes keeps together. Every member answers everything: writes go to the leader, wherever it
- * is, and are applied once, however often they had to be tried; reads are linearizable; watches tell what is applied
- * here.
+ * A store that a Raft group replicates. Every member serves all calls. Writes are forwarded to the leader and applied
+ * once, even after retries. Reads are linearizable. Watches deliver the changes that this node applies.
  *
- * Without a majority nothing can be written or read for certain (`WTR_STORE_UNAVAILABLE` after some seconds); watches go
- * on with what is known.
+ * Without a majority, reads and writes fail with `WTR_STORE_UNAVAILABLE` after a few seconds. Watches continue with
+ * local data.
  *
  * @throws {RaftNodeError} `RAFT_LOG_CORRUPT`, `RAFT_LOG_IN_USE` or `RAFT_LOG_FAILED`
  */

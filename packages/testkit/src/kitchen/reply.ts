@@ -8,7 +8,7 @@ export interface Bulk {
   readonly chunks: Iterable<Buffer> | AsyncIterable<Buffer>
 }
 
-/** What a page answers, before the visitor's wishes about headers, chunks, delays and failures are applied. */
+/** A page's response, before the requested headers, chunks, delays and failures are applied. */
 export interface Reply {
   readonly status: number
   readonly headers?: Readonly<Record<string, string>>

@@ -12,7 +12,7 @@ import { isAuthorized } from './authorization.ts'
 import type { KitchenContext } from './context.ts'
 import { requestInfo } from './request-info.ts'
 
-/** An upgrade request with what it came on. */
+/** An upgrade request and its connection. */
 export interface Upgrade {
   readonly request: IncomingMessage
   readonly socket: Socket

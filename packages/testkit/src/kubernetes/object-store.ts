@@ -4,7 +4,7 @@ import type { KubeObject, ObjectMeta } from './objects.ts'
 import { RESOURCES, type Resource } from './resources.ts'
 import { alreadyExists } from './status-error.ts'
 
-/** One change, as watches tell it. */
+/** One change, as watches report it. */
 export interface StoreEvent {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'
   readonly resource: Resource
@@ -83,7 +83,7 @@ export class ObjectStore {
     return object
   }
 
-  /** Puts `next` in the place of the object of its name. What changes nothing gets no new version, as in reality. */
+  /** Replaces the object of the same name with `next`. As in Kubernetes, an unchanged object keeps its version. */
   replace<T extends KubeObject>(resource: Resource, next: T): T {
     const { name, namespace = '' } = next.metadata
     const collection = this.#of(resource)

@@ -15,7 +15,7 @@ import { type ListedProcess, listProcesses } from './processes.ts'
 export interface StartWaiterOptions {
   /** Added to `--json --port 0 --data-dir … --config …`, and to `--nodes 1` unless they name another number. */
   readonly args?: readonly string[]
-  /** As many nodes as a user gets who does not say how many; most tests need one, which starts sooner. */
+  /** Starts the default number of nodes. Most tests need only one, which starts faster. */
   readonly hasDefaultNodes?: boolean
   /**
    * The configuration as an object (JSON is YAML). A separate port range for instances is added. Each node gets one
@@ -53,12 +53,12 @@ export interface ReadyLine {
 /** A Waiter that runs in separate processes, as it does for users. */
 export interface StartedWaiter extends AsyncDisposable {
   readonly ready: ReadyLine
-  /** Of the first router. */
+  /** The URL of the first router. */
   readonly url: string
   readonly port: number
   /** One for each router. */
   readonly ports: readonly number[]
-  /** Of the launcher. */
+  /** The pid of the launcher. */
   readonly pid: number
   readonly nodes: ReadyLine['nodes']
   readonly dataDirectory: string

@@ -5,10 +5,9 @@ import { Flag, FRAME_HEADER_BYTES, FrameType } from './frame-type.ts'
 const DEBUG_BYTES_MAX = 256
 
 /**
- * Writes frames one behind the other into slabs until the turn's end.
+ * Appends frames to slabs until the end of the turn.
  *
- * The last frame may be amended while it has not left: an end of stream that comes right behind DATA or HEADERS needs
- * no frame of its own.
+ * The last frame may be changed until it is sent. So an end of stream right after DATA or HEADERS needs no extra frame.
  */
 export class FrameOutput {
   readonly #scheduler: TurnScheduler

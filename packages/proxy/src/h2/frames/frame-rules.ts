@@ -8,7 +8,7 @@ export interface FrameFault {
   readonly detail: string
 }
 
-/** The part of a frame that its header tells. */
+/** The fields of a frame header. */
 export interface FrameHeader {
   readonly type: number
   readonly flags: number

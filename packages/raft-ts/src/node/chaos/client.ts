@@ -119,7 +119,7 @@ export class ChaosClient {
         this.#record(key, invokeMs, { kind: 'conflict', command, current: attempt === 1 ? current : undefined })
         return false
       }
-      // A session that was forgotten does not tell what became of the first attempt.
+      // If the session has expired, the outcome of the first attempt is unknown.
       if (reply?.kind === 'applied') break
       await this.#wait()
     }

@@ -87,7 +87,7 @@ class Findings {
     if (this.all.length < VIOLATIONS_MAX) this.all.push(text)
   }
 
-  /** Takes what a check of the simulator throws. */
+  /** Catches the violations that the simulator's checks throw. */
   guard(run: () => void): boolean {
     try {
       run()

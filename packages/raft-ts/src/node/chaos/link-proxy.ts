@@ -5,7 +5,7 @@ export type LinkState =
   | { readonly kind: 'open' }
   /** Connections are broken as soon as they stand. */
   | { readonly kind: 'reset' }
-  /** Connections are broken, and new ones refused as if nobody listened: to the sender the other is gone. */
+  /** Connections are broken and new ones are refused, so the sender considers the peer gone. */
   | { readonly kind: 'refused' }
   /** Connections stay open but carry nothing. This is the worst case for code that waits for an error. */
   | { readonly kind: 'silent' }
@@ -16,8 +16,8 @@ const HOST = '127.0.0.1'
 const OPEN: LinkState = { kind: 'open' }
 
 /**
- * The way from one member to another: what the first sends to the second passes here. Only its own connections do, so
- * that one direction of a pair can fail alone.
+ * A proxy for the traffic from one member to another. It carries only the first member's connections, so one direction
+ * can fail alone.
  */
 export class LinkProxy {
   readonly #server: Server
@@ -98,7 +98,7 @@ export class LinkProxy {
     from.on('data', bytes => {
       const nowMs = performance.now()
       const delayMs = this.#state.kind === 'slow' ? this.#state.delayMs : 0
-      // Never before what came before it: bytes of a stream keep their order also when the delay ends.
+      // Keep the bytes in order, even when the delay ends.
       lastAtMs = Math.max(nowMs + delayMs, lastAtMs)
       if (lastAtMs > nowMs) setTimeout(() => to.writable && to.write(bytes), lastAtMs - nowMs)
       else if (!to.write(bytes)) {

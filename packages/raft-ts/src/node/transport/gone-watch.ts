@@ -17,9 +17,9 @@ export interface GoneWatchOptions {
 }
 
 /**
- * Tells a peer that is gone from one that cannot be reached. When a connection with it ends, its port is knocked at: a host
- * that answers that nobody listens there, while no connection from the peer stands, says that the process has ended.
- * Silence says nothing, and a port that answers says that it lives, or lives again.
+ * Distinguishes a peer that has exited from an unreachable one. When a connection ends, the peer's port is probed. If
+ * the host refuses the probe and no connection from the peer is open, the process has ended. Silence proves nothing,
+ * and an accepted probe means that the peer runs or has restarted.
  */
 export class GoneWatch {
   readonly #options: GoneWatchOptions

@@ -1,6 +1,7 @@
 /**
- * What the write-ahead log asks of a file system. Narrow, so that tests can fail any call and lose whatever was not
- * synced. Nothing is durable before the named sync: neither bytes (`AppendFile.sync`) nor names (`syncDirectory`).
+ * The file system calls of the write-ahead log. The interface is narrow, so that tests can fail any call and lose
+ * whatever was not synced. Nothing is durable before the named sync: neither bytes (`AppendFile.sync`) nor names
+ * (`syncDirectory`).
  */
 export interface FileSystem {
   /** Creates the directory and its parents durably. It succeeds if the directory exists. */

@@ -67,11 +67,11 @@ export interface Recovered {
 }
 
 /**
- * Reads everything there is and says what it means. Changes nothing.
+ * Reads all files and returns the recovered state. It changes nothing.
  *
- * An unsound end of the last segment is a batch that was being written when the process or the power went: nobody was
- * promised anything of it, and it is cut off. It is damage when a later batch says that these bytes were durable, or
- * when what remains does not reach the commit index.
+ * An invalid tail of the last segment is a batch that a crash or power failure interrupted. It was never acknowledged,
+ * so it is cut off. It counts as corruption if a later batch records that these bytes were durable, or if the rest does
+ * not reach the commit index.
  *
  * @throws {RaftNodeError} `RAFT_LOG_CORRUPT`
  */
@@ -141,7 +141,10 @@ class Replay {
   #entries: Entry[] = []
   /** The newest snapshot the log says was installed. */
   #installed: EntryId = { index: 0, term: 0 }
-  /** Of the last file: up to where it says that it is durable, and where the last record begins that no crash may take back. */
+  /**
+   * Offsets in the last file: the end of the part that it records as durable, and the start of the last record that
+   * must survive a crash.
+   */
   #durableBytes = 0
   #lastPromiseAt = 0
   soundBytes = 0

@@ -21,7 +21,7 @@ export class Segments {
   readonly #options: SegmentsOptions
   readonly #segments: Segment[]
   #file: AppendFile | undefined
-  /** Of the last file. */
+  /** The size of the last file. */
   #bytes: number
   #durableBytes: number
 
@@ -63,15 +63,14 @@ export class Segments {
     const file = await this.#options.fileSystem.open(this.#path(this.#last), 'append')
     this.#file = file
     if (isTorn) await file.truncate(this.#bytes)
-    // What a process wrote and did not sync before it was killed can be read, and lost later: make it durable before
-    // anything is promised on its ground.
+    // Unsynced data of a killed process is readable but can still be lost. Sync it before anything depends on it.
     await file.sync()
     await this.#options.fileSystem.syncDirectory(this.#options.directory)
   }
 
   /**
-   * Puts a copy in the place of the last file. After a failed sync Linux takes what it could not write for written: it can be
-   * read until the power goes, and no further sync says otherwise. Only what is written again is durable for certain.
+   * Replaces the last file with a copy. After a failed sync, Linux marks the unwritten pages as clean: they stay
+   * readable until a power failure, and later syncs succeed. Only rewritten data is certainly durable.
    */
   async #writeAnew(): Promise<void> {
     const { directory, fileSystem } = this.#options

@@ -226,7 +226,7 @@ export class WalLogStorage implements LogStorage {
   async #append({ hardState, snapshot, entries }: LogBatch): Promise<void> {
     const writer = new RecordWriter(this.#segments.salt)
     const state = hardState ?? { ...this.#writtenState, commit: this.#mirror.hardState.commit }
-    // Not more than what stands before it: of a torn batch only the beginning survives.
+    // The commit index must not exceed the preceding entries, because only the start of a torn batch survives.
     const addState = (before: LogIndex): void => {
       const commit = Math.max(this.#writtenState.commit, Math.min(state.commit, before))
       this.#writtenState = { term: state.term, vote: state.vote, commit }

@@ -48,7 +48,7 @@ export function readProposed(reader: ByteReader): ProposedEntry {
   return readPayload(reader, reader.varint())
 }
 
-/** Writes who belongs to the group. */
+/** Writes the group's configuration. */
 export function writeConf(writer: ByteWriter, conf: ConfState): void {
   writeIds(writer, conf.voters)
   writeIds(writer, conf.votersOutgoing)
@@ -57,7 +57,7 @@ export function writeConf(writer: ByteWriter, conf: ConfState): void {
   writer.varint(conf.autoLeave ? 1 : 0)
 }
 
-/** Reads who belongs to the group. */
+/** Reads the group's configuration. */
 export function readConf(reader: ByteReader): ConfState {
   return {
     voters: readIds(reader),

@@ -89,7 +89,7 @@ function writeBody(writer: ByteWriter, message: WireMessage): void {
       return
     case 'MsgVoteResp':
     case 'MsgPreVoteResp':
-      // Entries count from 1: an index of 0 says that the voter tells nothing (rule E9).
+      // Indexes start at 1, so 0 means that the voter reports no commit (rule E9).
       writer
         .varint(message.reject ? 1 : 0)
         .varint(message.knownCommit?.index ?? 0)

@@ -3,7 +3,7 @@ import type { ClusterTimers } from '../cluster-timers.ts'
 const BACK_OFF_FIRST_MS = 5
 const BACK_OFF_MS_MAX = 1_000_000
 
-/** Keys that want to be looked at, each once however often it was named; failures are repeated, ever more slowly. */
+/** A queue of keys to reconcile, without duplicates. Failures are retried with back-off. */
 export class WorkQueue {
   readonly #timers: ClusterTimers
   readonly #work: (key: string) => void
