@@ -1,6 +1,5 @@
 import { DEFAULT_LIMITS } from '@waiter/proxy'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
-import { SETTINGS_SHAPE, type SettingShape } from '@waiter/server'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
@@ -56,18 +55,26 @@ import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-pa
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
 import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
+import {
+  bytes,
+  count,
+  defaultOf,
+  duration,
+  FIXED,
+  type LimitSection,
+  linkTo,
+  numberOf,
+  REFUSED_START,
+} from './limit-cells.ts'
+import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
 
-type LimitRow = readonly [limit: string, value: string, beyond: string, setBy: string]
-
-const FIXED = '_fixed_'
-const REFUSED_START = 'Waiter does not start, and says why'
 const { defaults } = createServicesConfig()
 const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]
 const constraints = defaultOf('service-description-constraints') as Record<'cmd' | 'cpus' | 'mem', { max: number }>
 const CONSTRAINTS = linkTo('service-description-constraints')
 
 /** Every limit that users and operators may meet, in the order of docs/limits.md. */
-export const LIMITS: readonly { readonly title: string; readonly rows: readonly LimitRow[] }[] = [
+export const LIMITS: readonly LimitSection[] = [
   {
     title: 'Requests and responses',
     rows: [
@@ -312,47 +319,5 @@ export const LIMITS: readonly { readonly title: string; readonly rows: readonly 
       ],
     ],
   },
+  ...DEPLOYMENT_LIMITS,
 ]
-
-function shapeOf(path: string): SettingShape {
-  const shape = path
-    .split('.')
-    .reduce<SettingShape | undefined>((outer, key) => outer?.properties?.[key], SETTINGS_SHAPE)
-  if (shape === undefined) throw new Error(`the configuration has no key ${path}`)
-  return shape
-}
-
-function defaultOf(path: string): unknown {
-  const value = shapeOf(path).default
-  if (value === undefined) throw new Error(`the key ${path} has no default`)
-  return value
-}
-
-function numberOf(path: string): number {
-  const value = defaultOf(path)
-  if (typeof value !== 'number') throw new Error(`the default of ${path} is no number`)
-  return value
-}
-
-/** The key with a link to its section of docs/configuration.md. */
-function linkTo(path: string): string {
-  shapeOf(path)
-  const [section, ...rest] = path.split('.')
-  return `[\`${path}\`](configuration.md#${rest.length === 0 ? 'top-level' : section})`
-}
-
-function count(value: number): string {
-  return value.toLocaleString('en-US')
-}
-
-function bytes(value: number): string {
-  const units = ['bytes', 'KiB', 'MiB', 'GiB']
-  let unit = 0
-  let rest = value
-  for (; rest >= 1024 && rest % 1024 === 0 && unit < units.length - 1; unit++) rest /= 1024
-  return `${count(rest)} ${units[unit]}`
-}
-
-function duration(ms: number): string {
-  return `${count(ms / 3_600_000)} h`
-}

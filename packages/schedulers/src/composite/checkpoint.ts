@@ -10,7 +10,7 @@ const SAVE_EVERY_MS = 500
 /** The leader confirms this often that the checkpoint is current. */
 const CONFIRM_EVERY_MS = 60_000
 /** An older checkpoint is not used: its addresses may belong to other services by now. */
-const AGE_MS_MAX = 5 * CONFIRM_EVERY_MS
+export const AGE_MS_MAX: number = 5 * CONFIRM_EVERY_MS
 const CONFIRMED_KEY = 'confirmed-at'
 const SERVICE_PREFIX = 'services/'
 

@@ -8,7 +8,7 @@ import { objectPath } from './api/paths.ts'
 import type { PodFacts } from './state/read-pod.ts'
 
 /** Kubernetes keeps 10 MiB of a container's log by default. */
-const LOG_BYTES_MAX = 32 * 1024 * 1024
+export const LOG_BYTES_MAX: number = 32 * 1024 * 1024
 const READ_MS_MAX = 30_000
 
 /** An instance, and the pod that it is a run of. */

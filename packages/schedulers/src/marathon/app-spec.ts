@@ -8,11 +8,11 @@ export const CLUSTER_LABEL = 'waiter-cluster'
 /** The next leader reads the service from this variable. A label would show the service's secrets in the Mesos UI. */
 const DEFINITION_VARIABLE = 'WAITER_DEFINITION'
 /** Linux starts no program with a variable above 128 KiB. */
-const DEFINITION_BYTES_MAX = 120 * 1024
+export const DEFINITION_BYTES_MAX: number = 120 * 1024
 /** As for local processes. */
 const LAUNCH_DELAY_SECS_MAX = 60
 /** A task on an unreachable agent is replaced after this time, which is enough for a restart of the agent. */
-const UNREACHABLE_SECS = 300
+export const UNREACHABLE_SECS = 300
 
 export interface AppSettings {
   readonly clusterName: string

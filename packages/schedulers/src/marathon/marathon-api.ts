@@ -10,7 +10,7 @@ import type { App, Deployment, MarathonEvent, QueueEntry } from './messages.ts'
 
 const ATTEMPTS_MAX = 5
 /** Marathon has no paging. This holds some 15,000 apps with their tasks. */
-const ANSWER_BYTES_MAX = 128 * 1024 * 1024
+export const ANSWER_BYTES_MAX: number = 128 * 1024 * 1024
 const EVENT_TYPES = ['status_update_event', 'app_terminated_event', 'api_post_event']
 
 export interface MarathonApiOptions {

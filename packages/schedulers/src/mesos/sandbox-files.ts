@@ -4,7 +4,7 @@ import { schedulerError } from '../errors.ts'
 import { LOG_PIECE_BYTES_MAX, type LogEntry, type LogPiece, type LogRange } from '../scheduler.ts'
 import { describeAnswer, type HttpClient } from './api/http-client.ts'
 
-const ENTRIES_MAX = 1_000
+export const ENTRIES_MAX = 1_000
 const TAIL_BYTES_MAX = 4_096
 /** The report of a failed instance waits at most this long for its output. */
 const TAIL_MS_MAX = 5_000

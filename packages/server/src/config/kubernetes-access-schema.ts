@@ -1,7 +1,7 @@
 import type { GrantKind } from '@waiter/services'
 import { z } from 'zod'
 
-const ENTRIES_MAX = 1_000
+export const ENTRIES_MAX = 1_000
 
 const patterns = (syntax: RegExp, what: string) =>
   z

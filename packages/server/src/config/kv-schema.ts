@@ -1,6 +1,6 @@
 import { z } from 'zod'
 
-const SENTINELS_MAX = 16
+export const SENTINELS_MAX = 16
 
 const host = z
   .string()

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import type { FromLauncher, Order, Release, Started, ToLauncher } from './protocol.ts'
 
 /** Longer than a start waits for its first leader. A launcher that takes longer hangs. */
-const ORDER_MS_MAX = 180_000
+export const ORDER_MS_MAX = 180_000
 
 /** The supervisor's handle of one launcher. */
 export class LauncherProcess {

@@ -12,7 +12,7 @@ const CLIENTS_MAX = 8
 /** A client sends its request at once. */
 const REQUEST_MS_MAX = 30_000
 /** The limit of Linux for the path of a socket. */
-const PATH_BYTES_MAX = 107
+export const PATH_BYTES_MAX = 107
 
 /** Call it only while the data directory is locked. Waiter serves without the socket if it cannot be created. */
 export async function listenForReloads(dataDirectory: string, reload: (to: Release) => Promise<void>): Promise<void> {

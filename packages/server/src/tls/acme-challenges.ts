@@ -5,7 +5,7 @@ import type { Exchange, ProxyServerOptions } from '@waiter/proxy'
 /** The name of a challenge is base64url (RFC 8555, section 8.3), so it cannot lead out of its directory. */
 const CHALLENGE_PATH = /^\/\.well-known\/acme-challenge\/[\w-]{1,200}$/
 /** A real answer has about 90 bytes. */
-const ANSWER_BYTES_MAX = 1_024
+export const ANSWER_BYTES_MAX = 1_024
 
 /**
  * Answers HTTP-01 challenges for every host, from the files that an ACME client puts below `webroot`. Without such a file the

@@ -14,9 +14,9 @@ import { RedisFailure } from './redis-failure.ts'
 import { retryUntil } from './retry-until.ts'
 
 /** A call waits this long for Redis: enough to reconnect, and less than a router waits for a control node. */
-const TIMEOUT_MS = 3_000
+export const TIMEOUT_MS = 3_000
 /** For the first load, while Redis may be starting too, and for writes of several megabytes. */
-const LONG_TIMEOUT_MS = 30_000
+export const LONG_TIMEOUT_MS = 30_000
 /** The pause after a failed attempt to follow the changes. */
 const FOLLOW_RETRY_MS = 200
 

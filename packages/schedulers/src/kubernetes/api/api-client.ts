@@ -6,7 +6,7 @@ import { ApiError, readApiError } from './api-error.ts'
 import type { Connection } from './connection.ts'
 
 /** An overloaded server queues a call for up to 15 s before it answers 429. No retry begins after this time either. */
-const CALL_MS_MAX = 20_000
+export const CALL_MS_MAX = 20_000
 /** A page of ReplicaSets with the largest definitions fits. */
 const BODY_BYTES_MAX = 128 * 1024 * 1024
 /** For 5xx and broken connections. Then the leader retries, with what it wants by then. */

@@ -6,7 +6,7 @@ import { ANNOTATIONS, LABELS, labelValue, replicaSetName } from './names.ts'
 import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
 
 /** Kubernetes allows 256 KiB of annotations. The rest is kept for the list of pods that are being removed. */
-const DEFINITION_BYTES_MAX = 176 * 1024
+export const DEFINITION_BYTES_MAX: number = 176 * 1024
 
 export interface ReplicaSetSpecOptions extends PodSpecOptions, AccessPolicy {
   readonly clusterName: string

@@ -9,7 +9,7 @@ const CONNECTIONS_MAX = 16
 /** Idle connections are closed before a proxy or firewall drops them silently. */
 const IDLE_MS_MAX = 4_000
 /** Mesos answers calls from memory. A server that takes this long is treated as down. */
-const ANSWER_MS_MAX = 15_000
+export const ANSWER_MS_MAX = 15_000
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 
 export interface Credentials {

@@ -13,7 +13,7 @@ import { isKillable, phaseOf } from './task-phase.ts'
 import { factsOf, nameOf, sandboxOf } from './task-records.ts'
 
 /** Long enough to pull a large image. */
-const LAUNCH_MINS_MAX = 15
+export const LAUNCH_MINS_MAX = 15
 /** Keeps an agent that drops every task from causing a busy loop. */
 const RELAUNCH_MS = 500
 /** If a kill is not confirmed this long after its grace period, the agent or the master is down. */
