@@ -1,11 +1,16 @@
 /** The declarations of metrics as a page. */
-import { ROUTER_METRICS, SERVICE_METRICS } from '../../packages/router/src/metrics/metrics.ts'
+import {
+  CONTROL_METRICS,
+  LEADER_METRICS,
+  ROUTER_METRICS,
+  SERVICE_METRICS,
+} from '../../packages/router/src/metrics/metrics.ts'
 import { renderTable } from './markdown-table.ts'
 
 const INTRODUCTION = `# Metrics
 
 \`GET /metrics?format=prometheus\` on any router shows these for all router processes of its node. The label \`worker\` tells them
-apart. [monitoring.md](monitoring.md) says which ones to watch.
+apart. [prometheus.md](prometheus.md) has the scrape configuration, dashboards and alerts.
 
 Generated from the code by \`npm run gen:docs\`.
 `
@@ -19,7 +24,17 @@ They have the labels \`service\` and \`metric_group\`. A router process has none
 ${renderRows(SERVICE_METRICS)}
 ## Routers
 
-${renderRows(ROUTER_METRICS)}`
+${renderRows(ROUTER_METRICS)}
+## Control processes
+
+Each control node shows its own.
+
+${renderRows(CONTROL_METRICS)}
+## The leader
+
+Only the node of the leader shows these. A new leader counts from zero.
+
+${renderRows(LEADER_METRICS)}`
 }
 
 function renderRows(metrics: Readonly<Record<string, readonly [kind: string, meaning: string]>>): string {

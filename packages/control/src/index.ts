@@ -82,7 +82,13 @@ export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
 export { notLeader } from './rpc/call-unary.ts'
 export { createRpcClients, type RpcClients } from './rpc/clients.ts'
 export { type ClusterCalls, createClusterCalls } from './rpc/cluster-client.ts'
-export { type ClusterNode, createClusterHandlers, type LeaderNews, type MembersView } from './rpc/cluster-service.ts'
+export {
+  type ClusterNode,
+  type ControlReport,
+  createClusterHandlers,
+  type LeaderNews,
+  type MembersView,
+} from './rpc/cluster-service.ts'
 export { ControlDirectory, type KnownLeader } from './rpc/control-directory.ts'
 export { type ControlLocator, onlyControl } from './rpc/control-locator.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'

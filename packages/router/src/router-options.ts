@@ -1,5 +1,5 @@
-import type { Logger } from '@waiter/base'
-import type { SiblingMeasures, SlotExchange } from '@waiter/control'
+import type { Durations, Logger } from '@waiter/base'
+import type { ControlReport, SiblingMeasures, SlotExchange } from '@waiter/control'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
 import type { Entitlements, ServicesConfig } from '@waiter/services'
 import type { EjectionConfig, FindService } from '@waiter/slots'
@@ -39,6 +39,9 @@ export interface RouterOptions {
   readonly cluster?: ClusterLink
   /** Absent: it neither lends slots to other routers nor borrows theirs. */
   readonly createSlotExchange?: (find: FindService) => SlotExchange
+  /** Asks the control process of this node. It returns undefined if the node has none. */
+  readonly measureControl?: () => Promise<ControlReport> | undefined
+  readonly readEventLoopDelay?: () => Durations
   /** Absent: it does not gossip. */
   readonly gossip?: RouterGossipSettings | undefined
   readonly createProxyServer: (options: ProxyServerOptions) => ProxyServer

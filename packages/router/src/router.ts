@@ -109,6 +109,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     tokens,
     gossip,
     metrics: new RouterMetrics(performance.now()),
+    errorCounts: (): ReadonlyMap<string, number> => pipeline.answers.errorCounts,
     stats: () => proxy?.stats(),
     leader: () => link,
   }

@@ -15,10 +15,11 @@ import {
 } from '@waiter/control'
 import { openRaftStore, type RaftStore } from '@waiter/store'
 import { NONE, type NodeId } from 'raft-ts'
-import { createIntervalTicker, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
+import { createIntervalTicker, nodeFileSystem, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
 import { Silence } from '../decide/silence.ts'
 import { AddressBook } from '../decide/address-book.ts'
 import { MemberRecords, toAddress } from './member-records.ts'
+import { TimedDisk } from './timed-disk.ts'
 
 /**
  * Heartbeats every 200 ms, a tick each, and a new leader after 400 to 1,000 ms without: a process may pause for some 400 ms
@@ -72,6 +73,7 @@ type MemberNode = Omit<ClusterNode, 'join' | 'announce' | 'leave' | 'members'>
 /** This process as a member of the group of control nodes: its store, whom it knows, and who leads. */
 export class RaftMember implements MemberNode {
   readonly store: RaftStore
+  readonly disk: TimedDisk
   readonly release: string
   /** `host:port` where the others reach it. */
   readonly address: string
@@ -94,13 +96,14 @@ export class RaftMember implements MemberNode {
 
   private constructor(
     options: RaftMemberOptions,
-    parts: { store: RaftStore; transport: TcpTransport; book: AddressBook },
+    parts: { store: RaftStore; transport: TcpTransport; book: AddressBook; disk: TimedDisk },
   ) {
     this.#options = options
     this.release = options.release
     this.store = parts.store
     this.#transport = parts.transport
     this.book = parts.book
+    this.disk = parts.disk
     this.records = new MemberRecords(parts.store, () => this.#onRecords(), options.log)
     this.#following = this.records.run()
     this.address = formatAddress(options.bind.advertise, parts.transport.port)
@@ -112,7 +115,8 @@ export class RaftMember implements MemberNode {
   /** Opens the log and takes part, as far as it knows the others. */
   static async open(options: RaftMemberOptions): Promise<RaftMember> {
     const { raft, bind, secret, calls, log } = options
-    const storage = await openWal({ directory: raft.directory, log })
+    const disk = new TimedDisk(nodeFileSystem)
+    const storage = await openWal({ directory: raft.directory, fileSystem: disk.fileSystem, log })
     const transport = await bindTransport(raft, bind, secret, log)
     const isEmpty = storage.snapshot === undefined && storage.reader.lastIndex() === 0
     const isFounding = isEmpty && raft.firstMembers.includes(raft.id)
@@ -131,7 +135,7 @@ export class RaftMember implements MemberNode {
       },
       log,
     })
-    return new RaftMember(options, { store, transport, book })
+    return new RaftMember(options, { store, transport, book, disk })
   }
 
   /** Tells where members are: those of this host, this one included, and what is known of others. */

@@ -17,6 +17,7 @@ import type {
 import type { RouterState } from '../generated/waiter/v1/cluster.ts'
 import { notLeader } from '../rpc/call-unary.ts'
 import { Subscriptions } from '../routers/subscriptions.ts'
+import type { InstanceCounts } from '../rpc/control-measures.ts'
 import { InstanceCommands } from '../scheduler/instance-commands.ts'
 import { applyExternalMetrics } from '../services/external-metrics.ts'
 import type { InstanceWatcher } from '../state/instance-watchers.ts'
@@ -271,6 +272,10 @@ export class Leader {
 
   async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
     return await this.#instances.readLog(serviceId, instanceId, path, range)
+  }
+
+  countInstances(): readonly InstanceCounts[] {
+    return this.#feed.counters.list()
   }
 
   async readOutput(query: OutputQuery): Promise<MergedOutput> {

@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
 import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '@waiter/schedulers'
 import type { LeaderState } from '../state/leader-state.ts'
+import { InstanceCounters } from './instance-counters.ts'
 import type { ServiceLifecycle } from './service-lifecycle.ts'
 
 /** A lost scheduler watch is opened anew after this. */
@@ -8,6 +9,7 @@ const WATCH_RETRY_MS = 1_000
 
 /** Follows the scheduler: what runs, and what it was asked for. */
 export class SchedulerFeed {
+  readonly counters: InstanceCounters = new InstanceCounters()
   readonly #state: LeaderState
   readonly #lifecycle: ServiceLifecycle
 
@@ -76,6 +78,7 @@ export class SchedulerFeed {
     if (service === undefined) return
     const { clock, scheduler } = this.#state
     const isFresh = scheduler.isUnheard?.(record) === true && !service.instances.has(record.instanceId)
+    this.counters.observe(record, service.instances)
     service.setInstance(record, clock, isFresh)
     this.#lifecycle.observe(service, record)
     this.#state.touch(service)

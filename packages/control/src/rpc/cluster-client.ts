@@ -8,13 +8,14 @@ import type {
   LeaveRequest,
   LeaveResponse,
   ListMembersResponse,
+  MeasureControlResponse,
   ProposeResponse,
   TransferLeaderResponse,
 } from '../generated/waiter/v1/cluster.ts'
 import { callUnary } from './call-unary.ts'
 import { ClientPool } from './client-pool.ts'
 import { createRpcClients } from './clients.ts'
-import type { MembersView } from './cluster-service.ts'
+import type { ControlReport, MembersView } from './cluster-service.ts'
 import { type ControlLocator, leaderChange } from './control-locator.ts'
 import type { NodeAuth } from './node-auth.ts'
 
@@ -26,12 +27,16 @@ const LEADER_WAIT_MS = 1_500
 /** It is repeated until it succeeds. */
 const ANNOUNCE_MS = 1_000
 
+/** A control process that hangs must not make a scrape time out. A leader may wait a second for a silent member. */
+const MEASURE_MS = 3_000
+
 /** Calls to the group of control nodes. */
 export interface ClusterCalls {
   /** Puts a command to the member there. Never rejects for its sake. */
   propose(address: string, command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   /** The leader's view; another member's when there is none. */
   members(locator: ControlLocator): Promise<MembersView>
+  measure(address: string): Promise<ControlReport>
   transferLeader(locator: ControlLocator, nodeId: string): Promise<void>
   leave(locator: ControlLocator, request: LeaveRequest): Promise<void>
   /** Asks the member there to be taken in. */
@@ -61,6 +66,13 @@ export function createClusterCalls(auth: NodeAuth): ClusterCalls {
       callUnary<ListMembersResponse>((metadata, options, callback) =>
         clients.get(locator.any()).listMembers({}, metadata, options, callback),
       ),
+    measure: async address => {
+      const { reportJson } = await callUnary<MeasureControlResponse>(
+        (...rest) => clients.get(address).measureControl({}, ...rest),
+        MEASURE_MS,
+      )
+      return JSON.parse(reportJson) as ControlReport
+    },
     transferLeader: async (locator, nodeId) => {
       const leader = await leaderOf(locator)
       await callUnary<TransferLeaderResponse>((metadata, options, callback) =>

@@ -23,6 +23,7 @@ import type {
   WatchLeaderResponse,
 } from '../generated/waiter/v1/cluster.ts'
 import { toServiceError } from './call-unary.ts'
+import type { ControlMeasures } from './control-measures.ts'
 
 /** One watch per router and control node is enough; more are refused. */
 const WATCHES_MAX = 1_000
@@ -51,6 +52,8 @@ export interface MembersView {
   readonly routers: readonly RouterState[]
 }
 
+export type ControlReport = MembersView & ControlMeasures
+
 /** A member of the group, as others call it. */
 export interface ClusterNode {
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
@@ -58,6 +61,7 @@ export interface ClusterNode {
   /** @returns what ends that */
   onLeaderNews(listener: () => void): () => void
   members(): Promise<MembersView>
+  measure?(): ControlMeasures
   /** @throws WaiterError when this node does not lead, or there is no such voter */
   transferLeader(nodeId: string): Promise<void>
   /** @throws WaiterError when the caller is of another cluster or protocol, or its name is taken */
@@ -113,6 +117,10 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
         const view = await node.members()
         return { ...view, members: [...view.members], hosts: [...view.hosts], routers: [...view.routers] }
       }),
+    measureControl: (_call, callback) =>
+      void unary(callback, async () => ({
+        reportJson: JSON.stringify({ ...(await node.members()), ...node.measure?.() }),
+      })),
     transferLeader: (
       call: ServerUnaryCall<TransferLeaderRequest, TransferLeaderResponse>,
       callback: sendUnaryData<TransferLeaderResponse>,

@@ -34,6 +34,7 @@ export interface ApiParts {
   /** Undefined: this router does not gossip. */
   readonly gossip: RouterGossip | undefined
   readonly metrics: RouterMetrics
+  readonly errorCounts: () => ReadonlyMap<string, number>
   readonly stats: () => ProxyStats | undefined
   readonly withdrawals: StoreMirror<WithdrawalRecord>
   /** Undefined until the router is connected. */

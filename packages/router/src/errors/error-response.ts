@@ -244,3 +244,9 @@ export function toRequestError(error: unknown): RequestError {
     return { status: error.status, message: error.message, details: { ...error.details, code: error.code } }
   return { status: 500, message: 'Internal error: see the router log', details: { code: 'WTR_INTERNAL' } }
 }
+
+/** The most specific name of an error, for metrics and traces. */
+export function codeOf({ details, errorClass, status }: RequestError): string {
+  const code = details?.['code'] ?? details?.['deployment-error']
+  return typeof code === 'string' ? code : (errorClass ?? String(status))
+}

@@ -4,7 +4,7 @@ import type { HeaderPair } from '../http/headers.ts'
 import { isGrpcRequest } from './grpc.ts'
 import { debugHeadersOf, nextRequestId, type RequestContext } from '../client/request-context.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
-import { type ErrorContext, type RequestError, renderRequestError } from './error-response.ts'
+import { codeOf, type ErrorContext, type RequestError, renderRequestError } from './error-response.ts'
 import { type Messages, withMessages } from './messages.ts'
 import type { SupportInfo } from './support-info.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
@@ -14,6 +14,9 @@ export const VARY: HeaderPair = ['vary', 'origin']
 
 /** What services may be asked with; the engine refuses CONNECT. */
 export const ALL_METHODS = 'DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT'
+
+/** Waiter has fewer codes than this. */
+const CODES_MAX = 500
 
 /** What an error is about, as far as that is known. */
 export interface ErrorAbout {
@@ -34,6 +37,8 @@ export interface OwnAnswersOptions {
 
 /** What Waiter itself has to say: the headers of its answers, and errors in the form that the client understands. */
 export class OwnAnswers {
+  /** How many errors it has answered, by code. */
+  readonly errorCounts: Map<string, number> = new Map()
   readonly #options: OwnAnswersOptions
   readonly #serverHeader: HeaderPair
 
@@ -57,6 +62,7 @@ export class OwnAnswers {
       exchange.errorClass = error.errorClass
       exchange.identity = context.identity
     }
+    if (error.status >= 400) this.#count(codeOf(error))
     const own = this.headersOf(context, about.serviceId)
     // A redirect says everything in its head.
     if (error.status < 400) exchange.respond({ status: error.status, headers: [...own, ...(error.headers ?? [])] })
@@ -109,6 +115,11 @@ export class OwnAnswers {
       },
     )
     return { headers, body: String(body ?? '') }
+  }
+
+  #count(code: string): void {
+    const count = this.errorCounts.get(code) ?? 0
+    if (count > 0 || this.errorCounts.size < CODES_MAX) this.errorCounts.set(code, count + 1)
   }
 
   #errorContext(exchange: Exchange, context: RequestContext, about: ErrorAbout): Omit<ErrorContext, 'own'> {

@@ -8,6 +8,14 @@ export const ROUTER_METRICS = {
   waiter_tokens: ['gauge', 'Tokens that the router knows.'],
   waiter_process_uptime_seconds: ['gauge', 'Time since the process started.'],
   waiter_process_resident_memory_bytes: ['gauge', 'Resident memory of the process.'],
+  waiter_event_loop_delay_seconds: [
+    'histogram',
+    'How late timers fire in the process. Sampling begins with the first scrape.',
+  ],
+  waiter_errors_total: [
+    'counter',
+    'Errors that Waiter answered itself, by [code](errors.md). Errors without a code have their class or status.',
+  ],
   waiter_client_connections: ['gauge', 'Open connections from clients.'],
   waiter_upstream_connections: ['gauge', 'Open connections to instances.'],
   waiter_http_requests_total: ['counter', 'Requests received, those of the API included.'],
@@ -44,6 +52,10 @@ export const ROUTER_METRICS = {
 
 /** Metrics of one service on a router process. They have the labels `service` and `metric_group`. */
 export const SERVICE_METRICS = {
+  waiter_service_info: [
+    'gauge',
+    'Always 1. The labels `token`, `name` and `version` name the service. It needs a login.',
+  ],
   waiter_requests_total: ['counter', 'Requests for the service.'],
   waiter_requests_outstanding: ['gauge', 'Requests that are not finished.'],
   waiter_requests_async: ['gauge', 'Outstanding requests that were answered 202, while an instance works on them.'],
@@ -70,13 +82,45 @@ export const SERVICE_METRICS = {
   waiter_slot_wait_seconds: ['histogram', 'Time from the head of a request to the slot.'],
 } as const
 
-export type MetricName = keyof typeof ROUTER_METRICS | keyof typeof SERVICE_METRICS
+/** Metrics of the control process of a node. */
+export const CONTROL_METRICS = {
+  waiter_control_up: ['gauge', '1 if the control process of this node answers.'],
+  waiter_control_leader: ['gauge', '1 if it leads.'],
+  waiter_control_term: ['gauge', 'Its Raft term. It grows with each election.'],
+  waiter_control_disk_sync_seconds: ['histogram', 'Time to sync the Raft log or a snapshot to the disk.'],
+  waiter_control_disk_wait_seconds: ['gauge', 'Age of the oldest sync that has not finished.'],
+  waiter_control_event_loop_delay_seconds: ['histogram', 'How late timers fire in the control process.'],
+} as const
+
+/** Metrics that only the node of the leader has. */
+export const LEADER_METRICS = {
+  waiter_member_up: ['gauge', '1 if the leader reaches this control node.'],
+  waiter_member_lag_entries: ['gauge', 'Committed Raft entries that this control node does not have yet.'],
+  waiter_host_up: ['gauge', '1 if the leader reaches this host. The label `node` names one of its nodes.'],
+  waiter_host_draining: ['gauge', '1 if the host is draining.'],
+  waiter_host_instances: ['gauge', 'Instances that run on the host.'],
+  waiter_instance_starts_total: [
+    'counter',
+    'Started instances, by `service` and `reason`: `first` (none ran), `replacement` (one had failed) or `scale-up`.',
+  ],
+  waiter_instance_failures_total: [
+    'counter',
+    'Failed instances, by `service` and `reason`: `start-failed`, `start-timeout`, `exited`, `memory` or `other`.',
+  ],
+  waiter_instance_memory_kills_total: ['counter', 'Instances of a `service` that were killed for exceeding `mem`.'],
+  waiter_instance_start_seconds: ['histogram', 'Time from the start of an instance until it is healthy, by `service`.'],
+} as const
+
+export type MetricName =
+  | keyof typeof ROUTER_METRICS
+  | keyof typeof SERVICE_METRICS
+  | keyof typeof CONTROL_METRICS
+  | keyof typeof LEADER_METRICS
 
 const HEADS: ReadonlyMap<string, string> = new Map(
-  Object.entries({ ...ROUTER_METRICS, ...SERVICE_METRICS }).map(([name, [kind, meaning]]) => [
-    name,
-    `# HELP ${name} ${meaning}\n# TYPE ${name} ${kind}`,
-  ]),
+  Object.entries({ ...ROUTER_METRICS, ...SERVICE_METRICS, ...CONTROL_METRICS, ...LEADER_METRICS }).map(
+    ([name, [kind, meaning]]) => [name, `# HELP ${name} ${meaning}\n# TYPE ${name} ${kind}`],
+  ),
 )
 
 /** The lines that stand before its series. */

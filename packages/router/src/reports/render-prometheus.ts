@@ -1,16 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Measures, MetricFamily } from '@waiter/control'
+import type { Measures } from '@waiter/control'
 import type { RouterGossip } from '../gossip/router-gossip.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
-import type { LogHistogram } from '../metrics/log-histogram.ts'
-import { headOf, type MetricName } from '../metrics/metrics.ts'
+import { Page } from './prometheus-page.ts'
 import type { MetricsSources } from './render-waiter.ts'
-
-type Labels = Readonly<Record<string, string | number>>
-
-const US_PER_SECOND = 1e6
-/** Bounds of latency buckets: powers of two of a microsecond, 128 µs to 134 s, every second one. */
-const LATENCY_EXPONENTS = [7, 9, 11, 13, 15, 17, 19, 21, 23, 25, 27] as const
 
 /** Services measured before requests get their turn: about a millisecond of work. */
 const SERVICES_PER_PIECE = 4
@@ -71,7 +64,7 @@ export function measureSilence(silent: number): Measures {
 
 function addRouterFigures(
   page: Page,
-  { options, stats, leader, table, tokens, metrics, gossip }: MetricsSources,
+  { options, stats, leader, table, tokens, metrics, gossip, errorCounts }: MetricsSources,
   nowMs: number,
 ): void {
   page.add('waiter_info', 1, { router: options.routerId, version: options.version })
@@ -82,6 +75,8 @@ function addRouterFigures(
   page.add('waiter_tokens', tokens.size)
   page.add('waiter_process_uptime_seconds', nowMs / 1_000)
   page.add('waiter_process_resident_memory_bytes', process.memoryUsage.rss())
+  if (options.readEventLoopDelay) page.addDurations('waiter_event_loop_delay_seconds', options.readEventLoopDelay())
+  for (const [code, count] of errorCounts()) page.add('waiter_errors_total', count, { code })
   const engine = stats()
   if (engine !== undefined) {
     page.add('waiter_client_connections', engine.clientConnections)
@@ -141,6 +136,10 @@ function addServiceFigures(page: Page, runtime: ServiceRuntime): void {
   const { id: service, counts, machine, metrics, summary, definition, leases, fallbacks } = runtime
   const labels = { service, metric_group: definition.effective['metric-group'] }
   const slots = machine.counts()
+  const { name = '', version } = definition.effective
+  const tokens = new Set(summary?.sourceTokens.flat().map(({ token }) => token))
+  // One series for each service, so that queries can join on it.
+  page.add('waiter_service_info', 1, { ...labels, token: [...tokens].sort().join(','), name, version })
   page.add('waiter_requests_total', counts.total, labels)
   page.add('waiter_requests_outstanding', counts.outstanding, labels)
   page.add('waiter_requests_async', counts.async, labels)
@@ -164,58 +163,4 @@ function addServiceFigures(page: Page, runtime: ServiceRuntime): void {
 
 function isWithdrawn(summary: ServiceRuntime['summary']): boolean {
   return summary?.successions.some(succession => succession.kind === 'withdrawn') ?? false
-}
-
-/** Collects series by family. */
-class Page {
-  readonly #families = new Map<string, MetricFamily>()
-  /** Of every series. */
-  readonly #labels: Labels
-
-  constructor(labels: Labels) {
-    this.#labels = labels
-  }
-
-  add(name: MetricName, value: number, labels: Labels = {}): void {
-    this.#linesOf(name).push(`${name}${this.#render(labels)} ${value}`)
-  }
-
-  /** Without observations it is left out: most of a page would be zeros. */
-  addHistogram(name: MetricName, histogram: LogHistogram, labels: Labels): void {
-    if (histogram.count === 0) return
-    const lines = this.#linesOf(name)
-    for (const exponent of LATENCY_EXPONENTS) {
-      const le = 2 ** exponent / US_PER_SECOND
-      lines.push(`${name}_bucket${this.#render({ ...labels, le })} ${histogram.countBelowPowerOfTwo(exponent)}`)
-    }
-    lines.push(`${name}_bucket${this.#render({ ...labels, le: '+Inf' })} ${histogram.count}`)
-    lines.push(`${name}_sum${this.#render(labels)} ${histogram.sum / US_PER_SECOND}`)
-    lines.push(`${name}_count${this.#render(labels)} ${histogram.count}`)
-  }
-
-  families(): Measures {
-    return [...this.#families.values()]
-  }
-
-  #render(labels: Labels): string {
-    return renderLabels({ ...this.#labels, ...labels })
-  }
-
-  #linesOf(name: MetricName): string[] {
-    let family = this.#families.get(name)
-    if (family === undefined) {
-      family = { head: headOf(name), lines: [] }
-      this.#families.set(name, family)
-    }
-    return family.lines
-  }
-}
-
-function renderLabels(labels: Labels): string {
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escapeLabel(String(value))}"`)
-  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
-}
-
-function escapeLabel(value: string): string {
-  return value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
 }

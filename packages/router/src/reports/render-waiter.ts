@@ -1,3 +1,4 @@
+import type { Durations } from '@waiter/base'
 import type { LeaderLink } from '@waiter/control'
 import type { ProxyStats } from '@waiter/proxy'
 import type { RouterGossip } from '../gossip/router-gossip.ts'
@@ -13,10 +14,12 @@ export interface MetricsSources {
     readonly routerId: string
     readonly version: string
     readonly worker?: number | undefined
+    readonly readEventLoopDelay?: () => Durations
   }
   readonly table: ServiceTable
   readonly tokens: TokenReplica
   readonly metrics: RouterMetrics
+  readonly errorCounts: () => ReadonlyMap<string, number>
   readonly stats: () => ProxyStats | undefined
   readonly leader: () => LeaderLink | undefined
   /** Undefined: this router does not gossip. */

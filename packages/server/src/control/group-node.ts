@@ -1,9 +1,10 @@
 import type { Logger } from '@waiter/base'
 import { Announcer, MembershipRequests, type RaftMember, stampAddress } from '@waiter/cluster'
-import type { ClusterCalls, ClusterNode, MemberAddress, MembersView } from '@waiter/control'
+import type { ClusterCalls, ClusterNode, ControlReport, MemberAddress, MembersView } from '@waiter/control'
 import { callerOf } from '../cluster-access.ts'
 import type { ControlStart } from '../process/messages.ts'
 import type { ParentLink } from '../process/run-child.ts'
+import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 
 /** The address that this member announces. */
 export function selfOf(
@@ -21,16 +22,24 @@ export function asClusterNode(
     readonly calls: ClusterCalls
     /** What only a leader knows. */
     readonly view: () => Pick<MembersView, 'hosts' | 'routers'>
+    readonly countInstances: () => ControlReport['services']
     readonly log: Logger
   },
 ): ClusterNode {
   const { calls, view, log } = parts
   const requests = new MembershipRequests({ member, group: message.raft.group, self: callerOf(message), calls, log })
+  const readEventLoopDelay = createEventLoopProbe()
   return {
     propose: (command, timeoutMs) => member.propose(command, timeoutMs),
     leaderNews: () => member.leaderNews(),
     onLeaderNews: listener => member.onLeaderNews(listener),
     members: async () => ({ ...(await member.members()), ...view() }),
+    measure: () => ({
+      eventLoopDelay: readEventLoopDelay(),
+      diskSyncs: member.disk.syncs,
+      diskWaitMs: member.disk.waitMs,
+      services: parts.countInstances(),
+    }),
     transferLeader: nodeId => member.transferLeader(nodeId),
     join: request => requests.join(request),
     announce: request => requests.announce(request),

@@ -101,6 +101,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     hosts: leadership.current?.fleet.describeHosts() ?? [],
     routers: leadership.current?.leader.describeRouters() ?? [],
   })
+  const countInstances = () => leadership.current?.leader.countInstances() ?? []
   const server = await serve(
     { ...message.bind, advertise },
     [
@@ -108,7 +109,9 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       { definition: KeyValueServiceService, handlers: { ...createKeyValueHandlers(store, log) } },
       {
         definition: ClusterServiceService,
-        handlers: { ...createClusterHandlers(asClusterNode(message, member, { calls, view, log }), log) },
+        handlers: {
+          ...createClusterHandlers(asClusterNode(message, member, { calls, view, countInstances, log }), log),
+        },
       },
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
     ],

@@ -25,6 +25,7 @@ import { isLoopback } from '../host.ts'
 import { listenOrExplain, SECURE_PORT_OPTION } from '../listening.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { createPasswordFor } from '../service-password.ts'
+import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
@@ -41,7 +42,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const { settings, nodeId, worker, clusterSecrets, bind } = message
   const auth = openNodeAuth(message)
   const clients = createRpcClients(auth)
-  const { directory, cluster, siblings, closeCluster } = openCluster(message, auth, parent, log)
+  const { directory, cluster, siblings, measureControl, closeCluster } = openCluster(message, auth, parent, log)
   const services = toServicesConfig(settings)
   const routerId = createRouterId(message)
   const tls =
@@ -51,6 +52,8 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     routerId,
     nodeId,
     ...(siblings && { worker, measureSiblings: () => siblings.measure() }),
+    measureControl,
+    readEventLoopDelay: createEventLoopProbe(),
     services,
     entitlements: toEntitlements(settings),
     authentication: toAuthentication(settings, clusterSecrets),
@@ -137,10 +140,18 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     log,
   })
   const calls = createClusterCalls(auth)
-  parent.onMembers(members => directory.setControls(members.map(({ grpc }) => grpc)))
+  let { controls } = message
+  parent.onMembers(members => {
+    controls = members
+    directory.setControls(members.map(({ grpc }) => grpc))
+  })
   return {
     directory,
     siblings,
+    measureControl: () => {
+      const own = controls.findLast(({ nodeId, hostId }) => nodeId === message.nodeId && hostId === message.host.hostId)
+      return own && calls.measure(own.grpc)
+    },
     cluster: {
       members: () => calls.members(directory),
       transferLeader: (node: string) => calls.transferLeader(directory, node),

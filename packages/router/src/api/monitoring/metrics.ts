@@ -1,4 +1,6 @@
+import type { Measures } from '@waiter/control'
 import { z } from 'zod'
+import { headOf } from '../../metrics/metrics.ts'
 import { keepMatching } from '../../reports/keep-matching.ts'
 import { renderJvm } from '../../reports/render-process.ts'
 import { measureForPrometheus, measureSilence, renderPrometheus } from '../../reports/render-prometheus.ts'
@@ -60,18 +62,33 @@ export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
 
 /** Whichever worker of a node is scraped answers for all of them: they share a port. */
 async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
-  const [own, siblings] = await Promise.all([
+  const { measureControl } = await import('../../reports/render-control.ts')
+  const [own, siblings, control, showsNames] = await Promise.all([
     Array.fromAsync(measureForPrometheus(parts, performance.now())),
     parts.options.measureSiblings?.(),
+    Array.fromAsync(measureControl(parts.options.measureControl?.())),
+    isLoggedIn(call, parts),
   ])
   const others = siblings === undefined ? [] : [...siblings.pages, measureSilence(siblings.silent)]
+  const pieces = [...own, ...others, ...control]
   const { exchange, context } = call.env
   const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.pipeline().ownHeaders(context)]
   const writer = exchange.respondStream({ status: 200, headers })
-  void sendPieces(writer, renderPrometheus([...own, ...others]))
+  void sendPieces(writer, renderPrometheus(showsNames ? pieces : pieces.map(withoutNames)))
     .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'metrics could not be sent to their end'))
     .then(isSent => isSent === true || exchange.abort())
   return takenOver()
+}
+
+/** `/metrics` may be public, but only users may read tokens and descriptions. */
+async function isLoggedIn({ env }: ApiCall, parts: ApiParts): Promise<boolean> {
+  if (env.identity !== undefined) return true
+  const { kind } = await parts.pipeline().authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
+  return kind === 'known'
+}
+
+function withoutNames(families: Measures): Measures {
+  return families.filter(({ head }) => head !== headOf('waiter_service_info'))
 }
 
 /** Prometheus names its formats; browsers and curl do not. */

@@ -193,6 +193,14 @@ export interface LeaveRequest {
 export interface LeaveResponse {
 }
 
+export interface MeasureControlRequest {
+}
+
+export interface MeasureControlResponse {
+  /** ControlReport (packages/control). */
+  reportJson: string;
+}
+
 function createBaseProposeRequest(): ProposeRequest {
   return { command: new Uint8Array(0), timeoutMs: 0 };
 }
@@ -1682,6 +1690,87 @@ export const LeaveResponse: MessageFns<LeaveResponse> = {
   },
 };
 
+function createBaseMeasureControlRequest(): MeasureControlRequest {
+  return {};
+}
+
+export const MeasureControlRequest: MessageFns<MeasureControlRequest> = {
+  encode(_: MeasureControlRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MeasureControlRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMeasureControlRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMeasureControlResponse(): MeasureControlResponse {
+  return { reportJson: "" };
+}
+
+export const MeasureControlResponse: MessageFns<MeasureControlResponse> = {
+  encode(message: MeasureControlResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reportJson !== "") {
+      writer.uint32(10).string(message.reportJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MeasureControlResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMeasureControlResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reportJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /** Calls about the group of control nodes. Every control node serves them. */
 export type ClusterServiceService = typeof ClusterServiceService;
 export const ClusterServiceService = {
@@ -1757,6 +1846,18 @@ export const ClusterServiceService = {
     responseSerialize: (value: LeaveResponse): Buffer => Buffer.from(LeaveResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): LeaveResponse => LeaveResponse.decode(value),
   },
+  /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
+  measureControl: {
+    path: "/waiter.v1.ClusterService/MeasureControl" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: MeasureControlRequest): Buffer =>
+      Buffer.from(MeasureControlRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): MeasureControlRequest => MeasureControlRequest.decode(value),
+    responseSerialize: (value: MeasureControlResponse): Buffer =>
+      Buffer.from(MeasureControlResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): MeasureControlResponse => MeasureControlResponse.decode(value),
+  },
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
@@ -1774,6 +1875,8 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   announce: handleUnaryCall<AnnounceRequest, AnnounceResponse>;
   /** Marks control nodes for removal. Only the leader accepts it, and removes them later. */
   leave: handleUnaryCall<LeaveRequest, LeaveResponse>;
+  /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
+  measureControl: handleUnaryCall<MeasureControlRequest, MeasureControlResponse>;
 }
 
 export interface ClusterServiceClient extends Client {
@@ -1876,6 +1979,22 @@ export interface ClusterServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: LeaveResponse) => void,
+  ): ClientUnaryCall;
+  /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
+  measureControl(
+    request: MeasureControlRequest,
+    callback: (error: ServiceError | null, response: MeasureControlResponse) => void,
+  ): ClientUnaryCall;
+  measureControl(
+    request: MeasureControlRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: MeasureControlResponse) => void,
+  ): ClientUnaryCall;
+  measureControl(
+    request: MeasureControlRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: MeasureControlResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -1,0 +1,22 @@
+import type { Durations, ServiceId } from '@waiter/base'
+
+export type StartReason = 'first' | 'scale-up' | 'replacement'
+export type FailureReason = 'memory' | 'start-timeout' | 'start-failed' | 'exited' | 'other'
+
+/** What happened to the instances of one service under the present leader. */
+export interface InstanceCounts {
+  readonly serviceId: ServiceId
+  readonly starts: Record<StartReason, number>
+  readonly failures: Partial<Record<FailureReason, number>>
+  readonly startTimes: Durations
+}
+
+/** What a control process has measured. The routers of its node show it to Prometheus. */
+export interface ControlMeasures {
+  readonly eventLoopDelay: Durations
+  readonly diskSyncs: Durations
+  /** The age of the oldest sync that has not finished. */
+  readonly diskWaitMs: number
+  /** Empty unless it leads. */
+  readonly services: readonly InstanceCounts[]
+}
