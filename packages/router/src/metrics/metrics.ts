@@ -7,6 +7,7 @@ export const ROUTER_METRICS = {
   waiter_services: ['gauge', 'Services that the router knows.'],
   waiter_tokens: ['gauge', 'Tokens that the router knows.'],
   waiter_process_uptime_seconds: ['gauge', 'Time since the process started.'],
+  waiter_process_cpu_seconds_total: ['counter', 'CPU time of the process.'],
   waiter_process_resident_memory_bytes: ['gauge', 'Resident memory of the process.'],
   waiter_event_loop_delay_seconds: [
     'histogram',

@@ -74,6 +74,8 @@ function addRouterFigures(
   page.add('waiter_services', table.size)
   page.add('waiter_tokens', tokens.size)
   page.add('waiter_process_uptime_seconds', nowMs / 1_000)
+  const { user, system } = process.cpuUsage()
+  page.add('waiter_process_cpu_seconds_total', (user + system) / 1e6)
   page.add('waiter_process_resident_memory_bytes', process.memoryUsage.rss())
   if (options.readEventLoopDelay) page.addDurations('waiter_event_loop_delay_seconds', options.readEventLoopDelay())
   for (const [code, count] of errorCounts()) page.add('waiter_errors_total', count, { code })
