@@ -25,3 +25,4 @@ export type { RouterGossip, RouterGossipSettings } from './gossip/router-gossip.
 export type { CorsSettings } from './gates/cors-gate.ts'
 export { type Router, startRouter } from './router.ts'
 export type { RouterOptions } from './router-options.ts'
+export type { Tracer } from './request/tracer.ts'

@@ -10,6 +10,7 @@ import type { ClusterLink } from './cluster/cluster-link.ts'
 import type { Messages } from './errors/messages.ts'
 import type { SupportInfo } from './errors/support-info.ts'
 import type { RouterGossipSettings } from './gossip/router-gossip.ts'
+import type { Tracer } from './request/tracer.ts'
 import type { CorsSettings } from './gates/cors-gate.ts'
 
 /** What a router is made of; the composition root fills it in. */
@@ -49,6 +50,8 @@ export interface RouterOptions {
   readonly ejection: EjectionConfig
   /** One line per request; undefined when it is switched off. The router closes it. */
   readonly accessLog?: AccessLog | undefined
+  /** Undefined when tracing is off. The router closes it. */
+  readonly tracer?: Tracer | undefined
   readonly connectTimeoutMs: number
   readonly clientIdleTimeoutMs: number
   /** How instances are spoken to over TLS. */

@@ -178,6 +178,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       table.dispose()
       await options.store.close()
       await options.accessLog?.close()
+      await options.tracer?.close()
     },
   }
 }
@@ -197,9 +198,9 @@ function proxyOptionsOf(options: RouterOptions, pipeline: Pipeline): ProxyServer
       webSocketAgeMsMax: options.webSocketAgeMsMax,
     },
     headerPolicy: {
-      // `x-cid` goes on as `contextOf` understood it: one field, checked.
+      // `x-cid` goes on as `contextOf` understood it: one field, checked. A tracer replaces `traceparent`.
       dropRequest: {
-        names: ['x-cid', ...pipeline.authentication.privateHeaders],
+        names: ['x-cid', ...pipeline.authentication.privateHeaders, ...(options.tracer ? ['traceparent'] : [])],
         prefixes: ['x-waiter-'],
       },
       withholdRequest: ['authorization', ...FORWARDED_FIELDS],

@@ -69,6 +69,8 @@ export interface ForwardTarget {
   readonly tunnelIdleTimeoutMs?: number
   /** An earlier `forward()` may have reached a backend, and a request is repeated once: the engine does not do it again. */
   readonly isRepeated?: boolean
+  /** Called when a connection to the backend is ready, before the head is sent. */
+  onConnected?(): void
   /** Called every ten seconds or so while bytes of a body pass to the backend or come from it: it has not hung. */
   onProgress?(): void
   /** Called at most once a second or so while bytes pass through an upgraded connection. */

@@ -176,6 +176,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   // The response, from the backend.
 
   onConnected(): void {
+    this.#target.onConnected?.()
     this.#stage = Stage.WAITING
     if (this.#mayHaveArrived) this.#isRepeated = true
     this.#upstream.arm(this.#target.responseTimeoutMs)

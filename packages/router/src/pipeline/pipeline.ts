@@ -36,7 +36,8 @@ import { createPeerTest, ForwardedFields } from '../request/forwarded-fields.ts'
 import { Interstitials } from '../gates/interstitials.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import { contextOf, type RequestContext } from '../client/request-context.ts'
-import type { RequestEnvironment } from '../request/request-environment.ts'
+import { TracedRequest } from '../request/traced-request.ts'
+import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import { maintenanceError, suspendedError } from '../services/request-errors.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
 import {
@@ -387,7 +388,7 @@ export class Pipeline {
       this.#table.countFallback(from.serviceId, runtime)
       const { logPart } = this.#planOf(to)
       const start = (authorization: string | undefined): void =>
-        new ProxiedRequest({ ...parts, runtime, descriptor: to, logPart, authorization }, this.#environment).start()
+        this.#start({ ...parts, runtime, descriptor: to, logPart, authorization })
       const authorization = this.backendFields.authorizationFor(parts.exchange, to)
       if (authorization instanceof Promise) void authorization.then(start)
       else start(authorization)
@@ -416,22 +417,25 @@ export class Pipeline {
       return
     }
     if (fallbackFrom !== undefined) this.#table.countFallback(fallbackFrom, runtime)
-    new ProxiedRequest(
-      {
-        exchange,
-        runtime,
-        descriptor,
-        timeouts: timeoutsOf(plan, exchange.head, descriptor, headers),
-        logPart: plan.logPart,
-        cid: context.cid,
-        debugHeaders: context.debugHeaders,
-        identity,
-        authorization,
-        answerHeaders,
-        requestTarget,
-      },
-      this.#environment,
-    ).start()
+    this.#start({
+      exchange,
+      runtime,
+      descriptor,
+      timeouts: timeoutsOf(plan, exchange.head, descriptor, headers),
+      logPart: plan.logPart,
+      cid: context.cid,
+      debugHeaders: context.debugHeaders,
+      identity,
+      authorization,
+      answerHeaders,
+      requestTarget,
+    })
+  }
+
+  #start(parts: ProxiedRequestParts): void {
+    const { tracer } = this.#options
+    if (tracer === undefined) new ProxiedRequest(parts, this.#environment).start()
+    else new TracedRequest(parts, this.#environment, tracer).start()
   }
 
   async #learnTokens(names: string): Promise<boolean> {

@@ -1,5 +1,5 @@
-import { QueuedRequest } from '@waiter/slots'
-import type { LoggedInstance, RequestType, ResponseLogPart } from '../access-log/entries.ts'
+import { QueuedRequest, type Slot } from '@waiter/slots'
+import type { RequestType, ResponseLogPart } from '../access-log/entries.ts'
 import type { RequestError } from '../errors/error-response.ts'
 import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
@@ -15,7 +15,7 @@ export abstract class LoggedRequest extends QueuedRequest {
   protected answeredAtMs: number = NEVER
   protected status: number | undefined
   protected type: RequestType = 'waiter-proxy'
-  protected instance: LoggedInstance | undefined
+  protected instance: Slot | undefined
   protected response: ResponseLogPart | undefined
   protected grpcStatus: string | undefined
   /** Retries of both unsent and unanswered attempts. */

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { kubernetesAccess } from './kubernetes-access-schema.ts'
-import { ms, positive, section } from './schema-parts.ts'
+import { httpUrl, ms, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
 const portRange = z
@@ -41,14 +41,6 @@ const kubernetes = section('Instances as pods.', {
       'How long requests wait for a node or for quota before they fail. Raise it if the cluster adds nodes on demand.',
     ),
 })
-
-const httpUrl = (example: string) =>
-  z
-    .string()
-    .refine(
-      url => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
-      `a URL without a password, such as ${example}`,
-    )
 
 const mesosCredentials = z.strictObject({
   principal: z

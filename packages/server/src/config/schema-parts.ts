@@ -10,3 +10,11 @@ export const section = <Shape extends z.core.$ZodShape>(meaning: string, shape: 
     .strictObject(shape)
     .prefault({} as never)
     .describe(meaning)
+
+export const httpUrl = (example: string) =>
+  z
+    .string()
+    .refine(
+      url => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
+      `a URL without a password, such as ${example}`,
+    )

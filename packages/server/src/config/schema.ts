@@ -7,7 +7,7 @@ import { identityProvider } from './identity-provider-schema.ts'
 import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
 import { ms, positive, section, userName } from './schema-parts.ts'
-import { instanceLogs } from './telemetry-schema.ts'
+import { instanceLogs, tracing } from './telemetry-schema.ts'
 
 const TOKEN_DEFAULT_KEYS = [
   ...(['fallback-period-secs', 'https-redirect', 'service-mapping', 'stale-timeout-mins'] as const),
@@ -497,6 +497,7 @@ export const settingsSchema = z.strictObject({
     'file-bytes-max': positive(32 * 1024 * 1024, 'Size at which a log file is put aside. One older file is kept.'),
   }),
   'instance-logs': instanceLogs,
+  tracing,
   'request-log': requestLog,
   'shutdown-notice-ms': ms(
     0,

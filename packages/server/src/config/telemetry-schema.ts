@@ -1,7 +1,31 @@
 import { z } from 'zod'
-import { section } from './schema-parts.ts'
+import { httpUrl, section } from './schema-parts.ts'
 
 const MIB = 1024 * 1024
+
+const collector = (what: string) => ({
+  'otlp-endpoint': httpUrl('http://localhost:4318')
+    .optional()
+    .describe(`The collector that gets ${what}, by OTLP over HTTP. Default: none.`),
+  'otlp-headers': z
+    .record(
+      z.string().regex(/^[\w-]{1,128}$/, 'the name of a header'),
+      z.string().regex(/^[ -~]{0,8192}$/, 'one line of ASCII'),
+    )
+    .optional()
+    .describe('Headers for the collector, such as `authorization`.')
+    .meta({ secret: true }),
+})
+
+export const tracing = section('[Traces](tracing.md) of requests.', {
+  ...collector('the spans'),
+  'sample-ratio': z
+    .number()
+    .min(0)
+    .max(1)
+    .default(1)
+    .describe('The share of requests without a `traceparent` that are traced.'),
+})
 
 export const instanceLogs = section('The [output of instances](logs.md) that run as processes.', {
   'retention-days': z.number().min(0.01).max(3_650).default(7).describe('How long output is kept.'),
@@ -15,4 +39,9 @@ export const instanceLogs = section('The [output of instances](logs.md) that run
     .min(MIB)
     .default(1024 * MIB)
     .describe('How much output of all services a host keeps.'),
+  journal: z
+    .boolean()
+    .default(false)
+    .describe("Copy each line to Waiter's own log, which is the journal under systemd."),
+  ...collector('each line'),
 })

@@ -10,11 +10,17 @@ import { computeInstanceEnvironment } from '@waiter/services'
 import { instanceNetworkOf } from '../host.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
+import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
 
 const DAY_MS = 86_400_000
 
 /** Opens the scheduler of this host, as the configuration says; what runs already is adopted. */
-export function openHostScheduler(message: ControlStart, log: Logger, fence?: Fence): Promise<HostScheduler> {
+export function openHostScheduler(
+  message: ControlStart,
+  log: Logger,
+  forwarder: OutputForwarder | undefined,
+  fence?: Fence,
+): Promise<HostScheduler> {
   const { settings } = message
   const processSettings = settings['scheduler-config'].process
   const [first, last] = processSettings['port-range']
@@ -47,6 +53,7 @@ export function openHostScheduler(message: ControlStart, log: Logger, fence?: Fe
       ageMsMax: logs['retention-days'] * DAY_MS,
       serviceBytesMax: logs['service-bytes-max'],
       hostBytesMax: logs['host-bytes-max'],
+      forward: (chunk, definition) => forwarder?.forward(chunk, definition),
     },
     openFiles: message.openFiles,
     ...(processSettings.cgroups ? {} : { cgroupPlace: null }),

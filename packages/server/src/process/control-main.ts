@@ -40,6 +40,7 @@ import { openHostScheduler } from '../control/open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from '../control/open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from '../control/open-token-store.ts'
 import { openNodeAuth } from '../node-security.ts'
+import { type OutputForwarder, openOutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
 import type { Bind, ControlStart } from './messages.ts'
 import { runChild } from './run-child.ts'
@@ -55,6 +56,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const { nodeId } = message
   await checkLeaderScheduler(message.settings)
   const tokenStore = await openTokenStore(message.settings, log)
+  const forwarder = await openOutputForwarder(message, log)
   const auth = openNodeAuth(message)
   const calls = createClusterCalls(auth)
   const [secret] = message.clusterSecrets
@@ -85,10 +87,11 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     capacity,
     drains,
     log,
-    open: fence => openHostScheduler(message, log, fence),
+    open: fence => openHostScheduler(message, log, forwarder, fence),
   })
   const leadership: Leadership<LeaderReign> = new Leadership<LeaderReign>({
-    begin: (term, signal) => beginReign({ message, member, store, keeper, capacity, auth, drains, log }, term, signal),
+    begin: (term, signal) =>
+      beginReign({ message, member, store, keeper, capacity, auth, drains, forwarder, log }, term, signal),
     onChange: reign => parent.tell({ kind: 'leadership', leads: reign !== undefined }),
     log,
   })
@@ -150,6 +153,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       await member.close()
       await tokenStore?.close()
       calls.close()
+      await forwarder?.close()
     },
   }
 })
@@ -186,6 +190,7 @@ interface ReignParts {
   readonly member: RaftMember
   readonly store: KeyValueStore
   readonly keeper: HostKeeper
+  readonly forwarder: OutputForwarder | undefined
   /** Of this host. */
   readonly capacity: HostCapacity
   readonly auth: NodeAuth
@@ -201,7 +206,7 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
   // If a later term has a leader already, this node must open nothing.
   await member.store.node.read({ signal })
   await keeper.release()
-  const hostScheduler = await openHostScheduler(message, log, { term })
+  const hostScheduler = await openHostScheduler(message, log, parts.forwarder, { term })
   const { hostId } = message.host
   const fleet = new ClusterFleet({
     local: { hostId, scheduler: hostScheduler, capacity: () => capacity },

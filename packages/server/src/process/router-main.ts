@@ -17,7 +17,7 @@ import {
   startRpcServer,
 } from '@waiter/control'
 import { type Certificates, createProxyServer, renderHeader } from '@waiter/proxy'
-import { AccessLog, LogFile, type Router, startRouter } from '@waiter/router'
+import { AccessLog, LogFile, type Router, startRouter, type Tracer } from '@waiter/router'
 import { toEntitlements } from '../config/administrators.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
@@ -75,6 +75,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     clientIdleTimeoutMs: settings['instance-request-properties']['client-connection-idle-timeout-ms'],
     passwordFor: createPasswordFor(clusterSecrets[0]),
     accessLog: createAccessLog(message, log),
+    tracer: await openTracer(message, routerId, log),
     messages: settings.messages,
     supportInfo: settings['support-info'],
     upstreamTls: await loadBackendTls(settings['server-options']['backend-tls']),
@@ -248,4 +249,11 @@ function createAccessLog({ settings, requestLogFile }: RouterStart, log: Logger)
     responseHeaders: wanted['response-headers'],
     omittedFields: wanted['omitted-fields'],
   })
+}
+
+async function openTracer({ settings }: RouterStart, instanceId: string, log: Logger): Promise<Tracer | undefined> {
+  const { 'otlp-endpoint': endpoint, 'otlp-headers': headers = {}, 'sample-ratio': ratio } = settings.tracing
+  if (endpoint === undefined) return undefined
+  const { createOtlpTracer } = await import('../telemetry/otlp-tracer.ts')
+  return createOtlpTracer({ endpoint, headers, instanceId, cluster: settings['cluster-config'].name, log }, ratio)
 }

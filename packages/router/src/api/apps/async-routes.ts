@@ -90,8 +90,12 @@ async function serveCall(
   runtime.touch()
   const { backendFields } = pipeline
   const authorization = ticket.forwardsAuthorization ? await backendFields.clientAuthorization(head) : undefined
+  // With a tracer the proxy drops this header. These calls have no span, so the client's goes on.
+  const traceparent = options.tracer && head.get('traceparent')
   const requestLines =
-    backendFields.linesOf({ exchange, runtime, identity, authorization }) + options.renderHeader('x-cid', context.cid)
+    backendFields.linesOf({ exchange, runtime, identity, authorization }) +
+    options.renderHeader('x-cid', context.cid) +
+    (traceparent ? options.renderHeader('traceparent', traceparent) : '')
   const base = { protocol: place.definition.effective['backend-proto'], host: place.host, port: place.port, target: '' }
   const onAnswered = (answer: CallAnswer): void => {
     if (endsAsyncRequest({ about, method: head.method, ...answer })) followUp.onOver(ticket)

@@ -1,0 +1,52 @@
+import { hostname } from 'node:os'
+import { setGlobalErrorHandler } from '@opentelemetry/core'
+import { type Resource, resourceFromAttributes } from '@opentelemetry/resources'
+import type { Logger } from '@waiter/base'
+import { VERSION } from '../version.ts'
+
+/** It includes retries. A collector that hangs delays the stop of a process by this time. */
+const EXPORT_MS_MAX = 3_000
+const WARN_EVERY_MS = 60_000
+
+/** Spans or lines wait in a queue of this size. More are dropped. */
+export const BATCHING = { maxQueueSize: 8_192, scheduledDelayMillis: 1_000 } as const
+
+export interface OtlpOptions {
+  readonly endpoint: string
+  readonly headers: Readonly<Record<string, string>>
+  /** Names this process. */
+  readonly instanceId: string
+  readonly cluster: string
+  readonly log: Logger
+}
+
+export interface OtlpSetup {
+  readonly exporter: { url: string; headers: Record<string, string>; timeoutMillis: number }
+  readonly resource: Resource
+  warn(error: unknown): void
+}
+
+/** What the export of traces and of logs have in common. It also sends the SDK's errors to the log. */
+export function setUpOtlp(
+  signal: 'traces' | 'logs',
+  { endpoint, headers, instanceId, cluster, log }: OtlpOptions,
+): OtlpSetup {
+  const path = `/v1/${signal}`
+  const base = endpoint.replace(/\/$/, '')
+  const url = base.endsWith(path) ? base : base + path
+  let warnAtMs = 0
+  const warn = (error: unknown): void => {
+    if (performance.now() < warnAtMs) return
+    warnAtMs = performance.now() + WARN_EVERY_MS
+    log.warn({ url, cause: String(error) }, `cannot export ${signal}; check that the collector accepts OTLP over HTTP`)
+  }
+  setGlobalErrorHandler(warn)
+  const resource = resourceFromAttributes({
+    'service.name': 'waiter',
+    'service.version': VERSION,
+    'service.instance.id': instanceId,
+    'host.name': hostname(),
+    'waiter.cluster': cluster,
+  })
+  return { exporter: { url, headers: { ...headers }, timeoutMillis: EXPORT_MS_MAX }, resource, warn }
+}

@@ -1,0 +1,67 @@
+import type { Logger } from '@waiter/base'
+import type { OutputChunk } from '@waiter/schedulers'
+import { CONFIG_TOKEN_VARIABLE, type ServiceDefinition } from '@waiter/services'
+import type { ControlStart } from '../process/messages.ts'
+import type { LineSink } from './line-sink.ts'
+
+/** Each line costs CPU time in a process that may lead the cluster. */
+export const FORWARDED_LINES_PER_SECOND_MAX = 5_000
+
+/** Sends the output of instances to other systems, line by line. */
+export class OutputForwarder {
+  readonly #sinks: readonly LineSink[]
+  readonly #log: Logger
+  readonly #nowMs: () => number
+  #second = -1
+  #lines = 0
+
+  constructor(sinks: readonly LineSink[], log: Logger, nowMs: () => number) {
+    this.#sinks = sinks
+    this.#log = log
+    this.#nowMs = nowMs
+  }
+
+  forward({ text, timeMs, ...source }: Omit<OutputChunk, 'position'>, { effective }: ServiceDefinition): void {
+    const second = Math.floor(this.#nowMs() / 1000)
+    if (second !== this.#second) this.#lines = 0
+    this.#second = second
+    const room = FORWARDED_LINES_PER_SECOND_MAX - this.#lines
+    if (room < 0) return
+    const { name: serviceName = '', version, env } = effective
+    const origin = {
+      ...source,
+      serviceName,
+      version,
+      token: env?.[CONFIG_TOKEN_VARIABLE] ?? '',
+      writtenAtMs: timeMs ?? 0,
+    }
+    const lines = text.split('\n')
+    this.#lines += lines.length
+    for (const line of lines.slice(0, room)) for (const sink of this.#sinks) sink.write(line, origin)
+    if (lines.length > room)
+      this.#log.warn(
+        { serviceId: source.serviceId },
+        'too much output to forward; `waiter logs` shows the dropped lines',
+      )
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#sinks.map(sink => sink.close?.()))
+  }
+}
+
+/** Returns undefined unless forwarding is configured. */
+export async function openOutputForwarder(
+  { settings, nodeId }: ControlStart,
+  log: Logger,
+): Promise<OutputForwarder | undefined> {
+  const { journal, 'otlp-endpoint': endpoint, 'otlp-headers': headers = {} } = settings['instance-logs']
+  const sinks: LineSink[] = journal ? [{ write: (line, origin) => log.info({ ...origin }, line) }] : []
+  if (endpoint !== undefined) {
+    const { createOtlpLineSink } = await import('./otlp-logs.ts')
+    sinks.push(
+      createOtlpLineSink({ endpoint, headers, instanceId: nodeId, cluster: settings['cluster-config'].name, log }),
+    )
+  }
+  return sinks.length === 0 ? undefined : new OutputForwarder(sinks, log, () => performance.now())
+}

@@ -1,0 +1,22 @@
+import { silentLogger } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import t from 'tap'
+import { FORWARDED_LINES_PER_SECOND_MAX, OutputForwarder } from '../src/telemetry/output-forwarder.ts'
+
+t.test('a flood is cut for the rest of the second, with one warning', async t => {
+  const lines: string[] = []
+  let nowMs = 0
+  let warnings = 0
+  const log = { ...silentLogger, warn: () => void warnings++ }
+  const forwarder = new OutputForwarder([{ write: line => lines.push(line) }], log, () => nowMs)
+  const forward = (text: string): void =>
+    forwarder.forward({ text, timeMs: 0, serviceId: 's', instanceId: 's.1', stream: 'stdout' }, {
+      effective: {},
+    } as ServiceDefinition)
+  forward(`${'x\n'.repeat(FORWARDED_LINES_PER_SECOND_MAX)}dropped`)
+  forward('dropped')
+  nowMs = 1_000
+  forward('next')
+  t.same(lines.slice(FORWARDED_LINES_PER_SECOND_MAX - 1), ['x', 'next'])
+  t.equal(warnings, 1)
+})
