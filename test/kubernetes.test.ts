@@ -1,3 +1,4 @@
+import { eventually } from '@waiter/testkit'
 import { KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
 import { runOutage } from '../benchmarks/kubernetes/outage.ts'
@@ -42,6 +43,11 @@ t.test('a request learns why its service cannot start', async t => {
   ]
   for (const [parameters, text] of cases)
     t.match(await callService(waiter, 'broken', parameters), { status: 503, text })
+  const { 'service-id': id } = (await waiter.api('/apps')).find((app: object) =>
+    JSON.stringify(app).includes('echo no such flag'),
+  )
+  const findLine = async () => (await waiter.api(`/logs?service-id=${id}`)).lines[0]
+  t.has(await eventually(findLine, 'the log of the pod'), { time: null, text: 'no such flag' })
 })
 
 t.test('a service recovers when somebody deletes its ReplicaSet', async t => {

@@ -100,7 +100,7 @@ t.test("output goes to the collector and to Waiter's log", async t => {
   const find = () => records.find(({ body }) => body === '100%s open')
   await eventually(() => waiter.log().includes('"msg":"100%s open"') || undefined, 'the line in the log')
   const { attributes } = await eventually(find, 'the line at the collector')
-  t.has(attributes, { 'log.iostream': 'stdout', 'waiter.service.name': 'app', 'waiter.token': 'shop' })
+  t.has(attributes, { 'log.iostream': 'stdout', 'waiter.service.name': 'app' })
   t.notMatch((await waiter.request({ path: '/settings', headers: LOGIN })).text, 'of-the-collector')
 })
 

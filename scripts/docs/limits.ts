@@ -34,6 +34,14 @@ import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
 import { TOKEN_CHARS_MAX } from '../../packages/router/src/auth/web-token/verify-token.ts'
 import { WATCHERS_MAX } from '../../packages/router/src/cluster/instance-watch.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
+import { COUNTED_SERVICES_MAX } from '../../packages/control/src/leader/instance-counters.ts'
+import { LINES_MAX, SOURCES_MAX } from '../../packages/router/src/api/apps/service-logs.ts'
+import { SEGMENTS_MAX } from '../../packages/schedulers/src/output/output-archive.ts'
+import { READ_BYTES_MAX } from '../../packages/schedulers/src/output/output-tail.ts'
+import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/output/platform-output.ts'
+import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
+import { BATCHING } from '../../packages/server/src/telemetry/otlp.ts'
+import { FORWARDED_LINES_PER_SECOND_MAX } from '../../packages/server/src/telemetry/output-forwarder.ts'
 import { LOG_COPIES_KEPT } from '../../packages/schedulers/src/process/log-files.ts'
 import { VALUE_FILE_BYTES_MAX } from '../../packages/server/src/config/environment.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
@@ -214,6 +222,30 @@ export const LIMITS: readonly LimitSection[] = [
         `put aside as \`stdout.1\`; ${LOG_COPIES_KEPT} such files are kept`,
         linkTo('scheduler-config.process.log-bytes-max'),
       ],
+      [
+        '[logs](logs.md#retention) on a host',
+        `${bytes(numberOf('instance-logs.host-bytes-max'))}, ${count(SEGMENTS_MAX)} files`,
+        'the oldest are deleted',
+        linkTo('instance-logs.host-bytes-max'),
+      ],
+      ['a line of a log', bytes(CHUNK_BYTES_MAX), 'it is split', FIXED],
+      [
+        'new output of a stream between two reads',
+        bytes(READ_BYTES_MAX),
+        'the older part is skipped; the log says so',
+        FIXED,
+      ],
+      ['last lines of `waiter logs -n`', count(LINES_MAX), 'use `--since`', FIXED],
+      ['hosts in one log', count(SOURCES_MAX), 'a cursor repeats the lines of the others', FIXED],
+      ['pods or tasks in one log', count(PLATFORM_INSTANCES_MAX), 'the newest are shown', FIXED],
+      [
+        'lines that a host forwards in a second',
+        count(FORWARDED_LINES_PER_SECOND_MAX),
+        'dropped, with a warning',
+        FIXED,
+      ],
+      ['spans or lines that wait for the collector', count(BATCHING.maxQueueSize), 'dropped', FIXED],
+      ['services with metrics of starts', count(COUNTED_SERVICES_MAX), 'the oldest count from zero again', FIXED],
       [
         'age of a WebSocket',
         duration(numberOf('websocket-config.max-age-ms')),

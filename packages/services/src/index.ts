@@ -166,13 +166,7 @@ export {
   type RequestTimeoutsInput,
   renderGrpcTimeout,
 } from './request/request-timeouts.ts'
-export {
-  isExclusive,
-  type ResolveInput,
-  CONFIG_TOKEN_VARIABLE,
-  resolveDescriptor,
-  resolveDiscovery,
-} from './request/resolve-descriptor.ts'
+export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
 export { computeServiceId } from './description/service-id.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'

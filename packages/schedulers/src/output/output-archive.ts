@@ -1,4 +1,4 @@
-import { appendFileSync, mkdirSync, readdirSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Millis, ServiceId } from '@waiter/base'
@@ -47,8 +47,7 @@ export class OutputArchive {
     this.#directory = directory
     this.#retention = retention
     this.#wallMs = wallMs
-    mkdirSync(directory, { recursive: true, mode: 0o700 })
-    const found = readdirSync(directory)
+    const found = (existsSync(directory) ? readdirSync(directory) : [])
       .flatMap(name => {
         const [, serviceId, first = ''] = SEGMENT_NAME.exec(name) ?? []
         return serviceId === undefined ? [] : [{ serviceId, first: Number.parseInt(first, 36) }]
@@ -125,7 +124,7 @@ export class OutputArchive {
     const bytesMax = Math.min(SEGMENT_BYTES_MAX, Math.min(serviceBytesMax, hostBytesMax) * SEGMENT_SHARE)
     const newest = this.segmentsOf(serviceId).at(-1)
     if (newest !== undefined && newest.bytes < bytesMax && this.#wallMs() < newest.openUntilMs) return newest
-    // An operator may have removed the directory to free space.
+    // Not in the constructor: a full disk must not keep the scheduler from opening.
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 })
     const segment = this.#addSegment(serviceId, this.#position)
     segment.openUntilMs = this.#wallMs() + ageMsMax * SEGMENT_SHARE

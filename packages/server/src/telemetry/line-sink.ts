@@ -1,7 +1,6 @@
-/** Where a line of output comes from. Unknown names are empty. */
+/** Where a line of output comes from. */
 export interface LineOrigin {
   readonly writtenAtMs: number
-  readonly token: string
   readonly serviceId: string
   readonly serviceName: string
   readonly version: string

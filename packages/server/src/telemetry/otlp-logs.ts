@@ -17,7 +17,6 @@ export function createOtlpLineSink(options: OtlpOptions): LineSink {
         timestamp: new Date(origin.writtenAtMs),
         attributes: {
           'log.iostream': origin.stream,
-          'waiter.token': origin.token,
           'waiter.service.id': origin.serviceId,
           'waiter.service.name': origin.serviceName,
           'waiter.service.version': origin.version,

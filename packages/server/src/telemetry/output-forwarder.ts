@@ -1,6 +1,6 @@
 import type { Logger } from '@waiter/base'
 import type { OutputChunk } from '@waiter/schedulers'
-import { CONFIG_TOKEN_VARIABLE, type ServiceDefinition } from '@waiter/services'
+import type { ServiceDefinition } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import type { LineSink } from './line-sink.ts'
 
@@ -27,12 +27,11 @@ export class OutputForwarder {
     this.#second = second
     const room = FORWARDED_LINES_PER_SECOND_MAX - this.#lines
     if (room < 0) return
-    const { name: serviceName = '', version, env } = effective
+    const { name: serviceName = '', version } = effective
     const origin = {
       ...source,
       serviceName,
       version,
-      token: env?.[CONFIG_TOKEN_VARIABLE] ?? '',
       writtenAtMs: timeMs ?? 0,
     }
     const lines = text.split('\n')

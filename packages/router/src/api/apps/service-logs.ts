@@ -10,12 +10,12 @@ import { badRequest, integer, type QueryOf, text } from '../contract/query.ts'
 import { findService } from './apps.ts'
 
 const LINES_DEFAULT = 200
-const LINES_MAX = 10_000
+export const LINES_MAX = 10_000
 /** The leader gets up to this much from each host, and merges it while it does nothing else. */
 const CHARS_MAX = 1024 * 1024
 const SERVICES_MAX = 100
 /** A cursor with more sources would not fit into a query parameter. */
-const SOURCES_MAX = 100
+export const SOURCES_MAX = 100
 /** Below the idle timeouts of common load balancers. */
 const WAIT_SECS_MAX = 30
 /** Hosts collect output at this rate. */
