@@ -188,7 +188,7 @@ t.test('down for maintenance, and up again', async t => {
 
 t.test('one instance: replaced, stopped, visited', async t => {
   const id = async (): Promise<string> => {
-    const { stderr } = await run(['logs', 'shop', '-n', '0', '--file', 'stdout'])
+    const { stderr } = await run(['logs', 'shop', '-n', '0'])
     return /instance (\S+)/.exec(stderr)?.[1] ?? ''
   }
   const instanceId = await id()

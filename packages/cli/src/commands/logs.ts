@@ -51,6 +51,9 @@ export async function showLogs(context: CommandContext, name: string, options: L
     io.err('waiter: this Waiter is too old to keep logs; showing the files of one instance')
     return await showOne()
   }
+  // Scripts take the id of the newest instance from this line.
+  if (instances.length > 1 && options.instance === undefined && io.columns === undefined)
+    io.err(`waiter: instance ${instances[0]?.instanceId} and others`)
   if (lines > LINES_MAX) io.err(`waiter: showing at most ${LINES_MAX} lines; use --since for more`)
   if (listOf(first, 'lines').length === 0 && lines > 0) explainEmpty(io, name, options, instances)
   await printPages(io, readPages(api, query, first, follow), options.json === true)

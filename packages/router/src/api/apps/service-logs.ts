@@ -20,6 +20,9 @@ export const SOURCES_MAX = 100
 const WAIT_SECS_MAX = 30
 /** Hosts collect output at this rate. */
 const POLL_MS = 1_000
+/** If clients follow many logs, each is read less often. This keeps the load on the leader low. */
+const LOGS_PER_POLL = 5
+const PAUSES_MAX = 10
 const START = 'start'
 
 const QUERY = {
@@ -30,7 +33,7 @@ const QUERY = {
   until: text('The latest time, in ISO 8601.'),
   lines: integer('lines', `Without a cursor: how many of the newest lines. Default ${LINES_DEFAULT}.`, LINES_MAX),
   cursor: text(`Continues after an earlier answer. \`${START}\` begins with the oldest line.`),
-  wait: integer('wait', 'With a cursor: how many seconds to wait for a new line.', WAIT_SECS_MAX),
+  wait: integer('wait', 'With a cursor: about how many seconds to wait for a new line.', WAIT_SECS_MAX),
 }
 
 const logSchema = z.strictObject({
@@ -90,11 +93,17 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
 /** Reads after a pause. Clients that follow the same log share one call to the leader. */
 function createPoll(parts: ApiParts): (query: OutputQuery) => Promise<MergedOutput> {
   const pending = new Map<string, Promise<MergedOutput>>()
+  const waitForTurn = async (): Promise<void> => {
+    for (let pauses = 1; pauses <= PAUSES_MAX && !parts.drain.isLeaving; pauses++) {
+      await pause(POLL_MS)
+      if (pauses * LOGS_PER_POLL >= pending.size) return
+    }
+  }
   return query => {
     const key = JSON.stringify(query)
     const answer =
       pending.get(key) ??
-      pause(POLL_MS)
+      waitForTurn()
         .then(() => leaderOf(parts).readOutput(query))
         .finally(() => pending.delete(key))
     pending.set(key, answer)
