@@ -40,6 +40,11 @@ t.test('apply --wait reports each token, and status shows the failing one first'
   )
   t.match(shown, /^shop +running +1 +1\/1 /m)
   t.match((await run(['explain', 'shop'])).stdout, /Version 1 started.*Cold starts\n.*: schedule .*, start /s)
+  t.equal((await waiter.request({ headers: { 'x-waiter-token': 'wrong' } })).status, 503)
+  await eventually(
+    async () => (await json('status', 'wrong')).services[0].errors === 1 || undefined,
+    'the 503 to count',
+  )
   t.match(await run(['restart', 'wrong', '--wait']), { code: 1, stderr: /New instances of wrong fail/ })
   t.equal((await run(['status', 'absent'])).code, 1)
 })

@@ -38,7 +38,8 @@ export function stateOf(healthy: number, requested: number, hasProblem: boolean)
 export function describeStatus(facts: ServiceFacts): ServiceStatus {
   const { definition, summary, recent, waiting } = facts
   const { healthy, requested, problem } = summary
-  const isErring = healthy > 0 && errorShareOf(recent) >= ERROR_SHARE_FAILING
+  // Refused requests say nothing about the instances that are healthy now.
+  const isErring = healthy > 0 && errorShareOf(recent, recent?.refused) >= ERROR_SHARE_FAILING
   const state = isErring ? 'failing' : stateOf(healthy, requested, problem !== null)
   const trouble = findTrouble(facts)
   const usual = (state === 'starting' && summary.startProgress) || USUAL_REASONS[state] || facts.scalingReason
@@ -62,14 +63,17 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
   }
 }
 
-function errorShareOf(recent: RecentTraffic | null): number {
-  return recent === null || recent.errors < ERRORS_MIN ? 0 : recent.errors / recent.requests
+function errorShareOf(recent: RecentTraffic | null, ignored = 0): number {
+  return recent === null || recent.errors - ignored < ERRORS_MIN
+    ? 0
+    : (recent.errors - ignored) / (recent.requests - ignored)
 }
 
 function findTrouble({ summary: { problem, startTrouble, recentFailure }, recent }: ServiceFacts): string | undefined {
   if (problem !== null) return String(problem.details.cause ?? problem.message)
+  if (startTrouble && recent?.refused) return startTrouble
   if (errorShareOf(recent) >= ERROR_SHARE_ATTENTION)
-    return `${recent?.errors} of ${recent?.requests} requests failed in the last minute.`
+    return `${recent?.errors} of ${recent?.requests} requests failed in the last minute${recent?.refused ? `; ${recent.refused} got no instance` : ''}.`
   return startTrouble || recentFailure || undefined
 }
 

@@ -152,6 +152,8 @@ export interface ServiceLoadRow {
   readonly latencyCounts: readonly number[]
   /** How long the slowest request took that ended well lately. */
   readonly slowestSuccessMs?: number
+  /** Requests that got no slot: queue time-outs, full queues and deployment errors. */
+  readonly refused?: number
   /** The integral of `outstanding` over time since this router started. Absent or 0: the router does not count it. */
   readonly outstandingMs?: number
 }

@@ -151,6 +151,7 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
     ),
     latencyCounts: [...row.latencyCounts],
     slowestSuccessMs: row.slowestSuccessMs ?? 0,
+    refused: row.refused ?? 0,
     outstandingMs: row.outstandingMs ?? 0,
   }
 }

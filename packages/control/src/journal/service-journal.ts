@@ -75,7 +75,7 @@ export class ServiceJournal {
       this.#add({ atMs, kind, instanceId, cause, gain })
     if (before === undefined) add(startedAtMs, 'instance-started', this.#takeStartCause(), 0)
     const hasComeUp = healthyAtMs !== null && (before?.healthyAtMs ?? null) === null
-    if (hasComeUp) add(healthyAtMs, 'instance-healthy', 'It passed its first health check.', 1)
+    if (hasComeUp) add(healthyAtMs, 'instance-healthy', 'The first health check passed.', 1)
     if (endedAtMs === null) return
     const gain = hasComeUp || before?.state === 'healthy' ? -1 : 0
     add(endedAtMs, state === 'failed' ? 'instance-failed' : 'instance-stopped', describeEnd(record, definition), gain)
@@ -92,7 +92,7 @@ export class ServiceJournal {
         atMs: clocks.wallMs(),
         kind: 'instance-unhealthy',
         instanceId,
-        cause: 'It fails its health checks.',
+        cause: 'Health checks fail.',
         gain: -1,
       })
     if (state === 'healthy' && before?.state === 'unhealthy')
@@ -100,7 +100,7 @@ export class ServiceJournal {
         atMs: clocks.wallMs(),
         kind: 'instance-healthy',
         instanceId,
-        cause: 'It passes its health checks again.',
+        cause: 'Health checks pass again.',
         gain: 1,
       })
   }

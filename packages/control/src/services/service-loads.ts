@@ -148,7 +148,13 @@ function rememberRow(
   const instances = row.instances.length === 0 ? NO_INSTANCES : row.instances
   const latencyCounts = row.latencyCounts.length === 0 ? NO_COUNTS : row.latencyCounts
   const counts = { serviceId, outstanding, waiting, total, lastRequestMs, instances, finished, failed, latencyCounts }
-  return { ...counts, slowestSuccessMs: row.slowestSuccessMs ?? 0, outstandingMs: row.outstandingMs ?? 0, reportedAtMs }
+  return {
+    ...counts,
+    refused: row.refused ?? 0,
+    slowestSuccessMs: row.slowestSuccessMs ?? 0,
+    outstandingMs: row.outstandingMs ?? 0,
+    reportedAtMs,
+  }
 }
 
 function updateRow(known: Remembered, row: ServiceLoadRow, reportedAtMs: Millis): void {
@@ -160,6 +166,7 @@ function updateRow(known: Remembered, row: ServiceLoadRow, reportedAtMs: Millis)
   known.instances = row.instances.length === 0 ? NO_INSTANCES : row.instances
   known.finished = row.finished
   known.failed = row.failed
+  known.refused = row.refused ?? 0
   known.latencyCounts = row.latencyCounts.length === 0 ? NO_COUNTS : row.latencyCounts
   known.slowestSuccessMs = row.slowestSuccessMs ?? 0
   known.reportedAtMs = reportedAtMs

@@ -14,8 +14,9 @@ export class TrafficTotals implements TrafficFigures {
   /** Since when most requests have failed, if they do. It moves on with each snapshot after which most succeeded. */
   failingSinceMs: Millis = 0
   #isFailing = false
+  #refused = 0
   readonly latencyCounts: number[] = new Array<number>(LATENCY_BUCKETS).fill(0)
-  readonly #snapshots: { readonly atMs: Millis; readonly figures: TrafficFigures }[] = []
+  readonly #snapshots: { readonly atMs: Millis; readonly figures: TrafficFigures; readonly refused: number }[] = []
 
   /** Adds what a router's new row says beyond its former one. */
   absorb(before: ServiceLoadRow | undefined, row: ServiceLoadRow, nowMs: Millis): void {
@@ -26,11 +27,12 @@ export class TrafficTotals implements TrafficFigures {
       if (last !== undefined && figures !== last.figures)
         this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
       if (!this.#isFailing) this.failingSinceMs = nowMs
-      this.#snapshots.push({ atMs: nowMs, figures })
+      this.#snapshots.push({ atMs: nowMs, figures, refused: this.#refused })
       if (this.#snapshots.length > SNAPSHOTS_MAX) this.#snapshots.shift()
     }
     this.finished += Math.max(0, row.finished - (before?.finished ?? 0))
     this.failed += Math.max(0, row.failed - (before?.failed ?? 0))
+    this.#refused += Math.max(0, (row.refused ?? 0) - (before?.refused ?? 0))
     if (row.latencyCounts.length === 0) return
     for (let bucket = 0; bucket < LATENCY_BUCKETS; bucket++)
       this.latencyCounts[bucket]! += Math.max(
@@ -54,10 +56,17 @@ export class TrafficTotals implements TrafficFigures {
 
   /** The requests that ended since a moment within the last minute. */
   summarize(sinceMs: Millis): RecentTraffic {
-    const first = this.#snapshots.find(({ atMs }) => atMs >= sinceMs)?.figures
-    if (first === undefined || first.finished === this.finished) return { requests: 0, errors: 0, medianMs: null }
-    const { finished, failed, latencyCounts } = this.since(first)
-    return { requests: finished, errors: failed, medianMs: estimateMedianMs(latencyCounts) }
+    const first = this.#snapshots.find(({ atMs }) => atMs >= sinceMs)
+    const refused = first === undefined ? 0 : this.#refused - first.refused
+    if (first === undefined || first.figures.finished === this.finished)
+      return { requests: refused, errors: refused, refused, medianMs: null }
+    const { finished, failed, latencyCounts } = this.since(first.figures)
+    return {
+      requests: finished + refused,
+      errors: failed + refused,
+      refused,
+      medianMs: estimateMedianMs(latencyCounts),
+    }
   }
 
   /** About the last minute of traffic; everything that is known, if that minute had fewer than `samplesMin` requests. */

@@ -83,7 +83,7 @@ export class StatusReporter {
       wanted: 0,
       running: 0,
       waiting: 0,
-      recent: { requests: 0, errors: 0, medianMs: null },
+      recent: { requests: 0, errors: 0, refused: 0, medianMs: null },
       successions: [],
     }
     keep(this.#histories, service.id, this.#historyOf(service), STOPPED_HISTORIES_MAX)

@@ -146,6 +146,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   failed(failure: QueueFailure): void {
     const { runtime } = this.parts
+    runtime.refused += 1
     switch (failure.kind) {
       case 'queue-timeout':
         runtime.metrics.queueTimeouts += 1

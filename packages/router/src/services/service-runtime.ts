@@ -98,6 +98,8 @@ export class ServiceRuntime implements SharedService {
   readonly #latencyCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
   #finished = 0
   #failed = 0
+  /** Requests that got no slot. */
+  refused = 0
   /** The integral of the outstanding requests over time, up to `#countedAtMs`. */
   #outstandingMs = 0
   #countedAtMs = 0
@@ -375,6 +377,7 @@ export class ServiceRuntime implements SharedService {
       lastRequestMs: this.lastRequestMs,
       finished: this.#finished,
       failed: this.#failed,
+      refused: this.refused,
       latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
       slowestSuccessMs: Math.round(this.#slowestSuccess.read(nowMs)),
       instances: [...mentioned].map(instanceId => ({

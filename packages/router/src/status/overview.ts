@@ -5,7 +5,7 @@ import { type RowChange, RowTable } from './row-table.ts'
 import { OLD_LEADER, type StatusParts, TokenInspector } from './token-inspector.ts'
 
 /** While there are subscribers, the leader is asked for changes this often. */
-const POLL_MS = 1_000
+const POLL_MS = 2_000
 /** The rows are dropped when nobody has asked for them for so long. */
 const UNUSED_MS = 60_000
 const NO_LEADER = 'The leader does not answer. States and figures may be out of date.'

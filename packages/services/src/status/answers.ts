@@ -27,7 +27,7 @@ export interface StatusRow {
   readonly 'waiting-requests': number
   /** Requests that ended in about the last minute. This and the next two are null if they are unknown. */
   readonly requests: number | null
-  /** Of those: statuses from 500 on, broken connections and time-outs. */
+  /** Of those: statuses from 500 on, broken connections, time-outs, and requests that got no instance. */
   readonly errors: number | null
   readonly 'median-latency-ms': number | null
   readonly 'last-request': string | null

@@ -16,6 +16,8 @@ import type {
 export interface RecentTraffic {
   readonly requests: number
   readonly errors: number
+  /** Of the errors: requests that reached no instance. */
+  readonly refused: number
   readonly medianMs: number | null
 }
 

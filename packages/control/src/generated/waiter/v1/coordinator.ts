@@ -149,6 +149,8 @@ export interface ServiceLoad {
   slowestSuccessMs: number;
   /** The integral of `outstanding` over time since this router started, in milliseconds. 0 from routers of release 0.1.0. */
   outstandingMs: number;
+  /** Requests that got no slot, since this router started: queue time-outs, full queues and deployment errors. */
+  refused: number;
 }
 
 export interface InstanceLoad {
@@ -1470,6 +1472,7 @@ function createBaseServiceLoad(): ServiceLoad {
     latencyCounts: [],
     slowestSuccessMs: 0,
     outstandingMs: 0,
+    refused: 0,
   };
 }
 
@@ -1511,6 +1514,9 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
     }
     if (message.outstandingMs !== 0) {
       writer.uint32(113).double(message.outstandingMs);
+    }
+    if (message.refused !== 0) {
+      writer.uint32(160).uint64(message.refused);
     }
     return writer;
   },
@@ -1624,6 +1630,14 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
             }
 
             message.outstandingMs = reader.double();
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.refused = longToNumber(reader.uint64());
             continue;
           }
         }
