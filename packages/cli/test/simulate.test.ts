@@ -34,6 +34,10 @@ void t.test('requests are read in the forms that programs and spreadsheets write
   t.equal(workloadOf('TIMESTAMP,ContextTokens,GeneratedTokens\n0,1000,10').seconds, 0.5)
 })
 
+void t.test('ignored columns and guessed durations are reported', async t => {
+  t.match(parseTrace('start,took\n0,9', { seed: 1 }).assumptions, [/ignored: took/, /take 0.5 s on average/])
+})
+
 void t.test('counts and rates are spread over their intervals', async t => {
   const { starts } = workloadOf('time,count\n0,100\n60,0\n180,50\n').services[0]!
   t.same([starts.length, starts.filter(at => at < 60).length, starts.filter(at => at > 170).length], [150, 100, 50])
@@ -59,6 +63,8 @@ void t.test('a trace that is wrong or ambiguous is refused', async t => {
     ['start,duration\n01/02/2026,1\n', /line 2, column 1: expected seconds, or a time/],
     ['start,duration\n0,"1,500"\n', /found "1,500"/],
     ['start,duration\n0,1\n86400000,1\n', /more than 400 days/],
+    ['time;count\n0;1.200\n60;7\n', /line 2, column 2: .* thousands separator/],
+    ['time,count\n46082.375,1\n46082.3757,1\n', /only 0.001 s apart/],
     ['time,count\n0,5\n', /two different times/],
     ['time,count\n0,1e12\n1,1\n', /more than 20000000 requests/],
   ] as const)

@@ -35,6 +35,13 @@ export class Row {
     throw this.error(column, 'a number of 0 or more, such as 1234.5')
   }
 
+  /** A count may have a fraction, as those of Prometheus do. `1.200` could mean either, so it is refused. */
+  count(column: number): number {
+    const isAmbiguous = /^[1-9]\d{0,2}[.,]\d{3}$/.test(this.cells[column] ?? '')
+    if (isAmbiguous) throw this.error(column, 'a whole number without a thousands separator')
+    return this.amount(column)
+  }
+
   /** Seconds since 1970; NaN if the cell is no ISO 8601 time. A time without a zone is UTC. */
   tryDate(column: number): number {
     const [, year, month, day, time = '00:00', fraction = '0', hours = '+00', minutes = '00'] =

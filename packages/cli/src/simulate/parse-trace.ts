@@ -10,6 +10,8 @@ export const DURATION_SPREAD = 0.5
 export const TRACE_DAYS_MAX = 400
 /** Titles and notes may precede the header. */
 const HEADER_LINE_MAX = 20
+/** Shorter steps are probably the dates of a spreadsheet, which count days. */
+const INTERVAL_SECONDS_MIN = 0.05
 const SECONDS_PER_MINUTE = 60
 const SECONDS_PER_DAY = 86_400
 
@@ -35,6 +37,7 @@ export function parseTrace(text: string, options: TraceOptions): Trace {
   const { columns, line } = findHeader(text)
   const reader = new TraceReader(columns, options)
   const rows = rowsAfter(text, line, columns.width)
+  if (columns.unknown.length > 0) reader.assumptions.add(`These columns are ignored: ${columns.unknown.join(', ')}.`)
   if (line === 0)
     reader.assumptions.add('The file has no header. It is read as a LIMBO profile: second, requests per second.')
   if ((columns.start ?? columns.end) === undefined) reader.readServices(rows)
@@ -113,7 +116,7 @@ class TraceReader {
     const seconds = findInterval(times)
     this.#assumeRandomArrivals(seconds)
     for (const [index, row] of rows.entries()) {
-      const amount = row.amount((count ?? rate)!.index)
+      const amount = count === undefined ? row.amount(rate!.index) : row.count(count.index)
       if (amount === 0) continue
       const add = count === undefined ? 'addRate' : 'addCount'
       this.builder[add](
@@ -136,7 +139,7 @@ class TraceReader {
           `${row.line}`,
           minute * SECONDS_PER_MINUTE,
           SECONDS_PER_MINUTE,
-          row.amount(column),
+          row.count(column),
           draw,
           this.#prng,
         )
@@ -184,5 +187,7 @@ function findInterval(times: readonly number[]): number {
   }
   const [best] = [...counts].sort(([a, countA], [b, countB]) => countB - countA || a - b)
   if (best === undefined) throw new Error('it needs at least two different times, which give the length of an interval')
+  if (best[0] < INTERVAL_SECONDS_MIN)
+    throw new Error(`its times are only ${best[0]} s apart; write them as seconds or as 2026-03-01T09:30:00Z`)
   return best[0]
 }

@@ -35,6 +35,8 @@ export interface Column {
 export type Columns = { readonly [Role in keyof typeof NAMES]?: Column } & {
   /** In a table with one row per service: the columns with the counts of consecutive minutes. */
   readonly minutes: readonly number[]
+  /** The names of the columns that have no meaning here. */
+  readonly unknown: readonly string[]
   readonly width: number
 }
 
@@ -45,9 +47,11 @@ export function findColumns(header: readonly string[]): Columns {
       .replace(/[µμ]/, 'u')
       .replace(/[^a-z0-9]/g, ''),
   )
-  const found = Object.entries(NAMES).map(([role, known]) => [role, findColumn(names, known.split(' '))])
+  const found = Object.entries(NAMES).map(([role, known]) => [role, findColumn(names, known.split(' '))] as const)
   const minutes = header.flatMap((name, index) => (/^(?:minute[ _-]?)?\d+(?:-\d+)?$/i.test(name) ? [index] : []))
-  return { ...Object.fromEntries(found), minutes, width: header.length }
+  const used = new Set([...minutes, ...found.map(([, column]) => column?.index)])
+  const unknown = header.filter((name, index) => name !== '' && !used.has(index))
+  return { ...Object.fromEntries(found), minutes, unknown, width: header.length }
 }
 
 function findColumn(names: readonly string[], known: readonly string[]): Column | undefined {
