@@ -246,6 +246,11 @@ void t.test('A14 a load just above the capacity of one instance keeps two', asyn
   t.equal(driver.hold(1, 60).instances, 1)
 })
 
+void t.test('P3 the reason for a stop in a pause names the instance', async t => {
+  const { changes } = afterOneRequest(2).hold(2, 1).hold(0, 30)
+  t.match(changes.at(-1)!.reason, /^Idle for 14 s; instance 2 is idle and has used up its credit; .*: stop 1\.$/)
+})
+
 const kpa = (settings: Partial<KpaSettings> = {}) =>
   new PolicyDriver(kpaPolicy, { concurrencyLevel: 10, kpa: settings })
 const courseOf = (driver: Pick<PolicyDriver<unknown>, 'changes'>) =>

@@ -28,8 +28,7 @@ function describeAccounts(facts: LoadFacts): string {
   const comparison = `waiting worth ${worth.toFixed(1)} instance-seconds, and a start costs ${startCost.toFixed(1)}`
   if (wanted > wantedBefore)
     return wanted === 1 ? 'the first instance starts at once' : `instance ${wanted} saves ${comparison}`
-  if (wanted === wantedBefore - 1) return `instance ${wantedBefore} is idle and has used up its credit`
-  if (wanted < wantedBefore) return `instances ${wanted + 1} to ${wantedBefore} are idle and have used up their credit`
+  if (wanted < wantedBefore) return describeSurplus(wanted, wantedBefore)
   if (outstanding > wanted * slots)
     return worth < startCost
       ? `instance ${wanted + 1} would save ${comparison}`
@@ -39,21 +38,33 @@ function describeAccounts(facts: LoadFacts): string {
   return `instance ${wanted} is idle and has credit for ${describeSeconds(balance)}`
 }
 
+function describeSurplus(kept: number, last: number): string {
+  return last === kept + 1
+    ? `instance ${last} is idle and has used up its credit`
+    : `instances ${kept + 1} to ${last} are idle and have used up their credit`
+}
+
 export interface PauseFacts {
   readonly wanted: number
+  readonly wantedBefore: number
   readonly idleSeconds: number
   readonly coldStartCost: number
   readonly warm: WarmPeriod
 }
 
 export function explainPause(facts: PauseFacts, decision: ScaleDecision): string {
-  return conclude(`Idle for ${describeSeconds(facts.idleSeconds)}; ${describePlan(facts)}`, facts.wanted, decision)
+  const surplus = facts.wantedBefore > 1 ? `${describeSurplus(1, facts.wantedBefore)}; ` : ''
+  return conclude(
+    `Idle for ${describeSeconds(facts.idleSeconds)}; ${surplus}${describePlan(facts)}`,
+    facts.wanted,
+    decision,
+  )
 }
 
 function describePlan({ warm: { from, to, share }, coldStartCost }: PauseFacts): string {
   const coldStart = `a cold start costs ${Math.round(coldStartCost)} instance-seconds`
   if (from === Number.POSITIVE_INFINITY)
-    return `${coldStart}, which is less than idling until the next request is likely to cost`
+    return `${coldStart}, and idling until the next request would probably cost more`
   if (share === undefined) return `${coldStart}, so one instance stays for ${describeSeconds(to)}`
   const ended = `${Math.round(share * 100)} % of recent pauses ended`
   return from === 0

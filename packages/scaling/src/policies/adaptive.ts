@@ -161,7 +161,7 @@ function decidePause(
   const startAge = warm.from - startSecondsOf(estimates)
   // A running instance is not stopped for a gap that costs less than starting it again.
   const wanted = age >= startAge - (wantedBefore > 0 ? costs.start : 0) ? 1 : 0
-  const facts = { wanted, idleSeconds, coldStartCost: costs.coldStart, warm }
+  const facts = { wanted, wantedBefore, idleSeconds, coldStartCost: costs.coldStart, warm }
   return {
     decision: decideWithinBounds(spec, snapshot, facts, explainPause),
     memory: { wanted, accounts, estimates },
