@@ -23,6 +23,11 @@ t.test('a whole cluster under faults keeps its promises (simulation/README.md)',
   }
 })
 
+t.test('it keeps them with the adaptive policy, too', async t => {
+  for (let seed = 1; seed <= SEEDS / 2; seed++)
+    t.same((await simulate({ seed, policy: 'adaptive' })).violation, undefined, `seed ${seed}`)
+})
+
 for (const mutant of MUTANTS) {
   t.test(`planted and found by "${mutant.shownBy}": ${mutant.story}`, async t => {
     const first = FIRST_SEEDS[mutant.name] ?? 1

@@ -1,9 +1,10 @@
 /**
- * `npm run sim:cluster [-- --json] [--seeds 100] [--seed 1] [--mutants] [--mutant NAME]`: routers, leaders and schedulers under
+ * `npm run sim:cluster [-- --json] [--seeds 100] [--seed 1] [--policy NAME] [--mutants] [--mutant NAME]`: routers, leaders and schedulers under
  * faults, in virtual time (README.md). `--mutants`: plants each of the bugs of mutants.ts and looks for it. The last line is
  * the result.
  */
 import { isDeepStrictEqual, parseArgs } from 'node:util'
+import { POLICIES, type PolicyName } from '@waiter/scaling'
 import { MUTANTS, type Mutant } from './mutants.ts'
 import { type SimulationResult, simulate } from './simulation.ts'
 
@@ -16,6 +17,7 @@ const { values } = parseArgs({
     json: { type: 'boolean' },
     seeds: { type: 'string', default: '100' },
     seed: { type: 'string', default: '1' },
+    policy: { type: 'string' },
     mutant: { type: 'string' },
     mutants: { type: 'boolean' },
   },
@@ -25,18 +27,21 @@ const count = wholeNumber('--seeds', values.seeds)
 const planted = MUTANTS.find(({ name }) => name === values.mutant)
 if (values.mutant !== undefined && planted === undefined)
   refuse(`--mutant takes ${MUTANTS.map(({ name }) => name).join(', ')}`)
+const policy = values.policy as PolicyName | undefined
+if (policy !== undefined && !Object.hasOwn(POLICIES, policy))
+  refuse(`--policy takes ${Object.keys(POLICIES).join(', ')}`)
 const say = (line: string): void => console.error(line)
 
 const violations: SimulationResult[] = []
 const sums = { events: 0, requests: 0, injected: 0, reigns: 0, stops: 0, givenUpAlive: 0 }
 for (let seed = first; seed < first + count; seed++) {
-  const result = await simulate({ seed, mutant: planted })
+  const result = await simulate({ seed, policy, mutant: planted })
   for (const key of Object.keys(sums) as (keyof typeof sums)[]) sums[key] += result[key]
   if (result.violation === undefined) continue
   violations.push(result)
   say(`seed ${seed}: ${JSON.stringify(result.violation)} ${result.faults.join(' ')}`)
 }
-const again = { seed: first, hasDigest: true }
+const again = { seed: first, policy, hasDigest: true }
 const isRepeatable = isDeepStrictEqual(await simulate(again), await simulate(again))
 const found = values.mutants ? await findMutants() : []
 const result = {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { createPrng, type Logger } from '@waiter/base'
+import type { PolicyName } from '@waiter/scaling'
 import { FAULT_KINDS, FaultInjector, type FaultKind } from './faults.ts'
 import type { Mutant } from './mutants.ts'
 import { Violation } from './violation.ts'
@@ -9,6 +10,8 @@ import { World } from './world.ts'
 export interface SimulationOptions {
   readonly seed: number
   readonly mutant?: Mutant | undefined
+  /** Default: `waiter`. */
+  readonly policy?: PolicyName | undefined
   readonly log?: Logger
   /** Have a digest of everything that happens, to compare two runs. */
   readonly hasDigest?: boolean
@@ -41,12 +44,18 @@ const ROUTERS_MIN = 3
 const ROUTERS_MAX = 8
 
 /** Runs one seed: a phase of load and faults, then everything is repaired, served, and in the end collected. */
-export async function simulate({ seed, mutant, log, hasDigest = false }: SimulationOptions): Promise<SimulationResult> {
+export async function simulate({
+  seed,
+  mutant,
+  policy,
+  log,
+  hasDigest = false,
+}: SimulationOptions): Promise<SimulationResult> {
   const draw = createPrng(seed * 7 + 1)
   const routers = ROUTERS_MIN + draw.below(ROUTERS_MAX - ROUTERS_MIN + 1)
   const faults = FAULT_KINDS.filter(() => draw.below(2) === 0)
   const pauseMs = 200 + draw.below(2_500)
-  const world = new World({ seed, routers, mutant, ...(log === undefined ? {} : { log }) })
+  const world = new World({ seed, routers, mutant, policy, ...(log === undefined ? {} : { log }) })
   const injector = new FaultInjector(world, faults, pauseMs)
   const { time, checks } = world
   const hash = createHash('sha256')

@@ -1,4 +1,5 @@
 import { createPrng, type Logger, type Prng, type RouterId, silentLogger } from '@waiter/base'
+import type { PolicyName } from '@waiter/scaling'
 import type { AttachRequest, AttachResponse } from '@waiter/control/messages'
 import { createExampleDefinition } from '@waiter/schedulers/contract'
 import type { ServiceDefinition } from '@waiter/services'
@@ -17,6 +18,7 @@ export interface WorldOptions {
   readonly seed: number
   readonly routers: number
   readonly mutant: Mutant | undefined
+  readonly policy?: PolicyName | undefined
   readonly log?: Logger
 }
 
@@ -30,18 +32,20 @@ export class World {
   readonly scheduler: SimScheduler
   readonly store: KeyValueStore = createMemoryStore()
   readonly checks: Checks
-  readonly definitions: readonly ServiceDefinition[] = [
-    define('narrow', { 'concurrency-level': 1, 'max-instances': 6 }),
-    define('wide', { 'concurrency-level': 4, 'max-instances': 3 }),
-    define('kept', { 'concurrency-level': 2, 'max-instances': 4, 'min-instances': 2 }),
-  ]
+  readonly definitions: readonly ServiceDefinition[]
   readonly controls: readonly SimControl[]
   readonly routers: SimRouter[] = []
   #routersMade = 0
   #requestsEnded = 0
   readonly #hosts = new Map<string, SimHost>()
 
-  constructor({ seed, routers, mutant, log = silentLogger }: WorldOptions) {
+  constructor({ seed, routers, mutant, policy, log = silentLogger }: WorldOptions) {
+    const scaling = policy === undefined ? {} : { 'scaling-policy': policy }
+    this.definitions = [
+      define('narrow', { ...scaling, 'concurrency-level': 1, 'max-instances': 6 }),
+      define('wide', { ...scaling, 'concurrency-level': 4, 'max-instances': 3 }),
+      define('kept', { ...scaling, 'concurrency-level': 2, 'max-instances': 4, 'min-instances': 2 }),
+    ]
     this.random = createPrng(seed)
     this.mutant = mutant
     this.log = log
