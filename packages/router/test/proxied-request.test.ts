@@ -467,6 +467,21 @@ t.test('a request that breaks off is told how instances of its service have fail
   t.equal(w.errors[1]?.error.explanation, undefined, 'that has another reason')
 })
 
+t.test('the load report sums the time of waiting, running and ended requests', async t => {
+  const w = world(t)
+  w.assign({ a: 1 })
+  const first = w.request()
+  w.nowMs += 100
+  const second = w.request()
+  w.nowMs += 20
+  t.equal(w.runtime.loadRow().outstandingMs, 140)
+  first.end(completed(200))
+  w.nowMs += 5
+  second.end(completed(200))
+  w.nowMs += 1_000
+  t.equal(w.runtime.loadRow().outstandingMs, 145)
+})
+
 t.test('an instance that sends a long body has not hung, whatever its health checks say', async t => {
   const w = world(t)
   w.assign({ a: 1 })
