@@ -2,6 +2,7 @@ import { createPrng } from '@waiter/base'
 import {
   applyLimits,
   type ChooseVictimsInput,
+  chooseSurplus,
   chooseVictims,
   DEFAULT_SCALE_LIMITS,
   decideExpired,
@@ -228,4 +229,22 @@ t.test('X1 X2 X3 X4 flagged, failing and old instances are expired; the next one
     expired: [{ instanceId: 'flagged' }],
     nextExpiryMs: Number.POSITIVE_INFINITY,
   })
+})
+
+t.test('V7 which busy instances are drained', async t => {
+  const drain = (instances: readonly VictimCandidate[]): readonly string[] =>
+    chooseSurplus({
+      instances,
+      count: 2,
+      loadBalancing: 'random',
+      nowMs: NOW,
+      lingeringRequestMs: LINGERING_REQUEST_MS,
+    })
+  const busy = [
+    candidate('a', { inUse: 2 }),
+    candidate('b', { inUse: 1 }),
+    candidate('c', { inUse: 3, isExpired: true }),
+  ]
+  t.same(drain(busy), ['c', 'b'])
+  t.same(drain([...busy, candidate('d', { health: 'starting' })]), [])
 })
