@@ -66,7 +66,7 @@ t.test('npm pack makes one file, with compiled code and without tests', { timeou
   const files = (await user.run(`tar -tf waiter-${version}.tgz`)).split('\n')
   for (const end of ['js', 'js.map', 'd.ts']) t.ok(files.includes(`package/dist/cli/src/main.${end}`), end)
   t.same(
-    files.filter(file => /\/(?:test|testkit|benchmarks|simulator|node_modules)\/|(?<!\.d)\.ts$/.test(file)),
+    files.filter(file => /\/(?:test|testkit|benchmarks|node\/simulator|node_modules)\/|(?<!\.d)\.ts$/.test(file)),
     [],
   )
 })
