@@ -63,7 +63,8 @@ class Viewer implements Output {
 async function tick(times = 1): Promise<void> {
   for (let done = 0; done < times; done++) {
     mock.timers.tick(UPDATE_MS)
-    await new Promise(setImmediate)
+    // Each view takes one turn of the event loop.
+    for (let turn = 0; turn < 30; turn++) await new Promise(setImmediate)
   }
 }
 
@@ -137,6 +138,7 @@ t.test('only changes are sent, and a slow viewer catches up without a queue', as
 
 t.test('each user has their own explanation, and load alone does not renew it at once', async t => {
   const { watch, change, explained } = start(t, [rowOf('a')])
+  const crowd = await Promise.all(Array.from({ length: 20 }, (_, at) => watch(`search=${at}`)))
   const [alice, , bob] = [await watch('service=a'), await watch('service=a'), await watch('service=a', 'bob')]
   t.match(bob.parts, { explanation: { output: ['for bob'] }, isOwn: false })
   bob.onClosed?.()
@@ -145,8 +147,11 @@ t.test('each user has their own explanation, and load alone does not renew it at
   t.same(explained.splice(0), ['alice', 'bob'])
   await change(rowOf('a', { instances: 2 }))
   t.same(explained.splice(0), ['alice'])
+  for (const viewer of crowd) viewer.onClosed?.()
   await tick(10)
-  t.same(explained, ['alice'])
+  t.same(explained.splice(0), ['alice'])
+  await tick()
+  t.same(explained, ['alice'], 'the only view is always renewed')
 })
 
 t.test('a view that cannot be read says so, and recovers', async t => {

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Logger, WaiterError } from '@waiter/base'
 import type { Parts, View } from '../messages.ts'
 import { Channel, type Output } from './channel.ts'
@@ -80,7 +81,7 @@ export class Feed {
     const index = new RowIndex()
     index.apply({ changed: overview.rows.values(), removed: [] })
     const unsubscribe = overview.subscribe(change => index.apply(change))
-    const timer = setInterval(() => this.#update(), UPDATE_MS).unref()
+    const timer = setInterval(() => void this.#update(), UPDATE_MS).unref()
     const stop = (): void => {
       clearInterval(timer)
       unsubscribe()
@@ -89,9 +90,13 @@ export class Feed {
     return this.#following
   }
 
-  #update(): void {
+  async #update(): Promise<void> {
     if (this.#prune() === 0 && ++this.#idleUpdates >= LINGER_UPDATES) this.stop()
-    for (const topic of this.#topics.values()) void this.#publish(topic)
+    for (const topic of [...this.#topics.values()]) {
+      if (topic.channel.size > 0) void this.#publish(topic)
+      // Requests to services must not wait for all views.
+      await nextTurn()
+    }
   }
 
   /** Drops the topics without viewers. Returns the number of viewers. */
@@ -120,7 +125,7 @@ export class Feed {
   async #read(reader: Reader): Promise<Parts> {
     try {
       await this.#following?.ready
-      return { ...(await reader.read()), problem: null }
+      return { ...(await reader.read(this.#topics.size)), problem: null }
     } catch (error) {
       if (error instanceof WaiterError) return { problem: { message: error.message, isMissing: error.status === 404 } }
       this.#log.warn({ err: error }, 'cannot read a view of the dashboard')

@@ -21,12 +21,16 @@ export interface Sources {
 
 /** Reads one view again and again. */
 export interface Reader {
-  read(): Parts | Promise<Parts>
+  /** @param views how many views the router has open */
+  read(views: number): Parts | Promise<Parts>
   close?(): void
 }
 
-/** An explanation costs the leader a call. While only the load changes, one serves for this many reads. */
-const EXPLANATION_READS = 10
+/**
+ * An explanation costs the leader a call. While only the load changes, it serves for as many reads as there are open
+ * views, up to this number.
+ */
+const EXPLANATION_READS_MAX = 10
 const EXPLAINED = ['state', 'needs-attention', 'instances', 'wanted-instances', 'service-id', 'wanted-version'] as const
 
 export function openReader(view: View, sources: Sources, index: RowIndex): Reader {
@@ -51,7 +55,7 @@ function openService({ name, requester, baseUrl }: ServiceView, { overview }: So
   let explained: StatusRow | undefined
   let readsLeft = 0
   return {
-    read: async () => {
+    read: async views => {
       const row = overview.rows.get(name)
       if (--readsLeft > 0 && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key]))
         return { status: row }
@@ -59,7 +63,8 @@ function openService({ name, requester, baseUrl }: ServiceView, { overview }: So
       const { status, ...explanation } = await overview.explain(name, requester)
       explained = status
       // A start makes progress that the row does not show.
-      if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') readsLeft = EXPLANATION_READS
+      if (status.state !== 'starting' && explanation.deployment?.state !== 'starting')
+        readsLeft = Math.min(views, EXPLANATION_READS_MAX)
       const url = status.kind === 'token' ? tokenUrl(name, baseUrl) : null
       return { status, explanation, url, isOwn: overview.isOwn(requester, status) }
     },

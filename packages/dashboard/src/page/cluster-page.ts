@@ -26,8 +26,8 @@ function controlNodes({ members, leader, 'commit-index': committed }: Members): 
     { title: 'Node', cell: member => member.node },
     { title: 'State', cell: member => ifLed(member['active?'] ? badge('up', 'good') : badge('unreachable', 'bad')) },
     { title: 'Role', cell: member => (member['leader?'] ? 'leader' : member.role) },
-    { title: 'Address', cell: member => member.address },
-    { title: 'Release', cell: member => member.release },
+    { title: 'Address', class: 'wide', cell: member => member.address },
+    { title: 'Release', class: 'wide', cell: member => member.release },
     {
       title: 'Entries behind',
       class: 'number',
@@ -41,7 +41,7 @@ function hosts(cluster: Members): ComponentChild {
   return table(cluster.hosts, host => host.host, [
     { title: 'Host', cell: host => host.host },
     { title: 'State', cell: hostState },
-    { title: 'Control nodes', cell: ({ host }) => nodesOf(host).join(', ') || NONE },
+    { title: 'Control nodes', class: 'wide', cell: ({ host }) => nodesOf(host).join(', ') || NONE },
     { title: 'Instances', class: 'number', cell: host => count(host.instances) },
   ])
 }
@@ -60,7 +60,7 @@ function routers(cluster: Members): ComponentChild {
   return table(sorted, router => router.id, [
     { title: 'Router', cell: router => router.id },
     { title: 'State', cell: drainState },
-    { title: 'Node', cell: router => router.node },
-    { title: 'Address', cell: router => router.url },
+    { title: 'Node', class: 'wide', cell: router => router.node },
+    { title: 'Address', class: 'wide', cell: router => router.url },
   ])
 }
