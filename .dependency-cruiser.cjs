@@ -160,7 +160,14 @@ module.exports = {
       comment: 'It knows what tokens are, and snapshot files; of a Waiter it knows the REST API.',
       severity: 'error',
       from: { path: src('cli') },
-      to: { path: '^packages/(?!cli/|base/|services/|server/)', pathNot: '^packages/store/src/port\\.ts$' },
+      to: { path: '^packages/(?!cli/|base/|services/|scaling/|server/)', pathNot: '^packages/store/src/port\\.ts$' },
+    },
+    {
+      name: 'only-waiter-simulate-runs-policies',
+      comment: 'All other commands ask the leader what it has decided.',
+      severity: 'error',
+      from: { path: src('cli'), pathNot: '^packages/cli/src/(simulate/|commands/simulate\\.ts$)' },
+      to: { path: '^packages/scaling/' },
     },
     {
       name: 'production-knows-no-test-code',
