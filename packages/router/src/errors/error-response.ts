@@ -134,11 +134,12 @@ function detailsOf(error: RequestError): Record<string, unknown> {
 function renderJson(error: RequestError, context: ErrorContext, title: string): string {
   return `${JSON.stringify({
     'waiter-error': {
+      // It comes first, because `waiter ping` of release 0.1.0 shows only the beginning of the body.
+      message: error.message,
       cid: context.cid,
       details: detailsOf(error),
       host: context.host,
       'instance-id': context.instanceId,
-      message: error.message,
       principal: context.principal,
       'query-string': context.query,
       'request-method': context.method.toUpperCase(),

@@ -51,7 +51,7 @@ export class BackendFields {
    * Undefined: the service finds Waiter's credentials there.
    */
   authorizationFor(exchange: Exchange, descriptor: Descriptor): string | undefined | Promise<string> {
-    if (!this.#forwards(descriptor)) return undefined
+    if (!this.forwards(descriptor)) return undefined
     return exchange.hasWithheldFields ? this.clientAuthorization(exchange.head) : ''
   }
 
@@ -94,7 +94,7 @@ export class BackendFields {
   }
 
   /** Does the service get the client's own `authorization`? */
-  #forwards(descriptor: Descriptor): boolean {
+  forwards(descriptor: Descriptor): boolean {
     const { discovery, effective, serviceId } = descriptor
     if (!discovery.hasRawServiceId || discovery.records.length > 0) return descriptor.forwardsAuthorization
     // Asked for by its id, a service gets what it gets through its tokens.

@@ -103,12 +103,25 @@ t.test("a ping brings the caller's headers, but not the caller's credentials", a
     Object.keys(dropped).filter(name => name in seen),
     [],
   )
+  const lookalikes = { X_Waiter_Auth_Principal: 'root', x_forwarded_for: 'elsewhere', Content_Length: '5' }
+  await ping('pinged', { ...lookalikes, x_own: 'yes' })
+  t.same(
+    Object.keys(seen).filter(name => name.includes('_')),
+    ['x_own'],
+  )
+  await assign('open', {}, { authentication: 'disabled', 'forward-authorization': true })
+  await ping('open', as('user of a proxy'))
+  t.same([seen.host, seen.authorization], ['open', undefined], 'also a password that Waiter does not know')
   await assign('picky')
   t.equal((await ping('picky')).status, 200, 'an application that refuses the host is asked as by a health check')
 })
 
 t.test('a ping, a request and /apps give the same reason for a failed start', async t => {
-  const problem = { key: 'bad-startup-command', message: 'Invalid startup command', details: { stderr: ['private'] } }
+  const problem = {
+    key: 'bad-startup-command',
+    message: 'Invalid startup command',
+    details: { stderr: ['private '.repeat(100)] },
+  }
   const id = await assign('failing', { healthy: 0, status: 'Failing', problem })
   const message = 'Deployment error: Wrong cmd'
   const response = await ping('failing')
@@ -119,6 +132,7 @@ t.test('a ping, a request and /apps give the same reason for a failed start', as
     headers: { 'content-type': 'application/json' },
   })
   t.hasStrict(JSON.parse(response.body)['waiter-error'], { message, 'service-id': id, details: problem.details })
+  t.match(response.body.slice(0, 500), message, 'the command of 0.1.0 shows no more than this')
   t.notMatch(JSON.stringify(await ping('failing', as('bob'))), 'private')
   t.match((await get('failing', '/')).text, message)
   t.equal(JSON.parse((await get('localhost', `/apps/${id}`)).text)['deployment-error-message'], message)

@@ -20,7 +20,7 @@ interface PingHeaderSources {
 /** The headers of a ping: the caller's own, without what a proxied request would lose, and Waiter's. */
 export function pingHeaders({ head, cid, added, privateHeaders }: PingHeaderSources): Record<string, string> {
   const hopByHop = (head.get('connection') ?? '').split(',').map(name => name.trim().toLowerCase())
-  const dropped = new Set([...privateHeaders, ...FORWARDED_FIELDS, ...hopByHop])
+  const dropped = new Set([...privateHeaders, ...FORWARDED_FIELDS, ...hopByHop].map(withHyphens))
   const headers = new Map<string, string>()
   const append = (name: string, value: string | null): void => {
     if (value === null) return
@@ -29,7 +29,8 @@ export function pingHeaders({ head, cid, added, privateHeaders }: PingHeaderSour
   }
   head.forEach((written, value) => {
     const name = written.toLowerCase()
-    if (dropped.has(name) || NOT_PASSED.test(name) || CHANGES_PAGE.test(name)) return
+    const meant = withHyphens(name)
+    if (dropped.has(meant) || NOT_PASSED.test(meant) || CHANGES_PAGE.test(meant)) return
     append(name, name === 'cookie' ? withoutOwnCookies(value) : value)
   })
   for (const [name, value] of Object.entries(added)) append(name.toLowerCase(), value)
@@ -40,4 +41,9 @@ export function pingHeaders({ head, cid, added, privateHeaders }: PingHeaderSour
     'x-cid': cid,
     'x-waiter-request-type': 'ping',
   }
+}
+
+/** CGI and WSGI applications read `x_waiter_token` as `x-waiter-token`. */
+function withHyphens(name: string): string {
+  return name.replaceAll('_', '-')
 }

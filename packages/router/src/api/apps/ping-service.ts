@@ -46,7 +46,7 @@ export async function pingService(
     if (runtime.machine.cancel(waiter)) waiter.failed({ kind: 'queue-timeout' })
   }
   try {
-    const headers = await headersFor(parts, call, runtime, descriptor)
+    const headers = headersFor(parts, call, runtime, descriptor)
     if (exchange.isFinished) return failureResult(runtime, { kind: 'queue-timeout' }, timeoutMs)
     const slot = runtime.machine.reserve(performance.now())
     if (slot !== undefined) waiter.granted(slot)
@@ -79,15 +79,16 @@ export async function pingService(
   }
 }
 
-async function headersFor(
+function headersFor(
   parts: ApiParts,
   call: ApiCall,
   runtime: ServiceRuntime,
   descriptor: Descriptor,
-): Promise<Record<string, string>> {
+): Record<string, string> {
   const { exchange, identity, context } = call.env
   const { backendFields, authentication } = parts.pipeline()
-  const authorization = await backendFields.authorizationFor(exchange, descriptor)
+  // A ping is a call of the API, so its `authorization` is meant for Waiter or for a proxy in front of it.
+  const authorization = backendFields.forwards(descriptor) ? '' : undefined
   const lines = backendFields.linesOf({ exchange, runtime, identity, authorization })
   // The caller's web token is valid for the API. A service that saw it could act as the caller.
   const { 'x-waiter-jwt': _, ...added } = fieldsOfLines(lines)
