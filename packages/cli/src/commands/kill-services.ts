@@ -42,8 +42,10 @@ export async function killServices(
     )
   }
   const results = await tryEach(io, chosen, async ({ api, serviceId }) => {
-    const isAgreed = (await api.killService(serviceId, timeout * MS_PER_S))['routers-agree'] === true
-    if (isAgreed) io.out(printable(`Successfully killed ${serviceId} in ${labelOf(api.cluster)}.`))
+    const answer = await api.killService(serviceId, timeout * MS_PER_S)
+    const isAgreed = answer === undefined || answer['routers-agree'] === true
+    if (answer === undefined) io.out(printable(`Service ${serviceId} is already Inactive in ${labelOf(api.cluster)}.`))
+    else if (isAgreed) io.out(printable(`Successfully killed ${serviceId} in ${labelOf(api.cluster)}.`))
     else io.err(`waiter: ${serviceId} is being killed, but not every router knew of it in time`)
     return { 'service-id': serviceId, cluster: api.cluster.name, 'routers-agree': isAgreed }
   })

@@ -8,6 +8,7 @@ import {
   choosePrimary,
   type FoundService,
   findServices,
+  isInUse,
   OR_ALL_CLUSTERS,
   type Search,
   searchCopies,
@@ -62,6 +63,7 @@ async function findTargets(context: CommandContext, name: string, isServiceId: b
 
 async function chooseCluster({ copies, found }: Targets, name: string): Promise<WaiterApi | undefined> {
   if (copies.length > 0) return (await choosePrimary(copies, OR_ALL_CLUSTERS)).api
+  if (!found.some(({ service }) => isInUse(service))) return undefined
   const onePerCluster = new Map(found.map(one => [one.api, one]))
   return onlyOne([...onePerCluster.values()], `service ${name}`, OR_ALL_CLUSTERS)?.api
 }

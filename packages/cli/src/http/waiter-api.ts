@@ -141,14 +141,19 @@ export class WaiterApi {
     return isAbsent(answer) ? undefined : this.#json(request, answer)
   }
 
-  /** @param timeoutMs how long Waiter waits for its routers to learn of it */
-  async killService(serviceId: string, timeoutMs: number): Promise<Json> {
+  /**
+   * @param timeoutMs how long Waiter waits for its routers to learn of it
+   * @returns undefined if the service has already stopped
+   */
+  async killService(serviceId: string, timeoutMs: number): Promise<Json | undefined> {
     const request: ApiRequest = {
       method: 'DELETE',
       path: `/apps/${encodeURIComponent(serviceId)}?${query({ timeout: String(Math.min(timeoutMs, KILL_MS_MAX)) })}`,
       readTimeoutMs: timeoutMs + PING_SLACK_MS,
     }
-    return this.#json(request, await this.#client.send(request))
+    const answer = await this.#client.send(request)
+    const isGone = answer.status === NOT_FOUND && answer.body.includes('"no-such-service-exists"')
+    return isGone ? undefined : this.#json(request, answer)
   }
 
   /** Replaces an instance, or stops it. @returns what Waiter says it did */

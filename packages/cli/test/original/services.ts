@@ -1,10 +1,13 @@
+import { createServer } from 'node:http'
 import { eventually } from '@waiter/testkit'
 import type { Test } from 'tap'
+import { serve } from './serve.ts'
 import { SERVICE, type TwoClusters } from './two-clusters.ts'
 
 export function testServices(t: Test, clusters: TwoClusters): void {
   t.test('delete', t => testDelete(t, clusters))
   t.test('kill', t => testKill(t, clusters))
+  t.test('kill a service that stops meanwhile', t => testLateKill(t, clusters))
   t.test('stop and start', t => testMaintenance(t, clusters))
   t.test('ping', t => testPing(t, clusters))
   t.test('several instances', t => testInstances(t, clusters))
@@ -34,6 +37,7 @@ async function testKill(t: Test, { apart, grouped, deploy, running }: TwoCluster
   t.same(await running('doomed'), [0, 1])
   t.match(await apart(`kill -s ${id} --all-clusters`), { code: 0, stdout: /^Successfully killed \S+ in west/ })
   t.match(await apart('kill doomed --original'), { code: 1, stdout: /^No matching data found/ })
+  t.match(await apart(`kill -s ${id}`), { code: 0, stdout: /already Inactive/ })
   t.match(await apart(`kill -s ${id} --original --ping --ping-wait`), {
     code: 0,
     stdout: /already Inactive.*pinged service \S+ in east.*pinged service \S+ in west/s,
@@ -51,6 +55,16 @@ async function testKill(t: Test, { apart, grouped, deploy, running }: TwoCluster
     stdout: /Successfully killed/,
   })
   t.same(await running('doomed'), [1, 1])
+}
+
+async function testLateKill(t: Test, { apart }: TwoClusters): Promise<void> {
+  const server = createServer(({ method, url = '' }, response) => {
+    if (method === 'GET') response.end('{"status": "Running"}')
+    else response.writeHead(404).end(url.includes('idle') ? '{"result": "no-such-service-exists"}' : 'Not Found')
+  })
+  const url = await serve(t, server)
+  t.match(await apart('kill -s idle', { url }), { code: 0, stdout: /already Inactive/ })
+  t.match(await apart('kill -s other', { url }), { code: 1 }, 'any other 404 is a failure')
 }
 
 async function testMaintenance(t: Test, { apart, grouped, deploy, running }: TwoClusters): Promise<void> {
