@@ -72,7 +72,7 @@ function findCluster(config: CliConfig, name: string): Cluster {
   if (known !== undefined) return known
   const [cluster] = chooseClusters(config, { url: name })
   const { url } = cluster as Cluster
-  return config.clusters.find(one => one.url === url) ?? (cluster as Cluster)
+  return [...config.clusters, ...config.disabled].find(one => one.url === url) ?? (cluster as Cluster)
 }
 
 export function formatOf({ json, yaml }: FormatOptions): Format {

@@ -3,8 +3,9 @@ import { FILE_BYTES_MAX, readTextFile } from '../documents/read-text.ts'
 import type { Io } from '../io.ts'
 import type { Credentials } from './cluster.ts'
 
-/** A macro up to its empty line, a comment, or a keyword with its value. */
-const ITEM = /macdef\s.*?(?:\n\n|$)|#[^\n]*|(default)(?!\S)|(\S+)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))/gs
+/** A macro up to its empty line, a comment, a keyword with its value, or a stray word. */
+const ITEM =
+  /macdef\s.*?(?:\n\n|$)|#[^\n]*|(default)(?!\S)|(machine|login|user|account|password)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))|\S+/gs
 
 /** The login for a URL's host in `~/.netrc`. The `default` entry is ignored: its password was not meant for a Waiter. */
 export function findNetrcLogin(
@@ -31,7 +32,10 @@ function parseEntries(text: string): readonly ReadonlyMap<string, string>[] {
   const entries: Map<string, string>[] = []
   for (const [, fallback, keyword, quoted, bare] of text.matchAll(ITEM)) {
     if (fallback !== undefined || keyword === 'machine') entries.push(new Map())
-    if (keyword !== undefined) entries.at(-1)?.set(keyword, (quoted ?? bare ?? '').replaceAll(/\\(.)/g, '$1'))
+    const entry = entries.at(-1)
+    // The first value counts: a keyword without a value hides the start of the next entry.
+    if (keyword !== undefined && entry?.has(keyword) === false)
+      entry.set(keyword, (quoted ?? bare ?? '').replaceAll(/\\(.)/g, '$1'))
   }
   return entries
 }

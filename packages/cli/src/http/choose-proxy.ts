@@ -17,7 +17,20 @@ export function chooseProxy(clusterUrl: string, environment: Io['environment']):
     read('no_proxy')
       .toLowerCase()
       .match(/[^\s,]+/g) ?? []
-  return exceptions.some(entry => covers(entry, url)) ? undefined : proxy
+  if (exceptions.some(entry => covers(entry, url))) return undefined
+  proxy.username = escapeStrayPercent(proxy.username)
+  proxy.password = escapeStrayPercent(proxy.password)
+  return proxy
+}
+
+/** People write a `%` in a password without escaping it. Node throws on that. */
+function escapeStrayPercent(text: string): string {
+  try {
+    decodeURIComponent(text)
+    return text
+  } catch {
+    return text.replaceAll('%', '%25')
+  }
 }
 
 /** Node's own matching knows no networks such as `10.0.0.0/8`. */

@@ -7,6 +7,7 @@ import { SERVICE, type TwoClusters } from './two-clusters.ts'
 export function testCompare(t: Test, clusters: TwoClusters): void {
   t.test('compare two of our servers', t => testOurs(t, clusters))
   t.test('compare the original with ours', t => testOriginal(t, clusters))
+  t.test('a disabled cluster gets its own key, also if it is named by URL', t => testKey(t, clusters))
 }
 
 async function testOurs(t: Test, { apart }: TwoClusters): Promise<void> {
@@ -20,6 +21,20 @@ async function testOurs(t: Test, { apart }: TwoClusters): Promise<void> {
   t.match(stdout, /^site .*\n {2}rejected: .*profile.*\n {2}default: .*concurrency-level: 20 → 1\n/m)
   t.notMatch(stdout, /s3cret/)
   t.match(await apart('compare east west -u nobody-here'), { code: 0, stdout: /0 of 0 tokens/ })
+}
+
+async function testKey(t: Test, { apart, file, west }: TwoClusters): Promise<void> {
+  const seen: unknown[] = []
+  const server = createServer(({ headers }, response) => {
+    seen.push(headers.authorization)
+    response.writeHead(403).end()
+  })
+  const url = await serve(t, server)
+  const auth = (key: string) => ({ type: 'bearer', bearer: { key } })
+  const old = { name: 'old', url, disabled: true, auth: auth('old') }
+  file('keys.json', { http: { auth: auth('new') }, clusters: [old, { name: 'new', url: west.url }] })
+  await apart(`-C keys.json compare ${url} new`)
+  t.same(seen, ['Bearer old'])
 }
 
 /** Tokens of the original, each with the difference that it has. */

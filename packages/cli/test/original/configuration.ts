@@ -67,7 +67,7 @@ async function testProxy(t: Test, { apart, file, east, west, directory }: TwoClu
     seen.push(`${new URL(url).origin} ${atob(headers.authorization?.slice('Basic '.length) ?? '')}`)
     response.end('[]')
   }).on('connect', ({ headers }, socket) => {
-    if (headers['proxy-authorization'] !== `Basic ${btoa('me:right')}`) socket.end('HTTP/1.1 407 No\r\n\r\n')
+    if (headers['proxy-authorization'] !== `Basic ${btoa('me:100%')}`) socket.end('HTTP/1.1 407 No\r\n\r\n')
     else socket.write('HTTP/1.1 200 OK\r\n\r\n', () => secure.emit('connection', socket))
   })
   const address = await serve(t, proxy)
@@ -78,11 +78,16 @@ async function testProxy(t: Test, { apart, file, east, west, directory }: TwoClu
   await apart('tokens --all', { env: { http_proxy: address, no_proxy: '', NETRC: `${directory}/${netrc}` } })
   t.same(seen.splice(0).sort(), [east, west].map(({ url }) => `${url} ada:a "b#`).sort())
   await apart('tokens --all', { env: { http_proxy: address, no_proxy: new URL(east.url).host } })
-  t.same(seen, [`${west.url} `])
+  t.same(seen.splice(0), [`${west.url} `])
+  for (const mistake of ['password two words', 'password', 'stray']) {
+    file(netrc, `machine 127.0.0.1 login ada ${mistake}\ndefault login all password s3cret`)
+    await apart('-c east tokens --all', { env: { http_proxy: address, NETRC: `${directory}/${netrc}` } })
+    t.match(seen.pop(), / ada:(?!s3cret)/, `after "${mistake}", the next entry's password is not sent`)
+  }
   const url = `https://${address.replace('127.0.0.1', 'localhost')}`
   const tunnel = (password: string) =>
     apart('tokens --all', { url, env: { https_proxy: `me:${password}@${address}`, no_proxy: '' } })
-  t.match(await tunnel('right'), { code: 0, stdout: /tunnelled/ })
+  for (const password of ['100%25', '100%']) t.match(await tunnel(password), { code: 0, stdout: /tunnelled/ })
   t.match(await tunnel('s3cret'), { code: 1, stderr: /^(?!.*s3cret).*through the proxy.*407/s })
 }
 

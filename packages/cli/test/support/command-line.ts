@@ -27,7 +27,7 @@ export interface CommandLine {
   readonly environment: NodeJS.ProcessEnv
   /** Runs `waiter --url URL …`; an empty URL leaves the flag out. */
   run(args: readonly string[], options?: { stdin?: string; node?: string; url?: string }): Promise<Run>
-  /** The same in this process, which takes a fraction of the time; its environment is that of the test. */
+  /** The same in this process, which takes a fraction of the time. */
   runHere(
     args: readonly string[],
     options?: { stdin?: string; url?: string; columns?: number; env?: NodeJS.ProcessEnv },
@@ -79,7 +79,7 @@ export function createCommandLine(defaultUrl: string): CommandLine {
         },
         isInteractive: columns !== undefined,
         columns,
-        environment: { ...process.env, no_proxy: '*', ...env },
+        environment: { ...environment, ...env },
         workingDirectory: directory,
         homeDirectory: directory,
       }
