@@ -37,7 +37,7 @@ import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watch
 import { COUNTED_SERVICES_MAX } from '../../packages/control/src/leader/instance-counters.ts'
 import { LINES_MAX, SOURCES_MAX } from '../../packages/router/src/api/apps/service-logs.ts'
 import { SEGMENTS_MAX } from '../../packages/schedulers/src/output/output-archive.ts'
-import { READ_BYTES_MAX } from '../../packages/schedulers/src/output/output-tail.ts'
+import { BACKLOG_BYTES_MAX } from '../../packages/schedulers/src/output/output-tail.ts'
 import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/output/platform-output.ts'
 import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
 import { BATCHING } from '../../packages/server/src/telemetry/otlp.ts'
@@ -230,9 +230,9 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       ['a line of a log', bytes(CHUNK_BYTES_MAX), 'it is split', FIXED],
       [
-        'new output of a stream between two reads',
-        bytes(READ_BYTES_MAX),
-        'the older part is skipped; the log says so',
+        'output of a stream that is not copied yet',
+        bytes(BACKLOG_BYTES_MAX),
+        'only its end is kept; the log says so',
         FIXED,
       ],
       ['last lines of `waiter logs -n`', count(LINES_MAX), 'use `--since`', FIXED],

@@ -7,7 +7,7 @@ import { createExampleDefinition } from '../src/example-definition.ts'
 import type { OutputPage, OutputQuery } from '../src/output/output.ts'
 import { OutputArchive } from '../src/output/output-archive.ts'
 import { OutputCollector } from '../src/output/output-collector.ts'
-import { READ_BYTES_MAX } from '../src/output/output-tail.ts'
+import { BACKLOG_BYTES_MAX, PIECE_BYTES_MAX } from '../src/output/output-tail.ts'
 import { readPlatformOutput } from '../src/output/platform-output.ts'
 import { readArchive } from '../src/output/read-archive.ts'
 import { splitLines } from '../src/output/split-lines.ts'
@@ -107,9 +107,22 @@ t.test('rotation loses no line', async t => {
 
 t.test('a flood is cut, and the log says so', async t => {
   const { open, write } = setUp(t)
-  write(`${`${'x'.repeat(1023)}\n`.repeat(READ_BYTES_MAX / 1024)}last\n`)
+  write(`${`${'x'.repeat(1023)}\n`.repeat(BACKLOG_BYTES_MAX / 1024)}last\n`)
   const lines = linesOf(await open().read(ALL))
-  t.same([lines[0], lines.at(-1)], ['Skipped 1024 bytes of stdout: too much output at once', 'last'])
+  t.same(
+    [lines[0], lines.at(-1)],
+    [`Skipped ${BACKLOG_BYTES_MAX - PIECE_BYTES_MAX + 1024} bytes of stdout: too much output at once`, 'last'],
+  )
+})
+
+t.test('a burst is copied in pieces, and no line is split or lost', async t => {
+  const { open, write } = setUp(t)
+  const lines = Array.from({ length: PIECE_BYTES_MAX / 256 }, (_, index) => String(index).padEnd(999))
+  write(`${lines.join('\n')}\n`, NOW_MS - 60_000)
+  const collector = open()
+  t.equal(linesOf(await collector.read(ALL)).length, Math.floor(PIECE_BYTES_MAX / 1000))
+  collector.finish(FAILED)
+  t.same(linesOf(await collector.read(ALL)).slice(0, -1), lines)
 })
 
 t.test('links and directories in the place of the output are not read', async t => {

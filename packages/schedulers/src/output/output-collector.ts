@@ -9,9 +9,11 @@ import type { InstanceRecord } from '../scheduler.ts'
 import type { Timer, Timers } from '../timers.ts'
 import type { OutputChunk, OutputPage, OutputQuery } from './output.ts'
 import { OutputArchive, type OutputRetention } from './output-archive.ts'
-import { OutputTail, READ_BYTES_MAX } from './output-tail.ts'
+import { OutputTail, PIECE_BYTES_MAX } from './output-tail.ts'
 
 const ROUND_MS = 1_000
+/** The pause after a round that left output unread. */
+const CATCH_UP_MS = 100
 /** More instances take turns, so a round costs the same on any host. */
 const INSTANCES_PER_ROUND = 50
 const PRUNE_EVERY_MS = 600_000
@@ -54,7 +56,10 @@ export class OutputCollector {
   readonly #progress: Progress
   /** The instance whose turn is next comes first. */
   readonly #followed = new Map<InstanceId, Followed>()
+  /** Instances with a backlog. Their turn must come soon, however many others there are. */
+  readonly #behind = new Set<Followed>()
   #timer: Timer
+  #isRoundCut = false
   #isUnsaved = false
   #isStopped = false
   #pruneAtMs = 0
@@ -110,11 +115,17 @@ export class OutputCollector {
   }
 
   #scheduleRound(): Timer {
-    return this.#options.timers.setTimer(ROUND_MS, () => void this.#runRound())
+    return this.#options.timers.setTimer(
+      this.#isRoundCut || this.#behind.size > 0 ? CATCH_UP_MS : ROUND_MS,
+      () => void this.#runRound(),
+    )
   }
 
   async #runRound(): Promise<void> {
-    this.#collectAll([...this.#followed.values()].slice(0, INSTANCES_PER_ROUND))
+    this.#isRoundCut = false
+    this.#collectAll(
+      [...this.#followed.values()].filter((one, place) => place < INSTANCES_PER_ROUND || this.#behind.has(one)),
+    )
     const nowMs = this.#options.timers.nowMs()
     if ((this.#archive.hasGrown || nowMs >= this.#pruneAtMs) && this.#options.isOwner()) {
       this.#pruneAtMs = nowMs + PRUNE_EVERY_MS
@@ -127,7 +138,10 @@ export class OutputCollector {
     if (instances.length === 0 || !this.#options.isOwner()) return
     let chars = 0
     for (const followed of instances) {
-      if (chars >= READ_BYTES_MAX) break
+      if (chars >= PIECE_BYTES_MAX) {
+        this.#isRoundCut = true
+        break
+      }
       chars += this.#collect(followed, false)
       this.#followed.delete(followed.instanceId)
       this.#followed.set(followed.instanceId, followed)
@@ -142,6 +156,8 @@ export class OutputCollector {
       return output === undefined ? [] : [{ ...output, stream }]
     })
     let chars = 0
+    if (news.some(({ hasMore }) => hasMore)) this.#behind.add(followed)
+    else this.#behind.delete(followed)
     for (const { stream, texts, timeMs, skippedBytes } of news.sort((a, b) => a.timeMs - b.timeMs)) {
       if (skippedBytes > 0)
         this.#emit(followed, 'waiter', `Skipped ${skippedBytes} bytes of ${stream}: too much output at once`, timeMs)

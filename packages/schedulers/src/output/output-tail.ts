@@ -3,8 +3,10 @@ import type { Millis } from '@waiter/base'
 import { openOwnFile } from '../process/log-files.ts'
 import { findLineStart, splitLines } from './split-lines.ts'
 
-/** One read takes at most the newest so many bytes. An instance that floods its output must not stall the leader. */
-export const READ_BYTES_MAX: number = 4 * 1024 * 1024
+/** Of more unread output than this, only the newest piece is kept. */
+export const BACKLOG_BYTES_MAX: number = 4 * 1024 * 1024
+/** Copying blocks the process, which may be the leader. So a backlog is copied in pieces of this size. */
+export const PIECE_BYTES_MAX: number = 256 * 1024
 /** A line without a line feed counts as complete after this time. */
 const UNFINISHED_MS_MAX = 2_000
 
@@ -13,6 +15,7 @@ export interface NewOutput {
   /** The time of the last write. */
   readonly timeMs: Millis
   readonly skippedBytes: number
+  readonly hasMore: boolean
 }
 
 /** Reads what was added to one output file, as `tail -f` does. */
@@ -31,13 +34,19 @@ export class OutputTail {
     if (stats === undefined || !stats.isFile() || stats.nlink > 1) return undefined
     if (stats.size < this.offset) this.offset = 0
     if (stats.size === this.offset) return undefined
-    const from = Math.max(this.offset, stats.size - READ_BYTES_MAX)
-    const bytes = this.#readBytes(from, stats.size - from)
+    const from = stats.size - this.offset > BACKLOG_BYTES_MAX ? stats.size - PIECE_BYTES_MAX : this.offset
+    const hasMore = !isLast && stats.size - from > PIECE_BYTES_MAX
+    const bytes = this.#readBytes(from, hasMore ? PIECE_BYTES_MAX : stats.size - from)
     const start = from > this.offset ? findLineStart(bytes) : 0
     const skippedBytes = from + start - this.offset
-    const lines = [...splitLines(bytes, start, isLast || wallMs - stats.mtimeMs > UNFINISHED_MS_MAX)]
+    const lines = [...splitLines(bytes, start, isLast || (!hasMore && wallMs - stats.mtimeMs > UNFINISHED_MS_MAX))]
     this.offset = from + (lines.at(-1)?.end ?? start)
-    return { texts: lines.map(({ text }) => text), timeMs: Math.floor(Math.min(stats.mtimeMs, wallMs)), skippedBytes }
+    return {
+      texts: lines.map(({ text }) => text),
+      timeMs: Math.floor(Math.min(stats.mtimeMs, wallMs)),
+      skippedBytes,
+      hasMore,
+    }
   }
 
   #readBytes(from: number, length: number): Buffer {
