@@ -4,4 +4,11 @@ export { deploymentOf } from './deployment.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken, tokenUrl } from './rows.ts'
 export type * from './service-status.ts'
 export { computeStanding, type TokenStanding } from './token-standing.ts'
-export { editableOf, listVersions, planRollback, resolveVersion, type TokenVersion } from './token-versions.ts'
+export {
+  editableOf,
+  listVersions,
+  planRollback,
+  resolveVersion,
+  type TokenVersion,
+  writesOf,
+} from './token-versions.ts'

@@ -44,7 +44,7 @@ export function listVersions(latest: TokenRecord, context: VersionContext): read
   })
 }
 
-function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
+export function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
   if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
   return [record, ...writesOf(record.previous)]
 }

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { MergedOutput } from '@waiter/control'
 import type { OutputQuery } from '@waiter/schedulers'
-import { formerVersions, mayInspect, resolveDescriptor, type ServiceDefinition } from '@waiter/services'
+import { mayInspect, type ServiceDefinition } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiParts, leaderOf, notManager, viewerOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -65,6 +65,9 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
       answers: { 200: { description: 'Lines, oldest first.', json: logSchema } },
     },
     async ({ call, query }) => {
+      const versionOfToken = (): string | undefined => parts.tokens.find(query.token ?? '')?.etag
+      const version = versionOfToken()
+      const findServices = () => findVisibleServices(parts, viewerOf(call, parts), query)
       const wanted: OutputQuery = {
         instance: query.instance ?? '',
         sinceMs: parseTime('since', query.since) ?? 0,
@@ -72,12 +75,9 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
         after: query.cursor === undefined ? null : parseCursor(query.cursor),
         linesMax: query.cursor === undefined ? (query.lines ?? LINES_DEFAULT) : LINES_MAX,
         charsMax: CHARS_MAX,
-        serviceIds: await findVisibleServices(parts, viewerOf(call, parts), query),
+        serviceIds: await findServices(),
       }
-      const versionOfToken = (): string | undefined => parts.tokens.find(query.token ?? '')?.etag
-      const version = versionOfToken()
       const waitUntilMs = performance.now() + (wanted.after === null ? 0 : (query.wait ?? 0) * 1000)
-      // A new version is another service. The client's next request includes it.
       const mayWait = (): boolean =>
         performance.now() < waitUntilMs &&
         !call.env.exchange.isFinished &&
@@ -85,6 +85,9 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
         versionOfToken() === version
       let output = await (mayWait() ? poll(wanted) : leaderOf(parts).readOutput(wanted))
       while (output.chunks.length === 0 && mayWait()) output = await poll(wanted)
+      // A new version is another service. The cursor must not pass its first lines.
+      if (versionOfToken() !== version)
+        output = await leaderOf(parts).readOutput({ ...wanted, serviceIds: await findServices() })
       return call.json(renderLog(output, wanted), 200, { 'cache-control': 'no-store' })
     },
   )
@@ -129,19 +132,15 @@ async function findVersions(parts: ApiParts, viewer: string, token: string): Pro
   const record = parts.tokens.find(token)?.record ?? (await parts.tokenService.read(token)).record
   if (record === undefined || record.deleted)
     throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
-  const input = {
-    headers: new Map([['token', token]]),
-    host: undefined,
-    findToken: (name: string) => (name === token ? record : undefined),
-    config: parts.options.services,
-    entitlements: parts.options.entitlements,
-    requester: viewer,
-    isOneUser: true,
-  }
-  const latest = resolveDescriptor(input)
-  const versions = latest.ok
-    ? [latest.value, ...Array.from(formerVersions(latest.value, input), former => former.descriptor)]
-    : []
+  const { resolveVersion, writesOf } = await import('@waiter/services/status')
+  const { services: config, entitlements } = parts.options
+  // A token without run-as-user has one service for each user. Administrators look for that of the owner.
+  const versions = writesOf(record).flatMap(write =>
+    [...new Set([viewer, write.owner ?? viewer])].flatMap(requester => {
+      const resolved = resolveVersion(write, { token, requester, config, entitlements })
+      return resolved.ok ? [resolved.value] : []
+    }),
+  )
   const running = [...parts.table.values()].filter(({ summary }) =>
     summary?.sourceTokens.some(sources => sources.some(source => source.token === token)),
   )
