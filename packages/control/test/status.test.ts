@@ -58,7 +58,7 @@ t.test('a cold start has phases, and events outlive the service', async t => {
     [['schedule 100', 'retry 200', 'start 300', 'route 0']],
   )
   await Promise.all([w.leader.delete(APP.id), w.pass(6 * SECOND)])
-  t.match(explain().status, { state: 'idle', reason: /Deleted on request/ })
+  t.match(explain().status, { state: 'idle', reason: /A user stopped/ })
   t.match(explain().decisions, [{ from: 0, to: 1, reason: /start 1/ }])
   t.match(explain().events, [
     { kind: 'service-started' },
@@ -72,6 +72,18 @@ t.test('a cold start has phases, and events outlive the service', async t => {
   w.leader.need(APP, [])
   await w.quiesce()
   t.equal(explain().events.filter(({ kind }) => kind === 'service-started').length, 2)
+})
+
+t.test('a request that comes after a deployment is not part of its cold start', async t => {
+  const { w, router, explain } = await world(t)
+  w.leader.need(APP, [], router.session)
+  await w.pass(SECOND)
+  router.request(APP)
+  await w.pass(SECOND)
+  t.same(
+    explain().coldStarts[0]?.phases.map(({ phase }) => phase),
+    ['schedule', 'start'],
+  )
 })
 
 t.test('a service fails since its first failure, also for a new leader; events are bounded', async t => {
@@ -92,6 +104,25 @@ t.test('a service fails since its first failure, also for a new leader; events a
   t.equal(explain().events.length, EVENTS_MAX)
   await become('healthy')
   t.match(explain().status, { state: 'running', sinceMs: w.clock.wallMs() })
+})
+
+t.test('a new leader reports when it knows the tokens of its services', async t => {
+  const { w } = await world(t)
+  const sources = [{ token: 'shop', version: 'E-1' }]
+  w.leader.need(APP, sources)
+  await w.pass(SECOND)
+  await w.stop()
+  const gate = Promise.withResolvers<void>()
+  const list = w.store.list.bind(w.store)
+  w.store.list = async function* (prefix) {
+    if (prefix.startsWith('service')) await gate.promise
+    yield* list(prefix)
+  }
+  await w.start()
+  const answer = w.leader.completeStatus().then(status => status.explain([APP.id]))
+  await w.quiesce()
+  gate.resolve()
+  t.same((await answer)[0]?.status.sources, sources)
 })
 
 t.test('errors and latency are those of the last minute', async t => {

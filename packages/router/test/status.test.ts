@@ -110,3 +110,13 @@ t.test('a rollback skips withdrawn and equal versions, and keeps who controls th
   await write('4')
   t.equal((await post('/token-rollback?token=shop&to=2')).status, 409, 'the deleted token was another one')
 })
+
+t.test('a withdrawn version shows its output while other instances still start', async t => {
+  const view = exampleView(RUNNING.id)
+  const successions = [{ kind: 'withdrawn' }] as unknown as typeof view.summary.successions
+  const instances = view.instances.map(record => ({ ...record, stderrTail: 'no database' }))
+  t.equal(detailsOfView({ ...view, instances }).failure, undefined)
+  t.same(detailsOfView({ ...view, instances, summary: { ...view.summary, successions } }).failure?.output, [
+    'no database',
+  ])
+})

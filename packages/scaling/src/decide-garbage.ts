@@ -52,7 +52,7 @@ export function decideIdle(input: DecideIdleInput): GarbageVerdict {
   return verdict(
     usage.lastUsedMs + idleTimeoutMins * MS_PER_MINUTE,
     nowMs,
-    `No request for ${idleTimeoutMins} minutes.`,
+    `No request for ${idleTimeoutMins} ${idleTimeoutMins === 1 ? 'minute' : 'minutes'}.`,
   )
 }
 

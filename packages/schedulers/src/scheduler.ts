@@ -31,8 +31,12 @@ export interface Scheduler {
    * The count is lowered before the signal, so that no replacement starts. Resolves when nothing of it runs any more.
    */
   kill(request: KillRequest, fence: Fence): Promise<KillResult>
-  /** Stops all instances and forgets the service. Resolves when nothing of it runs any more. Unknown: no error. */
-  delete(id: ServiceId, fence: Fence): Promise<void>
+  /**
+   * Stops all instances and forgets the service. Resolves when nothing of it runs any more. Unknown: no error.
+   *
+   * @param reason a scheduler may record it as the `message` of these instances
+   */
+  delete(id: ServiceId, fence: Fence, reason?: string): Promise<void>
   /**
    * The service's overrides changed: from now on this definition holds, for what runs as well, as far as it can change
    * while it runs. Unknown service: no error.

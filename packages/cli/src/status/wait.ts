@@ -141,7 +141,7 @@ function describeFailure(token: string, { state, version, reason, instead, advic
     advice,
     instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',
     state === 'withdrawn' && `To try it again: waiter retry ${token} --wait`,
-    state === 'failed' && `To go back to an earlier one: waiter rollback ${token}`,
+    state === 'failed' && `If an earlier version worked: waiter rollback ${token}`,
   ]
     .filter(Boolean)
     .join('\n')

@@ -90,7 +90,9 @@ export function describeInstances({
       ? []
       : [{ atMs, 'instance-id': instanceId, state: isLeaving(instanceId) ? ('stopping' as const) : state, host, port }],
   )
-  if (!(summary.problem || summary.startTrouble || summary.recentFailure)) return { instances: running }
+  // A version can be withdrawn while some of its instances still start, before it has a problem.
+  const isWithdrawn = summary.successions.some(({ kind }) => kind === 'withdrawn')
+  if (!(summary.problem || summary.startTrouble || summary.recentFailure || isWithdrawn)) return { instances: running }
   const [failed] = instances
     .filter(({ state }) => state === 'failed')
     .sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))

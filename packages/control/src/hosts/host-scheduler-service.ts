@@ -90,8 +90,8 @@ export function createHostSchedulerHandlers(hostId: string, seat: HostSeat, log:
       const { kind } = await scheduler.kill({ serviceId, instanceId, graceMs, reason }, fence)
       return { isKilled: kind === 'killed' }
     }),
-    deleteHosted: unary(async (scheduler, { serviceId }, fence) => {
-      await scheduler.delete(serviceId, fence)
+    deleteHosted: unary(async (scheduler, { serviceId, reason }, fence) => {
+      await scheduler.delete(serviceId, fence, reason || undefined)
       return {}
     }),
     updateHosted: unary(async (scheduler, { definitionJson }, fence) => {

@@ -196,8 +196,8 @@ export class RemoteHost implements FleetHost, Scheduler {
     return { kind: isKilled ? 'killed' : 'no-such-instance' }
   }
 
-  async delete(serviceId: ServiceId, fence: Fence): Promise<void> {
-    const request = { order: this.#order(fence), serviceId }
+  async delete(serviceId: ServiceId, fence: Fence, reason = ''): Promise<void> {
+    const request = { order: this.#order(fence), serviceId, reason }
     await this.#call((client, ...rest) => client.deleteHosted(request, ...rest), DELETE_MS_MAX)
   }
 

@@ -53,6 +53,12 @@ export class ColdStarts {
     if (last !== undefined) last.routedMs ??= clocks.nowMs()
   }
 
+  /** No request waits for the healthy instance, as after a deployment. A later request is not part of the cold start. */
+  noteNoRequest(): void {
+    const last = this.#done.at(-1)
+    if (last !== undefined) last.routedMs ??= Number.POSITIVE_INFINITY
+  }
+
   list(clocks: Clocks): ServiceHistory['coldStarts'] {
     return this.#done.map(
       ({ orderedMs, scheduledMs, retriedMs, healthyMs = 0, routedMs = Infinity, instanceId = '' }) => {

@@ -61,9 +61,12 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       void unary(callback, async () => {
         return listServices(current(), call.request)
       }),
-    readStatus: (call, callback) => void unary(callback, async () => ({ json: current().status.read(call.request) })),
+    readStatus: (call, callback) =>
+      void unary(callback, async () => ({ json: (await current().completeStatus()).read(call.request) })),
     explainServices: (call, callback) =>
-      void unary(callback, async () => ({ json: JSON.stringify(current().status.explain(call.request.serviceIds)) })),
+      void unary(callback, async () => ({
+        json: JSON.stringify((await current().completeStatus()).explain(call.request.serviceIds)),
+      })),
     deleteService: (
       call: ServerUnaryCall<DeleteServiceRequest, DeleteServiceResponse>,
       callback: sendUnaryData<DeleteServiceResponse>,

@@ -188,6 +188,13 @@ export class Leader {
     return this.#lifecycle.status
   }
 
+  /** A new leader first reads which tokens its services have. Until then, every token would look idle. */
+  async completeStatus(): Promise<StatusReporter> {
+    await this.#lifecycle.restored
+    if (this.#stopped.signal.aborted) throw notLeader('')
+    return this.status
+  }
+
   get serviceIds(): ServiceId[] {
     return [...this.#state.services.keys()]
   }
@@ -224,7 +231,7 @@ export class Leader {
     // A user's deletion replaces that of an idle service, because a request could revoke the latter.
     if (service.deletion === undefined || (service.deletion.isRevocable && !service.deletion.isStarted))
       service.deletion = {
-        reason: 'deleted on request',
+        reason: 'A user stopped the service.',
         drainUntilMs: this.#state.clock.nowMs() + DELETE_DRAIN_MS,
         isRevocable: false,
         isStarted: false,

@@ -40,6 +40,7 @@ export class ServiceLifecycle implements ServiceCommands {
   }[] = []
   readonly #firstListing = Promise.withResolvers<void>()
   #isListed = false
+  #restored = Promise.resolve()
 
   constructor(state: LeaderState, subscriptions: Subscriptions, routers: RouterLifecycle) {
     this.#state = state
@@ -65,6 +66,11 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Resolves when the scheduler has listed what runs. */
   get listed(): Promise<void> {
     return this.#firstListing.promise
+  }
+
+  /** Resolves when the services of the first listing have their tokens again. */
+  get restored(): Promise<void> {
+    return this.#restored
   }
 
   /** Watches overrides and tokens until `stop`. */
@@ -148,7 +154,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#isListed = true
     for (const { definition, sourceTokens, session } of this.#early.splice(0))
       this.need(definition, sourceTokens, session)
-    void this.#versions.restore()
+    this.#restored = this.#versions.restore()
     this.#firstListing.resolve()
   }
 

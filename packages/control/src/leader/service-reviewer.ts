@@ -268,7 +268,7 @@ export class ServiceReviewer {
     if (!isReleased && nowMs < deletion.drainUntilMs) return
     deletion.isStarted = true
     log.info({ serviceId: service.id, reason: deletion.reason }, 'deleting a service')
-    scheduler.delete(service.id, fence).then(
+    scheduler.delete(service.id, fence, deletion.reason).then(
       () => this.#commands.forget(service),
       error => {
         log.error({ err: error, serviceId: service.id }, 'could not delete a service; trying again')

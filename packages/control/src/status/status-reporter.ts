@@ -63,6 +63,7 @@ export class StatusReporter {
         (service.expireRequests.size > 0 ? 'A user asked to replace instances. ' : '') + lastDecision.reason
     if (healthyCount === 0 && service.loads.waiting > 0) journal.coldStarts.begin(nowMs, service.staying().length > 0)
     else if (state !== 'starting' && state !== 'failing') journal.coldStarts.cancel()
+    if (healthyCount > 0 && service.loads.outstanding === 0) journal.coldStarts.noteNoRequest()
   }
 
   /** The service has stopped. */

@@ -50,7 +50,7 @@ async function openFleet(directories: readonly string[]) {
       keeper.close()
     }
   }
-  return { fleet, leave }
+  return { fleet, leave, parts }
 }
 
 for (const hosts of [1, 3]) {
@@ -76,3 +76,17 @@ for (const hosts of [1, 3]) {
   })
   for (const { title, run } of cases) t.test(`${hosts} by gRPC: ${title}`, () => run())
 }
+
+t.test('a host learns why a service is deleted', async t => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'waiter-hosts-'))
+  const { fleet, leave, parts } = await openFleet([dataDir])
+  t.teardown(async () => {
+    await leave(one => one.stopAll(0))
+    rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 })
+  })
+  const { scheduler } = parts[0]!
+  const calls = t.capture(scheduler, 'delete', scheduler.delete)
+  await fleet.create(createExampleDefinition('s', COMMANDS.silent), 1, { term: TERM })
+  await fleet.delete('s', { term: TERM }, 'No request for 1 minute.')
+  t.equal(calls()[0]?.args[2], 'No request for 1 minute.')
+})

@@ -95,14 +95,14 @@ export class CompositeScheduler implements Scheduler {
     }
   }
 
-  async delete(id: ServiceId, fence: Fence): Promise<void> {
+  async delete(id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     const owner = this.#admit(id, fence)
     const links = new Set(this.#view.holdersOf(id))
     // A service that an outage kept from starting can be deleted during the outage.
     if (owner?.outage === null) links.add(owner)
     this.#view.stopExpecting(id)
     this.#updates.delete(id)
-    await Promise.all([...links].map(async link => await (await link.reach()).delete(id, fence)))
+    await Promise.all([...links].map(async link => await (await link.reach()).delete(id, fence, reason)))
   }
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {

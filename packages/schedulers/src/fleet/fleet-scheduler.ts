@@ -179,10 +179,10 @@ export class FleetScheduler implements Scheduler {
     return result
   }
 
-  async delete(id: ServiceId, fence: Fence): Promise<void> {
+  async delete(id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     await this.#inTurn(id, fence, async () => {
       const outcomes = await Promise.allSettled(
-        this.#holdersOf(id).map(async follower => await this.#deleteAt(follower, id, fence)),
+        this.#holdersOf(id).map(async follower => await this.#deleteAt(follower, id, fence, reason)),
       )
       for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
       this.#view.forget(id)
@@ -385,7 +385,7 @@ export class FleetScheduler implements Scheduler {
 
   /** @returns how many were requested there */
   async #clear(from: HostFollower, { definition: { id }, requested }: ServiceRecord, fence: Fence): Promise<number> {
-    await from.host.scheduler.delete(id, fence)
+    await from.host.scheduler.delete(id, fence, 'The service moves to another host.')
     await this.#reports.until(() => !from.isReachable || !from.mirror.has(id))
     return requested
   }
@@ -398,7 +398,7 @@ export class FleetScheduler implements Scheduler {
     return Math.max(0, before - mirror.requested(id))
   }
 
-  async #deleteAt(follower: HostFollower, id: ServiceId, fence: Fence): Promise<void> {
+  async #deleteAt(follower: HostFollower, id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     const { host, mirror } = follower
     if (follower.contact === 'given-up') {
       const ids = this.#forgotten.get(host.hostId) ?? new Set()
@@ -407,7 +407,7 @@ export class FleetScheduler implements Scheduler {
       return
     }
     await this.#requireHeard(follower)
-    await host.scheduler.delete(id, fence)
+    await host.scheduler.delete(id, fence, reason)
     await this.#reports.until(() => !follower.isReachable || !mirror.has(id))
   }
 

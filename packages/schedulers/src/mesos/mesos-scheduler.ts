@@ -142,11 +142,11 @@ export class MesosScheduler implements Scheduler {
     return { kind: 'killed' }
   }
 
-  delete(id: ServiceId, fence: Fence): Promise<void> {
+  delete(id: ServiceId, fence: Fence, reason = 'The service was deleted'): Promise<void> {
     return this.#order(id, fence, async service => {
       if (service === undefined) return
       const tasks = [...service.tasks]
-      for (const task of tasks) task.stopReason ??= 'The service was deleted'
+      for (const task of tasks) task.stopReason ??= reason
       service.requested = 0
       this.#services.refresh(service)
       await this.#store.removeService(id)

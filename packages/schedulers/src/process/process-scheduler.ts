@@ -193,11 +193,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     return { kind: 'killed' }
   }
 
-  async delete(id: ServiceId, fence: Fence): Promise<void> {
+  async delete(id: ServiceId, fence: Fence, reason = 'Service deleted'): Promise<void> {
     this.#begin(fence)
     const service = this.#services.get(id)
     if (service === undefined) return
-    service.deletion ??= this.#remove(service, computeStopGraceMs(service.definition.effective))
+    service.deletion ??= this.#remove(service, reason, computeStopGraceMs(service.definition.effective))
     await service.deletion
     this.#assertOpen()
   }
@@ -288,7 +288,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     for (const service of this.#services.values()) {
       const ownGraceMs = Math.max(graceMs, service.definition.effective['termination-grace-period-secs'] * 1000)
       if (service.running.size > 0) graceMsMax = Math.max(graceMsMax, ownGraceMs)
-      service.deletion ??= this.#remove(service, ownGraceMs)
+      service.deletion ??= this.#remove(service, 'Waiter was stopped.', ownGraceMs)
       removals.push(service.deletion)
     }
     announce(graceMsMax)
@@ -392,14 +392,14 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub.publish({ kind: 'service', definition, requested, startTrouble })
   }
 
-  async #remove(service: ServiceState, graceMs: number): Promise<void> {
+  async #remove(service: ServiceState, reason: string, graceMs: number): Promise<void> {
     const { id } = service.definition
     // First on disk: after a crash in the middle, the next start kills what is left.
     this.#files.removeService(id)
     service.requested = 0
     service.retryTimer?.cancel()
     this.#publishService(service)
-    const killAll = () => [...service.running.values()].map(instance => instance.kill('Service deleted', graceMs))
+    const killAll = () => [...service.running.values()].map(instance => instance.kill(reason, graceMs))
     const kills = killAll()
     await Promise.all(this.#launches) // one of them may have spawned a moment ago
     await Promise.all([...kills, ...killAll()])

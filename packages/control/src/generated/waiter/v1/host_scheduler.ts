@@ -113,6 +113,8 @@ export interface KillHostedResponse {
 export interface DeleteHostedRequest {
   order: HostOrder | undefined;
   serviceId: string;
+  /** Why its instances stop. Release 0.1.0 leaves it empty. */
+  reason: string;
 }
 
 export interface DeleteHostedResponse {
@@ -993,7 +995,7 @@ export const KillHostedResponse: MessageFns<KillHostedResponse> = {
 };
 
 function createBaseDeleteHostedRequest(): DeleteHostedRequest {
-  return { order: undefined, serviceId: "" };
+  return { order: undefined, serviceId: "", reason: "" };
 }
 
 export const DeleteHostedRequest: MessageFns<DeleteHostedRequest> = {
@@ -1003,6 +1005,9 @@ export const DeleteHostedRequest: MessageFns<DeleteHostedRequest> = {
     }
     if (message.serviceId !== "") {
       writer.uint32(18).string(message.serviceId);
+    }
+    if (message.reason !== "") {
+      writer.uint32(26).string(message.reason);
     }
     return writer;
   },
@@ -1034,6 +1039,14 @@ export const DeleteHostedRequest: MessageFns<DeleteHostedRequest> = {
             }
 
             message.serviceId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.reason = reader.string();
             continue;
           }
         }
