@@ -363,4 +363,8 @@ function addLogs(add: AddCommand): void {
     .option('-f', 'keep printing new lines, also of new instances and versions')
     .option('--follow', 'like -f; in a pipe, it follows one instance until that ends')
     .option('--json', 'print each line as a JSON object')
+    .addHelpText(
+      'after',
+      '\nIn a pipe, it prints the raw files of one instance, unless you give --since, --until, -f or --json.',
+    )
 }

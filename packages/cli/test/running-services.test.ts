@@ -28,6 +28,13 @@ t.test('logs --follow until the instance has ended', async t => {
   t.match(await ended, { code: 0, stderr: /has ended\n$/ })
   const last = await run(['logs', 'ending', '-i', /instance (\S+)/.exec((await ended).stderr)?.[1] ?? ''])
   t.match(last, { code: 0, stderr: /, which has ended\n/, stdout: /asked \/end/ }, 'of ended ones as well')
+  const piped = await eventually(async () => {
+    await run(['ping', 'ending'])
+    const answer = await run(['logs', 'ending'])
+    return answer.stderr.includes('has ended') || !answer.stdout.includes('to stderr') ? undefined : answer
+  }, 'a second instance')
+  t.match(piped.stdout, /^==> stdout <==\nto stdout\n/, 'a pipe gets the raw files of one of several instances')
+  t.match((await run(['logs', 'ending', '-n', '10000'], { columns: 80 })).stdout, /asked \/end/, 'a terminal gets all')
   t.match(await run(['logs', 'ending', '-i', 'other']), {
     code: 1,
     stderr: /has no instance "other"; there are:\n {2}\S/,
@@ -49,7 +56,7 @@ t.test('logs outlive the service, and -f follows the token to its next version',
   t.match(stdout, / stderr to stderr\n/)
   t.match(JSON.parse((await run(['logs', 'night', '-n', '1', '--json'])).stdout), {
     stream: 'waiter',
-    text: /^Instance stopped/,
+    text: 'Instance stopped: A user stopped the service.',
   })
   t.match(await run(['logs', 'night', '--until', '2020-01-01']), {
     code: 0,

@@ -51,9 +51,6 @@ export async function showLogs(context: CommandContext, name: string, options: L
     io.err('waiter: this Waiter is too old to keep logs; showing the files of one instance')
     return await showOne()
   }
-  // Scripts take the id of the newest instance from this line.
-  if (instances.length > 1 && options.instance === undefined && io.columns === undefined)
-    io.err(`waiter: instance ${instances[0]?.instanceId} and others`)
   if (lines > LINES_MAX) io.err(`waiter: showing at most ${LINES_MAX} lines; use --since for more`)
   if (listOf(first, 'lines').length === 0 && lines > 0) explainEmpty(io, name, options, instances)
   await printPages(io, readPages(api, query, first, follow), options.json === true)
@@ -70,11 +67,11 @@ function readFilters({ instance, since, until, file, json, f, follow }: LogsOpti
 
 /** Scripts written for 0.1.0 parse the unchanged bytes of one instance, and expect `--follow` to end with it. */
 function wantsFiles(io: Io, options: LogsOptions, instances: readonly Instance[]): boolean {
-  const { file, since, until, json, f, follow, instance } = options
+  const { file, since, until, json, f, instance } = options
   if (file !== undefined) return true
   if (io.columns !== undefined || (since ?? until ?? json ?? f) !== undefined) return false
   if (instance !== undefined) return instances.some(({ instanceId }) => instanceId === instance)
-  return instances.length === 1 || (follow === true && instances.length > 0)
+  return instances.length > 0
 }
 
 function explainEmpty(io: Io, name: string, options: LogsOptions, instances: readonly Instance[]): void {
