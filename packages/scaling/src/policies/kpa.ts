@@ -83,13 +83,16 @@ export const kpaPolicy: ScalingPolicy<KpaMemory> = {
       before.hasReachedInitialScale || healthy >= Math.min(settings.initialScale, spec.maxInstances)
     let { tick } = before
     let window = advance(before.window, seconds, amount, before.outstanding === 0, settings.windowSecs)
-    if (tick.wanted === 0 && spec.minInstances === 0 && (outstanding > 0 || traffic.arrivals > 0)) {
+    const isUsed = outstanding > 0 || traffic.arrivals > 0
+    if (isUsed && tick.wanted === 0 && (spec.minInstances === 0 || healthy === 0)) {
       // A service without instances reports no metrics, so its window starts again.
       window = { ...EMPTY_WINDOW, current: amount }
       tick = beforeFirstTick(Math.max(1, settings.activationScale), 0)
     } else if (window.now >= tick.at + TICK_SECONDS) {
       tick = runTick(input, settings, tick, window, hasReachedInitialScale)
     }
+    // The leader's minimum may end with the request, before a tick has seen the load.
+    if (isUsed && tick.wanted === 0) tick = { ...tick, wanted: 1, override: 'retention', inactiveAt: undefined }
     const memory = { window, tick, outstanding, hasReachedInitialScale }
     return {
       decision: decideWithinBounds(spec, snapshot, tick, explain),
