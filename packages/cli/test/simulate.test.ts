@@ -23,6 +23,8 @@ void t.test('requests are read in the forms that programs and spreadsheets write
     'timestamp,duration\n2026-03-01 09:00,1.5\n2026-03-01T10:05:00.5+01:00,.25\n',
     'time, duration\n1772355600000, 1.5\n1772355900500, 0.25\n',
     'end_timestamp,duration\n1.5,1.5\n300.75,0.25\n',
+    'note,start,duration\n5" disk, "0" ,1.5\n  # a "comment\n,300.5,0.25',
+    'start,duration,note\n0,1.5,# 1\n300.5,0.25\n',
     'start,end\n0,1.5\n300.5,300.75\n',
   ])
     t.same(
@@ -30,7 +32,7 @@ void t.test('requests are read in the forms that programs and spreadsheets write
       [0, 300.5, 1.5, 0.25],
       JSON.stringify(text),
     )
-  t.equal(workloadOf('service,start,duration\na,0,1\nb,0,1\na,1,1').services.length, 2)
+  t.equal(workloadOf('service,start,duration\né,0,1\nb,0,1\ne\u0301,1,1').services.length, 2)
   t.equal(workloadOf('TIMESTAMP,ContextTokens,GeneratedTokens\n0,1000,10').seconds, 0.5)
 })
 
@@ -65,6 +67,8 @@ void t.test('a trace that is wrong or ambiguous is refused', async t => {
     ['start,duration\n0,1\n86400000,1\n', /more than 400 days/],
     ['time;count\n0;1.200\n60;7\n', /line 2, column 2: .* thousands separator/],
     ['time,count\n46082.375,1\n46082.3757,1\n', /only 0.001 s apart/],
+    ['start,duration,note\n0,1,"open\n1,1,\n', /Quote Not Closed/],
+    ['time,count\n#N/A,5\n1,1\n2,1\n', /line 2, column 1: .* found "#N\/A"/],
     ['time,count\n0,5\n', /two different times/],
     ['time,count\n0,1e12\n1,1\n', /more than 20000000 requests/],
   ] as const)
@@ -89,6 +93,12 @@ void t.test('policies and their variants are compared', async t => {
     { parameters: { price: 500, wear: 3 }, 'cold-starts': 1 },
     { 'cold-starts': 1 },
   ])
+})
+
+void t.test('the result says if max-instances has limited a policy', async t => {
+  const file = commandLine.file('flood.csv', `start,duration\n${'0,60\n'.repeat(9)}`)
+  const { stdout } = await simulate('--trace', file, '--policy', 'adaptive,kpa:max-instances=2')
+  t.same(stdout.match(/^.* reached max-instances \(\d+\)/gm), ['kpa:max-instances=2 reached max-instances (2)'])
 })
 
 void t.test('wrong options say how to fix them', async t => {

@@ -293,16 +293,19 @@ for (const [title, run, expected] of [
     t.equal(courseOf(run()), expected)
   })
 
-void t.test('K6 the instance stays for a window, although the leader sets a minimum only during the request', async t => {
-  for (const isStartedAhead of [false, true]) {
-    const driver = kpa().hold(1, 10).hold(0, 90)
-    driver.spec = { ...driver.spec, minInstances: 1 }
-    if (isStartedAhead) driver.hold(0, 0.25)
-    driver.hold(1, 0.25)
-    driver.spec = { ...driver.spec, minInstances: 0 }
-    t.equal(courseOf(driver.hold(0, 100)), '0s:1 70s:0 100s:1 162s:0')
-  }
-})
+void t.test(
+  'K6 the instance stays for a window, although the leader sets a minimum only during the request',
+  async t => {
+    for (const isStartedAhead of [false, true]) {
+      const driver = kpa().hold(1, 10).hold(0, 90)
+      driver.spec = { ...driver.spec, minInstances: 1 }
+      if (isStartedAhead) driver.hold(0, 0.25)
+      driver.hold(1, 0.25)
+      driver.spec = { ...driver.spec, minInstances: 0 }
+      t.equal(courseOf(driver.hold(0, 100)), '0s:1 70s:0 100s:1 162s:0')
+    }
+  },
+)
 
 always('K9 skipped ticks change nothing', kpaPolicy, (driver, load, history) => {
   const eager = replay(kpaPolicy, history).hold(load, 0.5).hold(0, 150, 0.4)

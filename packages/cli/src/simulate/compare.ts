@@ -30,6 +30,8 @@ export interface Outcome extends Variant, Omit<Run, 'waits'> {
   readonly waits: Waits
   /** Per service. */
   readonly changesPerHour: number
+  /** The value of `max-instances`, if a service grew to it. */
+  readonly reachedMaximum: number | undefined
   /** The first changes, if there is only one service. */
   readonly reasons: readonly { readonly seconds: number; readonly reason: string }[]
 }
@@ -51,10 +53,13 @@ export function compare(source: Source, variants: readonly Variant[], conditions
   const serviceHours = (workload.services.length * Math.max(1, workload.seconds)) / SECONDS_PER_HOUR
   const outcomes = merged.map((variant, index) => {
     const reasons: Outcome['reasons'][number][] = []
+    const { maxInstances } = setups[index]!.spec
+    let reachedMaximum: number | undefined
     const run = simulate(workload, {
       ...setups[index]!,
       ...conditions,
       onChange(seconds, decision) {
+        if (decision.scaleTo >= maxInstances) reachedMaximum = maxInstances
         if (workload.services.length === 1 && reasons.length < REASONS_MAX)
           reasons.push({ seconds, reason: decision.reason })
       },
@@ -66,6 +71,7 @@ export function compare(source: Source, variants: readonly Variant[], conditions
       cost,
       waits: summarizeWaits(run.waits),
       changesPerHour: run.changes / serviceHours,
+      reachedMaximum,
       reasons,
     }
   })

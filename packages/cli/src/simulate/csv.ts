@@ -1,4 +1,5 @@
 /** CSV as programs and spreadsheets write it. */
+import { parse } from 'csv-parse/sync'
 
 /** The separator is chosen from this much of the text. */
 const SAMPLE_CHARS = 65_536
@@ -57,21 +58,35 @@ export class Row {
 }
 
 /** Empty rows, `#` comments and empty cells at the end of a row are skipped. Lines must end with `\n`. */
-export function* readRows(text: string): Generator<Row, undefined> {
+export function forEachRow(text: string, visit: (row: Row) => void, { firstLine = 1, lastLine = -1 } = {}): void {
   const separator = chooseSeparator(text)
-  const cell = new RegExp(`(?: *"([^"]*(?:""[^"]*)*)" *|([^\\n${separator}]*))([\\n${separator}]|$)`, 'y')
-  for (let line = 1; cell.lastIndex < text.length; line++) {
-    const firstLine = line
-    const cells: string[] = []
-    for (let end = separator; end === separator; ) {
-      const [, quoted, plain, after] = cell.exec(text)!
-      if (quoted !== undefined) line += quoted.split('\n').length - 1
-      cells.push((plain ?? quoted!.replaceAll('""', '"')).trim())
-      end = after!
-    }
-    while (cells.at(-1) === '') cells.pop()
-    if (cells.length > 0 && !cells[0]!.startsWith('#')) yield new Row(firstLine, cells, separator)
-  }
+  parse(text, {
+    delimiter: separator,
+    record_delimiter: '\n',
+    from_line: firstLine,
+    to_line: lastLine,
+    // Without the space, a row that begins with a spreadsheet's `#N/A` would be dropped silently.
+    comment: '# ',
+    comment_no_infix: true,
+    skip_empty_lines: true,
+    // Trimming would swallow the tab after an empty cell.
+    trim: separator !== '\t',
+    relax_quotes: true,
+    relax_column_count: true,
+    on_record(record, { lines }) {
+      const cells = record.map(cell => cell.trim())
+      while (cells.at(-1) === '') cells.pop()
+      if (cells.length > 0) visit(new Row(lines, cells, separator))
+      // The parser keeps no row, because a trace may have millions.
+      return null
+    },
+  })
+}
+
+export function readRows(text: string, lines?: { readonly lastLine: number }): readonly Row[] {
+  const rows: Row[] = []
+  forEachRow(text, row => rows.push(row), lines)
+  return rows
 }
 
 function chooseSeparator(text: string): string {

@@ -1,6 +1,6 @@
 import { createPrng } from '@waiter/base'
 import { drawLogNormal, type Workload, WorkloadBuilder } from '@waiter/scaling/simulator'
-import { type Row, readRows } from './csv.ts'
+import { forEachRow, type Row, readRows } from './csv.ts'
 import { type Columns, durationIn, findColumns, serviceIn, timeIn } from './trace-columns.ts'
 
 export const DEFAULT_DURATION_SECONDS = 0.5
@@ -42,7 +42,7 @@ export function parseTrace(text: string, options: TraceOptions): Trace {
     reader.assumptions.add('The file has no header. It is read as a LIMBO profile: second, requests per second.')
   if ((columns.start ?? columns.end) === undefined) reader.readServices(rows)
   else if ((columns.count ?? columns.rate) === undefined) reader.readRequests(rows)
-  else reader.readIntervals([...rows])
+  else reader.readIntervals(rows)
   const workload = reader.builder.build()
   if (workload.requests === 0) throw new Error('it has no requests')
   if (workload.seconds > TRACE_DAYS_MAX * SECONDS_PER_DAY)
@@ -64,8 +64,7 @@ export function parseDurations(text: string): ReadonlyMap<string, number> {
 
 function findHeader(text: string): { readonly columns: Columns; readonly line: number } {
   let previous: Row | undefined
-  for (const row of readRows(text)) {
-    if (row.line > HEADER_LINE_MAX) break
+  for (const row of readRows(text, { lastLine: HEADER_LINE_MAX })) {
     const columns = findColumns(row.cells)
     const hasMinutes = columns.minutes.length > 1 && (columns.service ?? columns.app ?? columns.duration) !== undefined
     if (hasMinutes || (columns.start ?? columns.end) !== undefined) return { columns, line: row.line }
@@ -79,12 +78,14 @@ function findHeader(text: string): { readonly columns: Columns; readonly line: n
   )
 }
 
-function* rowsAfter(text: string, line: number, width: number): Generator<Row> {
-  for (const row of readRows(text)) {
-    if (row.line <= line) continue
+type EachRow = (visit: (row: Row) => void) => void
+
+function rowsAfter(text: string, line: number, width: number): EachRow {
+  const checkWidth = (row: Row): Row => {
     if (row.cells.length > width) throw row.error(width, `only ${width} columns`)
-    yield row
+    return row
   }
+  return visit => forEachRow(text, row => visit(checkWidth(row)), { firstLine: line + 1 })
 }
 
 class TraceReader {
@@ -100,16 +101,18 @@ class TraceReader {
     this.#prng = createPrng(options.seed)
   }
 
-  readRequests(rows: Iterable<Row>): void {
+  readRequests(eachRow: EachRow): void {
     const { start, end } = this.#columns
-    for (const row of rows) {
+    eachRow(row => {
       const duration = this.#durationOfRequest(row)
       const at = start === undefined ? timeIn(row, end!) - duration : timeIn(row, start)
       this.builder.add(serviceIn(row, this.#columns), at, duration)
-    }
+    })
   }
 
-  readIntervals(rows: readonly Row[]): void {
+  readIntervals(eachRow: EachRow): void {
+    const rows: Row[] = []
+    eachRow(row => rows.push(row))
     const { start, end, count, rate } = this.#columns
     const { stretch = 1 } = this.#options
     const times = rows.map(row => timeIn(row, (start ?? end)!) * stretch)
@@ -130,9 +133,9 @@ class TraceReader {
     }
   }
 
-  readServices(rows: Iterable<Row>): void {
+  readServices(eachRow: EachRow): void {
     this.#assumeRandomArrivals(SECONDS_PER_MINUTE)
-    for (const row of rows) {
+    eachRow(row => {
       const draw = this.#drawDurations(row)
       for (const [minute, column] of this.#columns.minutes.entries())
         this.builder.addCount(
@@ -143,7 +146,7 @@ class TraceReader {
           draw,
           this.#prng,
         )
-    }
+    })
   }
 
   #assumeRandomArrivals(seconds: number): void {

@@ -43,11 +43,17 @@ export function cellsOf({
   return [label, Number.isFinite(cost) ? cost.toFixed(2) : '-', ...times, `${coldStarts}`, changesPerHour.toFixed(1)]
 }
 
-export function notesOf({ baseline, source }: Comparison): readonly string[] {
+export function notesOf({ baseline, source, outcomes }: Comparison): readonly string[] {
   const own = Object.entries(source.parameters ?? {}).map(parameter => parameter.join('='))
   return [
     `Cost 1.00 is ${renderSeconds(baseline.instanceSeconds)}: the least instance time with which no request waits, if the future is known.`,
     ...source.assumptions,
+    ...outcomes
+      .filter(({ reachedMaximum }) => reachedMaximum !== undefined)
+      .map(
+        ({ label, reachedMaximum }) =>
+          `${label} reached max-instances (${reachedMaximum}). Raise it with --set, or use more --slots.`,
+      ),
     ...(own.length > 0 ? [`Unless an option changes them, the token's settings apply: ${own.join(', ')}.`] : []),
   ]
 }
@@ -84,6 +90,7 @@ export function toData({ source, slots, startSeconds, seed, baseline, outcomes }
       'wait-seconds': Object.fromEntries(Object.entries(outcome.waits).map(([name, wait]) => [name, round(wait)])),
       'cold-starts': outcome.coldStarts,
       'instance-starts': outcome.starts,
+      'reached-max-instances': outcome.reachedMaximum !== undefined,
       'changes-per-hour': round(outcome.changesPerHour),
     })),
   }

@@ -82,5 +82,5 @@ export function timeIn(row: Row, { index, unit }: Column): number {
 }
 
 export function serviceIn({ cells }: Row, { app, service }: Columns): string {
-  return `${app === undefined ? '' : cells[app.index]}/${service === undefined ? '' : cells[service.index]}`
+  return `${app === undefined ? '' : cells[app.index]}/${service === undefined ? '' : cells[service.index]}`.normalize()
 }
