@@ -7,6 +7,7 @@ import { type ModelRouter, TOKEN_RECORD } from './support/model-router.ts'
 const MINUTE = 60_000
 const NEW_TOKEN: TokenRecord = { ...TOKEN_RECORD, deleted: false }
 const app = service('app')
+const cpus = (count: number) => ({ cpus: count, memMb: Number.POSITIVE_INFINITY, weight: 1 })
 
 /** One router, whose requests come through the token `app`. */
 class World extends LeaderWorld {
@@ -80,6 +81,20 @@ t.test('a new leader without history starts no idle service', async t => {
   t.same([w.count(), w.count(kpa)], [0, 0])
   for (const one of [app, kpa]) await w.send(1, one)
   t.equal(w.front.waiting, 0)
+})
+
+t.test('an instance stays while it has results of asynchronous requests', async t => {
+  const w = await begin(t)
+  await w.serve()
+  const instances = w.scheduler
+    .running(app.id)
+    .map(({ instanceId }) => ({ instanceId, inUse: 0, consecutiveFailures: 0, asyncMs: 2 * MINUTE }))
+  const counts = { outstanding: 0, waiting: 0, total: 1, lastRequestMs: 0, finished: 1, failed: 0, latencyCounts: [] }
+  w.leader.report(w.front.session!, [{ serviceId: app.id, ...counts, instances }])
+  await w.pass(1.9 * MINUTE)
+  t.equal(w.count(), 1)
+  await w.pass(0.2 * MINUTE)
+  t.equal(w.count(), 0)
 })
 
 t.test('an old token keeps its instance', async t => {
@@ -157,7 +172,7 @@ t.test('the next leader knows the pauses, and starts an instance before an hourl
 
 for (const balancing of LOAD_BALANCING)
   t.test(`V7 with ${balancing}, busy surplus instances are drained, and no request is cut`, async t => {
-    const w = await begin(t, { drainTimeoutMs: 1_000 })
+    const w = await begin(t, { drainTimeoutMs: 1_000, capacity: { capacity: cpus(100), quotas: new Map() } })
     const spread = service('spread', { 'concurrency-level': 4, 'load-balancing': balancing })
     await w.send(12, spread)
     await w.pass(10_000, 1_000)
@@ -167,8 +182,6 @@ for (const balancing of LOAD_BALANCING)
     await w.answer(spread)
     t.equal(w.count(spread), 1)
   })
-
-const cpus = (count: number) => ({ cpus: count, memMb: Number.POSITIVE_INFINITY, weight: 1 })
 
 for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
   t.test(`with ${policy}, a flood gives room to another service, and gets it back`, async t => {

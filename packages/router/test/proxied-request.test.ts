@@ -482,6 +482,20 @@ t.test('the load report sums the time of waiting, running and ended requests', a
   t.equal(w.runtime.loadRow().outstandingMs, 145)
 })
 
+t.test('the load report names an instance for five minutes after an asynchronous request', async t => {
+  const w = world(t)
+  w.assign({ a: 1 })
+  w.runtime.accept()
+  const slot = w.runtime.machine.reserve(w.nowMs)!
+  w.runtime.keepAsync(slot)
+  w.nowMs += 3_600_000
+  t.match(w.runtime.loadRow().instances, [{ asyncMs: Number }])
+  w.runtime.endAsync(slot, 'success')
+  t.match(w.runtime.loadRow().instances, [{ inUse: 0, asyncMs: 300_000 }])
+  w.nowMs += 300_000
+  t.same(w.runtime.loadRow().instances, [])
+})
+
 t.test('an instance that sends a long body has not hung, whatever its health checks say', async t => {
   const w = world(t)
   w.assign({ a: 1 })

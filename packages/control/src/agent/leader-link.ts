@@ -173,6 +173,8 @@ export interface InstanceLoadRow {
   readonly instanceId: InstanceId
   readonly inUse: number
   readonly consecutiveFailures: number
+  /** For how much longer clients may ask the instance about asynchronous requests. */
+  readonly asyncMs?: number | undefined
   /**
    * For how long requests have run there without an answer to any of them, or a part of one; undefined: none runs, or that is not
    * known. With `inUse` 0: of a request on the slot of another router.

@@ -112,11 +112,11 @@ export class FairShares {
 
   #rebalance(): void {
     this.#isRebalanceDue = false
-    const idleBeforeMs = this.#state.clock.nowMs() - IDLE_AFTER_MS
+    const nowMs = this.#state.clock.nowMs()
     for (const [service, account] of this.#accounts) {
       account.priority = service.definition.effective['scaling-priority'] ?? 1
-      account.isIdle =
-        service.usage().outstanding === 0 && service.lastModifiedMs < idleBeforeMs && !service.scaler.isTakingOver
+      account.isIdle = isIdle(service, nowMs)
+      for (const removal of service.removals.values()) removal.isPatient = false
       if (service.deletion !== undefined) account.wanted = 0
     }
     const shares = shareCapacity([...this.#accounts.values()], this.#config)
@@ -127,6 +127,11 @@ export class FairShares {
       if (service.shortage !== null) this.#rebalanceLater()
     }
   }
+}
+
+function isIdle(service: ManagedService, nowMs: number): boolean {
+  if (service.scaler.isTakingOver || nowMs < service.scaler.expectsRequestUntilMs) return false
+  return service.usage().outstanding === 0 && service.lastModifiedMs < nowMs - IDLE_AFTER_MS
 }
 
 /** An instance takes room until it has ended. */

@@ -71,23 +71,39 @@ function lowerRequest(state: LeaderState, service: ManagedService, to: number, r
 
 /** Takes instances away from the routers. They are stopped once every router has released them. */
 function remove(
-  { clock, log, settings }: LeaderState,
+  { clock, log }: LeaderState,
   service: ManagedService,
   instances: readonly VictimCandidate[],
   { count, reason }: { readonly count: number; readonly reason: string },
 ): void {
   const nowMs = clock.nowMs()
   const loadBalancing = service.definition.effective['load-balancing']
-  const input = { instances, count, loadBalancing, nowMs, lingeringRequestMs: LINGERING_REQUEST_MS }
+  const input = {
+    instances: withoutAsync(service, instances, nowMs),
+    count,
+    loadBalancing,
+    nowMs,
+    lingeringRequestMs: LINGERING_REQUEST_MS,
+  }
   const idle = chooseVictims(input)
   const isPreempted = service.shortage !== null
   const drains = idle.length === 0 && (isPreempted || service.scaler.policyName !== 'waiter')
   const victims = drains ? chooseSurplus(input) : idle
   if (victims.length === 0) return
   log.info({ serviceId: service.id, victims, reason }, 'scaling down')
-  // If capacity is limited, others may need the room, so the drain time-out applies.
-  const patience = drains && settings.capacity === undefined ? { isPatient: true } : {}
+  const patience = drains && !isPreempted ? { isPatient: true } : {}
   for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, ...patience })
+}
+
+/** Policies that stop idle instances within seconds must not lose the results of asynchronous requests. */
+function withoutAsync(
+  service: ManagedService,
+  instances: readonly VictimCandidate[],
+  nowMs: number,
+): readonly VictimCandidate[] {
+  if (service.scaler.policyName === 'waiter' || service.shortage !== null) return instances
+  const held = service.loads.asyncInstances(nowMs)
+  return instances.filter(({ instanceId, isExpired }) => isExpired || !held.has(instanceId))
 }
 
 /** One change of the requested count at a time; the next decision waits for it. */

@@ -11,8 +11,8 @@ export interface Removal {
   readonly drainUntilMs?: Millis
   /** Routers were notified that its drain time is nearly over. */
   isClosing?: boolean
-  /** It goes only to save cost, so its requests may take as long as they need. */
-  readonly isPatient?: boolean
+  /** It goes only to save cost, so its requests may take as long as they need. A shortage of room ends that. */
+  isPatient?: boolean
   /** Stopped without a grace period. */
   readonly isHard?: boolean
 }

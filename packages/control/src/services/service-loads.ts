@@ -118,6 +118,14 @@ export class ServiceLoads {
     return inUseByInstance
   }
 
+  /** Instances that clients may still ask about asynchronous requests. */
+  asyncInstances(nowMs: Millis): ReadonlySet<InstanceId> {
+    const ids = new Set<InstanceId>()
+    for (const { instances, reportedAtMs } of this.#rows.values())
+      for (const { instanceId, asyncMs = 0 } of instances) if (reportedAtMs + asyncMs > nowMs) ids.add(instanceId)
+    return ids
+  }
+
   /** Instances that failed some router so often in a row. */
   suspects(afterFailures: number): ReadonlySet<InstanceId> {
     if (this.#failing.size === 0) return NO_SUSPECTS

@@ -13,6 +13,7 @@ import {
   type Slot,
 } from '@waiter/slots'
 import { ServiceMetrics } from '../metrics/service-metrics.ts'
+import { AsyncHolds } from './async-holds.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
 import { RetryBudget } from './retry-budget.ts'
@@ -103,6 +104,7 @@ export class ServiceRuntime implements SharedService {
   /** The integral of the outstanding requests over time, up to `#countedAtMs`. */
   #outstandingMs = 0
   #countedAtMs = 0
+  #asyncHolds: AsyncHolds | undefined
   readonly #slowestSuccess: RecentMaximum
   /** When instances were last seen to send or take a part of a long body, on slots of other routers too. */
   readonly #progress = new Map<InstanceId, number>()
@@ -187,6 +189,9 @@ export class ServiceRuntime implements SharedService {
   /** The answer is over, and the instance works on: the request stays outstanding, its slot in use. */
   keepAsync(slot: Slot): void {
     this.counts.async += 1
+    this.#asyncHolds ??= new AsyncHolds()
+    this.#asyncHolds.count(slot.instanceId, 1, this.#time.nowMs())
+    this.#listener.onLoadChange(this)
     // A borrowed one stays with us by itself.
     if (!(slot instanceof BorrowedSlot)) this.machine.release(slot, 'success-async', this.#time.nowMs())
   }
@@ -194,6 +199,7 @@ export class ServiceRuntime implements SharedService {
   /** That work is over. */
   endAsync(slot: Slot, status: 'success' | 'instance-error'): void {
     this.counts.async -= 1
+    this.#asyncHolds?.count(slot.instanceId, -1, this.#time.nowMs())
     this.counts[status === 'success' ? 'successful' : status] += 1
     this.finish()
     this.release(slot, status)
@@ -362,7 +368,8 @@ export class ServiceRuntime implements SharedService {
     const suspects = new Set(this.machine.suspectInstances())
     for (const [instanceId, atMs] of this.#progress)
       if (nowMs - atMs > PROGRESS_COUNTS_MS) this.#progress.delete(instanceId)
-    const mentioned = new Set([...inUse.keys(), ...suspects, ...this.#progress.keys()])
+    const asyncMs = this.#asyncHolds?.remainingMs(nowMs)
+    const mentioned = new Set([...inUse.keys(), ...suspects, ...this.#progress.keys(), ...(asyncMs?.keys() ?? [])])
     const failures = new Map(
       suspects.size === 0
         ? []
@@ -384,6 +391,7 @@ export class ServiceRuntime implements SharedService {
         instanceId,
         inUse: inUse.get(instanceId) ?? 0,
         consecutiveFailures: failures.get(instanceId) ?? 0,
+        asyncMs: asyncMs?.get(instanceId),
         unansweredMs: this.#silentMs(instanceId, nowMs),
       })),
     }

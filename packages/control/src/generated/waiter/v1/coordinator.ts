@@ -161,7 +161,11 @@ export interface InstanceLoad {
    * For how long requests of this router have run there without an answer to any of them, or a part of one. Absent: not known.
    * With in_use 0: of a request on the slot of another router.
    */
-  unansweredMs?: number | undefined;
+  unansweredMs?:
+    | number
+    | undefined;
+  /** For how much longer clients may ask the instance about asynchronous requests. */
+  asyncMs?: number | undefined;
 }
 
 /** A request waits for a service that has no instance here: start it if it does not run. */
@@ -1654,7 +1658,7 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
 };
 
 function createBaseInstanceLoad(): InstanceLoad {
-  return { instanceId: "", inUse: 0, consecutiveFailures: 0, unansweredMs: undefined };
+  return { instanceId: "", inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined };
 }
 
 export const InstanceLoad: MessageFns<InstanceLoad> = {
@@ -1670,6 +1674,9 @@ export const InstanceLoad: MessageFns<InstanceLoad> = {
     }
     if (message.unansweredMs !== undefined) {
       writer.uint32(32).uint64(message.unansweredMs);
+    }
+    if (message.asyncMs !== undefined) {
+      writer.uint32(40).uint32(message.asyncMs);
     }
     return writer;
   },
@@ -1717,6 +1724,14 @@ export const InstanceLoad: MessageFns<InstanceLoad> = {
             }
 
             message.unansweredMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.asyncMs = reader.uint32();
             continue;
           }
         }
