@@ -19,7 +19,7 @@ export function runTestFile(file, { timeoutMs }) {
   const startedMs = performance.now()
   const child = spawn(pinnedNode(), [...NODE_FLAGS, file], {
     cwd: ROOT,
-    env: { ...toolEnvironment(), TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
+    env: { ...testEnvironment(), TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
   })
   let cpuSeconds = 0
@@ -59,6 +59,12 @@ export function runTestFile(file, { timeoutMs }) {
     child.once('close', (code, signal) => resolve(code ?? signal))
   })
   return { ended: finish(), stop: signal => void child.kill(signal) }
+}
+
+/** A developer's proxy and Waiter settings would change what the programs under test do. */
+function testEnvironment() {
+  const isNeutral = ([name]) => !/^(?:WAITER_|OTEL_|(?:https?|all)_proxy$)/i.test(name)
+  return Object.fromEntries(Object.entries(toolEnvironment()).filter(isNeutral))
 }
 
 let takenTicks = 0

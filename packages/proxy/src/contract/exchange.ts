@@ -139,7 +139,7 @@ export interface Exchange {
   readonly arrivedAtMs: number
   /** True once the exchange is over: answered, aborted or its client gone. */
   readonly isFinished: boolean
-  /** Starts synchronously: with a pooled connection the head is written before this returns. */
+  /** Starts synchronously: with a pooled connection the head is written in this turn of the event loop. */
   forward(target: ForwardTarget): void
   respond(response: OwnResponse): void
   /** Streams an answer (chunked; until close for HTTP/1.0). */
