@@ -62,9 +62,10 @@ t.test('the name of an administrator does not make one', async t => {
 
 t.test('W10 who gives a token away cannot have it run as the next owner', async t => {
   const existing = record({ ...complete, owner: 'bob', 'run-as-user': 'bob' })
+  const entitlements = createSimpleEntitlements(['root'], undefined, { administratorsActForOthers: true })
   const gift = (runAsUser: string, requester = 'bob') =>
-    post({ existing, body: { ...complete, owner: 'alice', 'run-as-user': runAsUser }, requester })
+    post({ existing, body: { ...complete, owner: 'alice', 'run-as-user': runAsUser }, requester, entitlements })
   t.match(gift('alice'), { ok: false, error: { status: 403, message: /'bob' cannot run as user 'alice'/ } })
   t.ok(gift('*').ok)
-  t.ok(gift('alice', 'root').ok, 'an administrator can')
+  t.ok(gift('alice', 'root').ok, 'an administrator who may act for others can')
 })

@@ -31,10 +31,12 @@ export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError |
   if (runAsUser === undefined) return undefined
   if (!entitlements.mayRunAs(owner, runAsUser))
     return tokenError(403, `Owner '${owner}' cannot run as user '${runAsUser}'`, { token })
-  const { live } = input
+  const { live, requester } = input
+  const isEditor = live !== undefined && !isPermitted('hand-over', roleTowardsToken(requester, live, entitlements))
+  const mayKeep = isEditor || entitlements.mayRunAs(requester, runAsUser)
   // A change of owner counts too, so that the old owner's commands do not run as the new one.
   const keepsUsers = live?.owner === owner && live['run-as-user'] === runAsUser
-  return keepsUsers ? undefined : findForeignRunAsUser(input)
+  return keepsUsers && mayKeep ? undefined : findForeignRunAsUser(input)
 }
 
 function authorizeAdmin({ token, live, ifMatch, requester, entitlements }: TokenAuthorizationInput) {
