@@ -36,10 +36,10 @@ t.test('a token runs in a granted namespace, and its pod goes with its service',
 
 t.test('a request learns why its service cannot start', async t => {
   const cases: [parameters: object, text: RegExp][] = [
-    [{ image: 'typo' }, /imagePullSecrets.*Deployment error: .*ErrImagePull: failed to pull/],
+    [{ image: 'typo' }, /Deployment error: .*ErrImagePull: failed to pull.*imagePullSecrets/],
     [{ gpus: 1 }, /Deployment error: Unschedulable: .*Insufficient nvidia.com\/gpu/],
     [{ secrets: [{ name: 'db' }] }, /Deployment error: User \S+ may not use secrets\/db in namespace default/],
-    [{ image: 'shell', cmd: 'echo no such flag; exit 3' }, /Check cmd, env.*no such flag.*Invalid startup command/],
+    [{ image: 'shell', cmd: 'echo no such flag; exit 3' }, /Invalid startup command.*Check cmd, env.*no such flag/],
   ]
   for (const [parameters, text] of cases)
     t.match(await callService(waiter, 'broken', parameters), { status: 503, text })
