@@ -14,11 +14,12 @@ import {
   parseAddress,
 } from '@waiter/control'
 import { openRaftStore, type RaftStore } from '@waiter/store'
-import { NONE, type NodeId } from 'raft-ts'
+import type { NodeId } from 'raft-ts'
 import { createIntervalTicker, nodeFileSystem, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
 import { Silence } from '../decide/silence.ts'
 import { AddressBook } from '../decide/address-book.ts'
 import { MemberRecords, toAddress } from './member-records.ts'
+import { hastenFirstElection } from './first-election.ts'
 import { TimedDisk } from './timed-disk.ts'
 
 /**
@@ -28,9 +29,6 @@ import { TimedDisk } from './timed-disk.ts'
  */
 const TICK_MS = 200
 const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
-/** The first leader of a group that has just started need not wait for an election time-out. */
-const FIRST_CAMPAIGN_EVERY_MS = 100
-const FIRST_CAMPAIGNS_MAX = 20
 const KEY_BYTES = 32
 /** An election takes no longer. */
 const HAND_OVER_MS = 1_000
@@ -143,7 +141,7 @@ export class RaftMember implements MemberNode {
     this.learn(members)
     if (this.#isIntroduced) return
     this.#isIntroduced = true
-    this.#hastenFirstElection()
+    this.#campaign = hastenFirstElection(this.store.node)
   }
 
   /** Takes announced addresses. */
@@ -313,19 +311,6 @@ export class RaftMember implements MemberNode {
 
   #notifyLeaderListeners(): void {
     for (const listener of [...this.#listeners]) listener()
-  }
-
-  /** The first voter campaigns at once. If there is a leader already, the others refuse, which does no harm. */
-  #hastenFirstElection(): void {
-    const { node } = this.store
-    if (Math.min(...node.conf.voters) !== node.id) return
-    let campaigns = 0
-    const campaign = (): void => {
-      if (node.leader !== NONE || ++campaigns > FIRST_CAMPAIGNS_MAX) clearInterval(this.#campaign)
-      else node.campaign()
-    }
-    this.#campaign = setInterval(campaign, FIRST_CAMPAIGN_EVERY_MS)
-    campaign()
   }
 }
 
