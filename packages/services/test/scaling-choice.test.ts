@@ -34,7 +34,7 @@ function rewrite(token: TokenRecord, times: number): TokenRecord {
   return rewrite(posted({ existing: token, body: { ...complete, version: `next-${times}` } }).record, times - 1)
 }
 
-t.test('M8 which policy scales a service', async t => {
+t.test('M9 which policy scales a service', async t => {
   const defaults = { ...createServicesConfig().defaults, 'scaling-policy': 'kpa' }
   const profiles = { web: { defaults: { 'scale-up-factor': 0.5 } } }
   const rows: [story: string, given: Given, policy: string][] = [
@@ -52,7 +52,7 @@ t.test('M8 which policy scales a service', async t => {
   for (const [story, given, policy] of rows) t.equal(choose(given).policy, policy, story)
 })
 
-t.test('M9 writes do not change the policy of a token', async t => {
+t.test('M10 writes do not change the policy of a token', async t => {
   for (const times of [1, 5, 6, 12]) {
     t.equal(choose({ tokens: [rewrite(old, times)] }).policy, 'waiter', `old, after ${times}`)
     t.equal(choose({ tokens: [rewrite(fresh, times)] }).policy, 'adaptive', `new, after ${times}`)
@@ -69,7 +69,7 @@ t.test('M9 writes do not change the policy of a token', async t => {
     t.equal(choose({ tokens: [rewrite(deleted, times)] }).policy, 'adaptive', 'created again')
 })
 
-t.test('M10 when the last instance may stop', async t => {
+t.test('M11 when the last instance may stop', async t => {
   t.match(choose({}), { scalesToZero: true, keepsOneUntilMs: 0 })
   const zero = { 'scaling-policy': 'kpa', 'min-instances': 0 } as const
   t.ok(validateDescription(zero, { config: createServicesConfig(), missingRequiredAllowed: true }).ok)

@@ -36,7 +36,7 @@ export interface ScalingChoiceInput {
   readonly config: ServicesConfig
 }
 
-/** Chooses the scaling policy of a service (rules M8 to M10). */
+/** Chooses the scaling policy of a service (rules M9 to M11). */
 export function chooseScaling({ definition, overrides, tokens, config }: ScalingChoiceInput): ScalingChoice {
   const { core, effective } = definition
   const profile = profileParameters(core.profile, config)
