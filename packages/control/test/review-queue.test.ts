@@ -84,3 +84,13 @@ t.test('nothing is reviewed after the end, and no timer is left', async t => {
   queue.touchBy('later', clock.nowMs() + 10)
   t.same([reviewed, clock.pendingTimers], [['early'], 0])
 })
+
+t.test('news is reviewed before a backlog of timers, which still moves on', async t => {
+  const { clock, queue, reviewed } = world()
+  for (let at = 0; at < 500; at++) queue.touchBy(`timer${at}`, clock.nowMs())
+  for (let at = 0; at < 500; at++) queue.touch(`news${at}`)
+  for (let turn = 0; turn < 10; turn++) await clock.settle()
+  t.equal(reviewed[0], 'news0@0')
+  t.ok(reviewed.indexOf('timer0@0') < reviewed.indexOf('news499@0'))
+  t.same([reviewed.length, new Set(reviewed).size], [1_000, 1_000])
+})

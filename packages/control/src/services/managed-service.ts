@@ -121,6 +121,7 @@ export class ManagedService {
   #healthyNow = 0
   /** The host of some instance does not answer. */
   #isAnyAway = false
+  #isAnyEvacuating = false
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
   #ledgerKey: unknown
   readonly #gone = Promise.withResolvers<void>()
@@ -319,6 +320,7 @@ export class ManagedService {
       this.#stayingNow = [...this.#instances.values()].filter(isStaying)
       this.#healthyNow = this.#stayingNow.filter(record => record.state === 'healthy').length
       this.#isAnyAway = this.#stayingNow.some(isOutOfReach)
+      this.#isAnyEvacuating = this.#stayingNow.some(record => record.hostDrains)
     }
     return this.#stayingNow
   }
@@ -331,7 +333,8 @@ export class ManagedService {
 
   /** Some instance's host is about to stop. */
   get isAnyEvacuating(): boolean {
-    return this.staying().some(record => record.hostDrains)
+    this.staying()
+    return this.#isAnyEvacuating
   }
 
   get healthyCount(): number {

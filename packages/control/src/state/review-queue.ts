@@ -4,6 +4,8 @@ import { DueQueue } from './due-queue.ts'
 
 /** More than so many wait for the next turn: meanwhile messages come and go. */
 const REVIEWS_PER_TURN_MAX = 128
+/** News, such as a healthy instance, come before timers. This share of a turn keeps timers from starving. */
+const OVERDUE_PER_TURN_MIN = 32
 
 /**
  * Has services reviewed: those that were touched at the end of the turn, each once, and those whose time has come. One
@@ -13,6 +15,7 @@ export class ReviewQueue<Service> {
   readonly #clock: LeaderClock
   readonly #review: (service: Service, nowMs: Millis) => Millis
   readonly #touched = new Set<Service>()
+  readonly #overdue = new Set<Service>()
   readonly #due = new DueQueue<Service>()
   #cancelWake: () => void = () => undefined
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
@@ -34,7 +37,8 @@ export class ReviewQueue<Service> {
   /** It is to be reviewed by then, if not sooner. A time that has come: at the end of the turn. */
   touchBy(service: Service, atMs: Millis): void {
     if (atMs <= this.#clock.nowMs()) {
-      this.touch(service)
+      this.#overdue.add(service)
+      this.#reviewSoon()
       return
     }
     if (this.#touched.has(service) || (this.#due.at(service) ?? Number.POSITIVE_INFINITY) <= atMs) return
@@ -45,6 +49,7 @@ export class ReviewQueue<Service> {
   /** The service is gone. */
   forget(service: Service): void {
     this.#touched.delete(service)
+    this.#overdue.delete(service)
     this.#due.delete(service)
   }
 
@@ -66,13 +71,20 @@ export class ReviewQueue<Service> {
   #reviewAll(): void {
     if (this.#isStopped) return
     const nowMs = this.#clock.nowMs()
-    for (const service of this.#due.takeDue(nowMs)) this.#touched.add(service)
+    for (const service of this.#due.takeDue(nowMs)) this.#overdue.add(service)
     // A service that is touched meanwhile is reviewed in the next turn. One that is forgotten meanwhile is skipped.
-    const touched = firstOf(this.#touched, REVIEWS_PER_TURN_MAX)
-    for (const service of touched)
-      if (this.#touched.delete(service)) this.#due.set(service, this.#review(service, nowMs))
-    if (this.#touched.size > 0) this.#reviewSoon()
+    const touched = firstOf(this.#touched, REVIEWS_PER_TURN_MAX - Math.min(OVERDUE_PER_TURN_MIN, this.#overdue.size))
+    const overdue = firstOf(this.#overdue, REVIEWS_PER_TURN_MAX - touched.length)
+    for (const service of touched) if (this.#touched.has(service)) this.#reviewOne(service, nowMs)
+    for (const service of overdue) if (this.#overdue.has(service)) this.#reviewOne(service, nowMs)
+    if (this.#touched.size + this.#overdue.size > 0) this.#reviewSoon()
     this.#armWake()
+  }
+
+  #reviewOne(service: Service, nowMs: Millis): void {
+    this.#touched.delete(service)
+    this.#overdue.delete(service)
+    this.#due.set(service, this.#review(service, nowMs))
   }
 
   #armWake(): void {

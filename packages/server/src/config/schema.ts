@@ -300,7 +300,10 @@ const resources = {
 }
 
 const scaling = section('When services are scaled, and by how much.', {
-  'decision-floor-ms': positive(100, 'Shortest time between two decisions for the same service.'),
+  'decision-floor-ms': positive(
+    100,
+    'Shortest time between two decisions for the same service. Except in a surge, it is at least 10 ms per router.',
+  ),
   'autoscaler-interval-ms': positive(1_000, 'How often Waiter reviews a service while its target still changes.'),
   'quanta-constraints': section('How much may start at the same time: the sum over instances that do not run yet.', {
     cpus: positive(64, 'CPUs.'),

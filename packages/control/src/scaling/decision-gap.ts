@@ -1,0 +1,19 @@
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderSettings } from '../state/leader-settings.ts'
+
+/** Up to ten routers, the default floor of 100 ms applies. */
+const GAP_MS_PER_ROUTER = 10
+/** Requests per slot. Above this, the load has risen by more than its noise. */
+const SURGE_LOAD = 1.25
+
+/**
+ * The least time between two decisions. The load of a service with many routers changes with every report, and each
+ * decision may change many assignments. So such a service is decided less often, except in a surge.
+ */
+export function decisionGapMs(service: ManagedService, settings: LeaderSettings): number {
+  const { decisionFloorMs, decisionIntervalMs } = settings
+  const calmMs = Math.min(decisionIntervalMs, service.subscribers.size * GAP_MS_PER_ROUTER)
+  if (calmMs <= decisionFloorMs) return decisionFloorMs
+  const slots = service.requested * service.definition.effective['concurrency-level']
+  return service.loads.outstanding > slots * SURGE_LOAD ? decisionFloorMs : calmMs
+}
