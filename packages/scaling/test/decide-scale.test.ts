@@ -250,7 +250,10 @@ t.test('W9 the reason says what was seen and what follows', async t => {
   const { reason } = decideScale(SPEC, snapshotOf({ outstanding: 10, requested: 2, expiredHealthy: 1 }), 2, 1)
   t.equal(
     reason,
-    '10 outstanding at concurrency 1 call for 10 instances; ' +
-      'the target moved from 2.00 to 2.80 within 1 to 500; 2 requested, 2 healthy, 1 expired: start 2.',
+    '10 requests need 10 instances at concurrency 1; the moving average is 2.8; 2 of 2 healthy, 1 expired: start 2.',
   )
+  const limited = { ...SPEC, minInstances: 9, maxInstances: 9 }
+  const reasonAt = (outstanding: number) => decideScale(limited, snapshotOf({ outstanding, requested: 9 }), 9, 1).reason
+  t.match(reasonAt(12), '12 requests need 12 instances at concurrency 1; the maximum is 9;')
+  t.match(reasonAt(1), '1 request needs 1 instance at concurrency 1; the minimum is 9;')
 })

@@ -1,5 +1,5 @@
 import type { PolicyInput, ScaleDecision, ScaleSnapshot, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
-import { Decision, describeAmount } from './decision.ts'
+import { countOf, Decision, describeAmount } from './decision.ts'
 import { computeReplacements } from './replacements.ts'
 
 /** A target this little above a whole number does not ask for another instance. */
@@ -59,7 +59,7 @@ export function decideScale(
   const target = computeTarget(spec, ideal, previous, Math.max(0, elapsedSeconds))
   const wanted = snapshot.requested + computeAmount(spec, snapshot, ideal, target)
   const scaleTo = Math.max(spec.minInstances, wanted + computeReplacements(spec, snapshot, wanted))
-  return new Decision(target, scaleTo, snapshot.requested, { spec, snapshot, ideal, previous }, explain)
+  return new Decision(target, scaleTo, snapshot.requested, { spec, snapshot, ideal }, explain)
 }
 
 /** Instances that could serve everything outstanding at once. */
@@ -101,15 +101,22 @@ interface Facts {
   readonly spec: ScaleSpec
   readonly snapshot: ScaleSnapshot
   readonly ideal: number
-  readonly previous: number
 }
 
-function explain({ spec, snapshot, ideal, previous }: Facts, { target, amount }: ScaleDecision): string {
-  const { outstanding, requested, healthy, expiredHealthy, expiredUnhealthy } = snapshot
-  const expired = expiredHealthy + expiredUnhealthy
+function explain(facts: Facts, { target, amount }: ScaleDecision): string {
+  const { spec, snapshot, ideal } = facts
+  const { outstanding, requested, healthy } = snapshot
+  const expired = snapshot.expiredHealthy + snapshot.expiredUnhealthy
+  const need = `${outstanding === 1 ? 'needs' : 'need'} ${countOf(ideal, 'instance')}`
   return [
-    `${outstanding} outstanding at concurrency ${spec.concurrencyLevel} call for ${ideal} instances`,
-    `the target moved from ${previous.toFixed(2)} to ${target.toFixed(2)} within ${spec.minInstances} to ${spec.maxInstances}`,
-    `${requested} requested, ${healthy} healthy${expired > 0 ? `, ${expired} expired` : ''}: ${describeAmount(amount)}.`,
+    `${countOf(outstanding, 'request')} ${need} at concurrency ${spec.concurrencyLevel}`,
+    describeTarget(facts, target),
+    `${healthy} of ${requested} healthy${expired > 0 ? `, ${expired} expired` : ''}: ${describeAmount(amount)}.`,
   ].join('; ')
+}
+
+function describeTarget({ spec, ideal }: Facts, target: number): string {
+  if (target === spec.maxInstances && ideal > target) return `the maximum is ${target}`
+  if (target === spec.minInstances && ideal < target) return `the minimum is ${target}`
+  return `the moving average is ${Number(target.toFixed(2))}`
 }
