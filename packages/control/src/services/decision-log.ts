@@ -3,7 +3,7 @@ import type { PolicyName, ScaleDecision, ScaleLabel } from '@waiter/scaling'
 
 export const DECISIONS_MAX = 100
 
-/** A scaling decision with its time, by the leader's clock. Its reason is rendered only when it is read. */
+/** A scaling decision with its time, by the leader's clock. Its reason is rendered only when it is read or kept. */
 export class LoggedDecision {
   readonly atMs: Millis
   readonly policy: PolicyName
@@ -11,7 +11,7 @@ export class LoggedDecision {
   readonly to: number
   readonly target: number
   readonly label: ScaleLabel
-  readonly #decision: ScaleDecision
+  #source: ScaleDecision | string
 
   constructor(decision: ScaleDecision, policy: PolicyName, atMs: Millis) {
     this.atMs = atMs
@@ -20,11 +20,17 @@ export class LoggedDecision {
     this.to = decision.scaleTo
     this.target = decision.target
     this.label = decision.label
-    this.#decision = decision
+    this.#source = decision
   }
 
   get reason(): string {
-    return this.#decision.reason
+    return this.render()
+  }
+
+  /** Replaces the policy's numbers by their sentence, which takes less memory. */
+  render(): string {
+    if (typeof this.#source !== 'string') this.#source = this.#source.reason
+    return this.#source
   }
 }
 
@@ -44,6 +50,7 @@ export class DecisionLog {
     // A decision is repeated until it has been carried out.
     const isRepeated = last !== undefined && last.to === decision.to && last.label === decision.label
     if (decision.from === decision.to || isRepeated) return
+    decision.render()
     if (this.#changes.push(decision) > DECISIONS_MAX) this.#changes.shift()
   }
 

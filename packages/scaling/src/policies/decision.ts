@@ -47,7 +47,8 @@ export function decideWithinBounds<Facts extends { readonly wanted: number }>(
 export function conclude(why: string, wanted: number, { target, scaleTo, amount }: ScaleDecision): string {
   const bound = target === wanted ? '' : `; the ${target > wanted ? 'minimum' : 'maximum'} is ${target}`
   const replacements = scaleTo === target ? '' : `; expired instances need ${countOf(scaleTo - target, 'replacement')}`
-  return `${why}${bound}${replacements}: ${describeAmount(amount)}.`
+  // `join` makes one flat string. A template would keep all its pieces in the leader's memory.
+  return [why, bound, replacements, `: ${describeAmount(amount)}.`].join('')
 }
 
 export function describeAmount(amount: number): string {
