@@ -34,8 +34,8 @@ export interface RouterAddresses {
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
-  '--min-semi-space-size=8',
-  '--max-semi-space-size=8',
+  '--min-semi-space-size=16',
+  '--max-semi-space-size=16',
   '--single-threaded-gc',
 ]
 
