@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, existsSync, readFileSync, statfsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { mock } from 'node:test'
 import { eventually, isOpenToAll } from '@waiter/testkit'
 import t from 'tap'
 import { createExampleDefinition } from '../src/contract.ts'
@@ -206,6 +207,8 @@ else {
       2 ** 20,
     )
     t.teardown(() => foreign.remove())
+    // The kernel refuses the removal while threads of a killed process are still exiting.
+    mock.method(Cgroup.prototype, 'remove', () => false, { times: 1 })
 
     const second = await first.reopen()
     await second.view.untilEnded('s', lost.instanceId)

@@ -37,7 +37,7 @@ export async function endOrphans(
     if (cgroup.listPids().length > 0) trees.set(cgroup.path, { ...describeStrays(cgroup.path), cgroup })
   }
   if (trees.size > 0) await endTrees(context, [...trees.values()])
-  for (const cgroup of cgroups) cgroup.remove()
+  await Promise.all(cgroups.map(cgroup => removeWhenEmpty(cgroup, context.log)))
 }
 
 /** Ends the processes of a launch that did not become an instance, and removes its cgroup. */
