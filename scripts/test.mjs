@@ -13,7 +13,7 @@ import { runTestFile, takeCpuSeconds } from './lib/run-test-file.mjs'
 
 /** More than there are cores here (2): many tests wait for other processes, or for time to pass. */
 const JOBS = 5
-/** A file takes a quarter of a minute at most where nothing else runs; where much else does, ten times that. */
+/** This catches a file that hangs. On two slow cores, an end-to-end test can take three minutes beside the other jobs. */
 const TIMEOUT_SECS = 240
 
 const { options, wanted } = readArguments()

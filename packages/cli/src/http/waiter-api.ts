@@ -37,7 +37,7 @@ const PARTIAL = 206
 const UNSATISFIABLE = 416
 /** Beyond the ping itself: all routers are asked for at most 6 s, and the answer has a way to go. */
 const PING_SLACK_MS = 15_000
-/** A Waiter waits no longer than this in one call. */
+/** The server waits at most this long in one call. */
 export const CALL_MS_MAX = 3_600_000
 /** A Waiter refuses to wait longer for its routers after a kill. */
 const KILL_MS_MAX = 300_000

@@ -2,7 +2,7 @@ import type { Millis } from '@waiter/base'
 import type { LeaderClock } from '../clock.ts'
 import { DueQueue } from './due-queue.ts'
 
-/** More than so many wait for the next turn: meanwhile messages come and go. */
+/** Further reviews wait for the next turn, so that messages are handled in between. */
 const REVIEWS_PER_TURN_MAX = 128
 /** News, such as a healthy instance, come before timers. This share of a turn keeps timers from starving. */
 const OVERDUE_PER_TURN_MIN = 32
