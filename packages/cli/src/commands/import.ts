@@ -1,3 +1,4 @@
+import { countOf } from '@waiter/base'
 import {
   checkTokenName,
   createServicesConfig,
@@ -12,7 +13,7 @@ import { nameOf, readText } from '../documents/read-text.ts'
 import { type Place, renderPlace } from '../documents/token-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { convertService, isKnativeService, type ConvertOptions } from '../knative/convert-service.ts'
-import { countOf, renderData } from '../output/format.ts'
+import { renderData } from '../output/format.ts'
 
 /** One document, or one item of a `List`. */
 interface Found {

@@ -34,8 +34,3 @@ export function renderAge(isoTime: string, nowMs: number): string {
   const [unit, size] = UNITS.find(([, length]) => seconds >= length) ?? UNITS[3]
   return `${Math.max(0, Math.floor(seconds / size))} ${unit} ago`
 }
-
-/** `1 service`, `2 services`. */
-export function countOf(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
-}

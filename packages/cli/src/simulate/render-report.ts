@@ -1,5 +1,4 @@
-import { escapeHtml } from '@waiter/base'
-import { countOf } from '../output/format.ts'
+import { countOf, escapeHtml } from '@waiter/base'
 import type { Comparison, Outcome } from './compare.ts'
 import { renderPlot } from './render-plot.ts'
 import { cellsOf, describeInput, HEADINGS, notesOf, renderSeconds } from './render-summary.ts'

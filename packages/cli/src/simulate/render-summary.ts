@@ -1,4 +1,4 @@
-import { countOf } from '../output/format.ts'
+import { countOf } from '@waiter/base'
 import { printableLine } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import type { Comparison, Outcome } from './compare.ts'

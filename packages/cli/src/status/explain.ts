@@ -1,9 +1,10 @@
+import { countOf } from '@waiter/base'
 import type { EventKind, ExplainedColdStart, ExplainedEvent, Occurrence } from '@waiter/services/status'
 import { findDestination } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
-import { countOf, renderAge } from '../output/format.ts'
+import { renderAge } from '../output/format.ts'
 import { ask, type ShownExplanation } from './status-api.ts'
 import { renderMs, renderTime, widthOf, wrap } from './text.ts'
 

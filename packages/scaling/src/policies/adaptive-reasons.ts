@@ -1,6 +1,7 @@
+import { countOf } from '@waiter/base'
 import type { ScaleDecision } from '../scaling-policy.ts'
 import type { WarmPeriod } from './adaptive-pauses.ts'
-import { conclude, countOf, describeSeconds } from './decision.ts'
+import { conclude, describeSeconds } from './decision.ts'
 
 export interface LoadFacts {
   readonly wanted: number

@@ -1,3 +1,4 @@
+import { countOf } from '@waiter/base'
 import type { ScaleDecision, ScaleLabel, ScaleSnapshot, ScaleSpec } from '../scaling-policy.ts'
 import { computeReplacements } from './replacements.ts'
 
@@ -53,10 +54,6 @@ export function conclude(why: string, wanted: number, { target, scaleTo, amount 
 
 export function describeAmount(amount: number): string {
   return amount === 0 ? 'no change' : `${amount > 0 ? 'start' : 'stop'} ${Math.abs(amount)}`
-}
-
-export function countOf(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
 export function describeSeconds(seconds: number): string {

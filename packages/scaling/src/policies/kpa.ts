@@ -1,6 +1,7 @@
 /** The algorithm of the Knative Pod Autoscaler (rules K1 to K9). Routers play the part of its activator. */
+import { countOf } from '@waiter/base'
 import type { KpaSettings, PolicyInput, ScaleDecision, ScalingPolicy } from '../scaling-policy.ts'
-import { clamp, conclude, countOf, decideWithinBounds } from './decision.ts'
+import { clamp, conclude, decideWithinBounds } from './decision.ts'
 import { advance, averageOf, EMPTY_WINDOW, type MetricWindow, secondsUntilEmpty } from './kpa-window.ts'
 import { trafficOf } from './traffic.ts'
 

@@ -1,5 +1,6 @@
+import { countOf } from '@waiter/base'
 import type { PolicyInput, ScaleDecision, ScaleSnapshot, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
-import { countOf, Decision, describeAmount } from './decision.ts'
+import { Decision, describeAmount } from './decision.ts'
 import { computeReplacements } from './replacements.ts'
 
 /** A target this little above a whole number does not ask for another instance. */
