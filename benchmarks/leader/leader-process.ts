@@ -21,6 +21,10 @@ export interface LeaderFigures {
   readonly residentBytes: number
   /** Of that, what JavaScript objects take. */
   readonly heapBytes: number
+  /** Rows of load reports that the leader has taken. */
+  readonly rows: number
+  /** The longest time that a report was under way, since the last figures. */
+  readonly reportAgeMs: number
   readonly started: number
   readonly stopped: number
   readonly lastStartMs: number
@@ -36,7 +40,18 @@ scheduler.machine.subscribe(event => {
     instances.lastStartMs = Date.now()
   }
 })
-const leader = new Leader({
+const reports = { rows: 0, reportAgeMs: 0 }
+
+class MeasuredLeader extends Leader {
+  override report(...[session, rows]: Parameters<Leader['report']>): void {
+    reports.rows += rows.length
+    // Simulated routers give the time of the report as that of their last request.
+    if (rows[0] !== undefined) reports.reportAgeMs = Math.max(reports.reportAgeMs, Date.now() - rows[0].lastRequestMs)
+    super.report(session, rows)
+  }
+}
+
+const leader = new MeasuredLeader({
   leaderId: 'leader',
   term: 1,
   scheduler,
@@ -78,7 +93,9 @@ process.on('message', () => {
     residentBytes: process.memoryUsage.rss(),
     heapBytes: process.memoryUsage().heapUsed,
     ...instances,
+    ...reports,
   }
+  reports.reportAgeMs = 0
   process.send?.(figures)
 })
 process.on('disconnect', () => process.exit(0))

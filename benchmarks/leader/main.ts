@@ -13,6 +13,7 @@ import { createPrng } from '@waiter/base'
 import { createNodeAuth } from '@waiter/control'
 import { createExampleDefinition } from '../../packages/schedulers/src/example-definition.ts'
 import { controlEngineFlags } from '../../packages/server/src/process/control-engine-flags.ts'
+import { MALLOC_SETTINGS } from '../../packages/server/src/process/supervised-child.ts'
 import { policyOf } from '../load/policy-option.ts'
 import type { LeaderFigures } from './leader-process.ts'
 import { SimulatedRouter } from './simulated-router.ts'
@@ -58,6 +59,7 @@ const say = (line: string): void => console.error(line)
 
 const secret = randomBytes(16).toString('hex')
 const child = fork(fileURLToPath(new URL('leader-process.ts', import.meta.url)), [secret], {
+  env: { ...MALLOC_SETTINGS, ...process.env },
   execArgv: [...process.execArgv, ...controlEngineFlags(process.execArgv), ...(values['leader-flag'] ?? [])],
 })
 const [address] = (await once(child, 'message')) as [string]
@@ -121,7 +123,6 @@ for (const [index, definition] of definitions.entries())
       (routers[(index + request * 7) % routerCount] as SimulatedRouter).setLoad(definition, 0)
 pushes = createHistogram()
 const rowsPerReport = Math.max(1, Math.round(active * churn))
-let rows = 0
 const timers = routers.map((router, index) => {
   let timer: NodeJS.Timeout | undefined
   const begin = setTimeout(
@@ -131,7 +132,6 @@ const timers = routers.map((router, index) => {
           const definition = definitions[random.below(active)]
           if (definition !== undefined) router.setLoad(definition, random.below(3))
         }
-        rows += rowsPerReport
         router.report()
       }, REPORT_MS)
     },
@@ -144,16 +144,17 @@ const timers = routers.map((router, index) => {
 })
 await pause(settleSeconds * 1_000)
 pushes = createHistogram()
-rows = 0
 const before = await figures()
 let residentBytesMax = 0
 let heapBytesMax = 0
+let reportAgeMsMax = 0
 let last = before
 for (let second = 0; second < seconds; second++) {
   await pause(1_000)
   const now = await figures()
   residentBytesMax = Math.max(residentBytesMax, now.residentBytes)
   heapBytesMax = Math.max(heapBytesMax, now.heapBytes)
+  reportAgeMsMax = Math.max(reportAgeMsMax, now.reportAgeMs)
   const perSecond = (field: 'cpuMs' | 'started' | 'stopped'): number =>
     Math.round(((now[field] - last[field]) / (now.atMs - last.atMs)) * 1_000)
   say(
@@ -170,7 +171,8 @@ const result = {
   services,
   routers: routerCount,
   active,
-  rowsPerSecond: Math.round((rows / elapsedMs) * 1_000),
+  rowsPerSecond: Math.round(((after.rows - before.rows) / elapsedMs) * 1_000),
+  reportAgeMsMax,
   leaderCores: Number(((after.cpuMs - before.cpuMs) / elapsedMs).toFixed(3)),
   residentMb: Math.round(residentBytesMax / 1e6),
   heapMb: Math.round(heapBytesMax / 1e6),

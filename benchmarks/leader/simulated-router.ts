@@ -10,6 +10,11 @@ import {
 } from '@waiter/control'
 import type { ServiceDefinition } from '@waiter/services'
 
+/** By default, all gRPC clients of a process share one connection. Its flow control would starve most routers. */
+function withOwnConnection(auth: NodeAuth): NodeAuth {
+  return { ...auth, channelOptions: { ...auth.channelOptions, 'grpc.use_local_subchannel_pool': 1 } }
+}
+
 /** A router without clients: reports a given load, applies and acknowledges what it is assigned. */
 export class SimulatedRouter implements AgentHost {
   readonly #agent: RouterAgent
@@ -17,6 +22,8 @@ export class SimulatedRouter implements AgentHost {
   readonly #totals = new Map<string, number>()
   readonly #changed = new Set<string>()
   readonly #wanted = new Map<string, ServiceDefinition>()
+  /** Services of which other routers have slots. Like a real router, it sends no need for them. */
+  readonly #withLenders = new Set<string>()
   /** Instances assigned to it, by service. */
   readonly #instances = new Map<string, Set<string>>()
   readonly #onInstance: (instanceId: string, startedAtMs: number) => void
@@ -31,7 +38,7 @@ export class SimulatedRouter implements AgentHost {
     this.#onInstance = options.onInstance
     this.#agent = new RouterAgent({
       locator: onlyControl(options.address),
-      clients: createRpcClients(options.auth),
+      clients: createRpcClients(withOwnConnection(options.auth)),
       routerId: `router-${options.index}`,
       nodeId: `node-${options.index}`,
       worker: 1,
@@ -58,7 +65,7 @@ export class SimulatedRouter implements AgentHost {
     this.#outstanding.set(id, outstanding)
     this.#totals.set(id, (this.#totals.get(id) ?? 0) + Math.max(1, outstanding))
     this.#changed.add(id)
-    if (outstanding > 0 && !this.#instances.has(id) && !this.#wanted.has(id)) {
+    if (outstanding > 0 && !this.#instances.has(id) && !this.#withLenders.has(id) && !this.#wanted.has(id)) {
       this.#wanted.set(id, definition)
       this.#agent.needService(definition, [])
     }
@@ -73,7 +80,9 @@ export class SimulatedRouter implements AgentHost {
   }
 
   applyAssignment(change: AssignmentChange): void {
-    for (const { definition, leases } of change.upserts) {
+    for (const { definition, leases, lenderIds = [] } of change.upserts) {
+      if (lenderIds.length > 0) this.#withLenders.add(definition.id)
+      else this.#withLenders.delete(definition.id)
       const known = this.#instances.get(definition.id)
       const instances = new Set<string>()
       for (const { instanceId, startedAtMs } of leases) {
@@ -84,7 +93,10 @@ export class SimulatedRouter implements AgentHost {
       else this.#instances.set(definition.id, instances)
       this.#wanted.delete(definition.id)
     }
-    for (const id of change.removals) this.#instances.delete(id)
+    for (const id of change.removals) {
+      this.#instances.delete(id)
+      this.#withLenders.delete(id)
+    }
   }
 
   leaderLost(): void {}

@@ -10,7 +10,7 @@ const HEALTHY_AFTER_MS = 10_000
 /** Beyond its own grace a child gets this much to say good-bye before SIGKILL. */
 const STOP_SLACK_MS = 2_000
 /** By default glibc gives each thread a heap of its own, which wastes 2 to 3 MiB in a process. */
-const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
+export const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
 
 /** The flags of a child, and the listeners for its events. */
 export interface SupervisedChildOptions {
