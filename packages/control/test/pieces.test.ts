@@ -82,7 +82,7 @@ function assign(joinsPieces: boolean): Assignment[] {
       onDrain: () => undefined,
       end: () => undefined,
     },
-    soon: task => tasks.push(task),
+    turns: { soon: task => tasks.push(task), schedule: () => () => undefined },
   })
   for (const { id } of services) session.markDirty(id)
   session.allow()

@@ -208,3 +208,12 @@ t.test('a router that talks nonsense loses its stream, and the leader goes on', 
     ['router-2'],
   )
 })
+
+t.test('the leader takes every need of a burst', async t => {
+  const { scheduler, server } = await lead(t, { term: 1 })
+  const host = new FakeHost()
+  const agent = attach(t, server.address, host)
+  await host.changes.waitFor(() => true)
+  for (let at = 0; at < 100; at++) agent.needService(service(`burst-${at}`), [])
+  t.ok(await eventually(() => scheduler.count('create') === 100 || undefined, 'all services'))
+})

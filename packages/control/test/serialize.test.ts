@@ -1,8 +1,10 @@
 import t from 'tap'
 import { AttachResponse } from '../src/messages.ts'
-import { serialize } from '../src/rpc/serialize.ts'
+import { deserialize, serialize } from '../src/rpc/serialize.ts'
 
-const welcome = (leaderId, term = 1) => ({ message: { $case: 'welcome', value: { term, leaderId } } })
+const welcome = (leaderId, term = 1) => ({
+  message: { $case: 'welcome', value: { term, leaderId, takesNeedBatches: true } },
+})
 
 t.test('a later message does not change an earlier one', async t => {
   const messages = ['a', 'ü'.repeat(500), 'b', 'c'.repeat(300_000), 'd'].map(id => welcome(id))
@@ -16,4 +18,10 @@ t.test('a later message does not change an earlier one', async t => {
 t.test('a message that cannot be encoded leaves nothing in the next one', async t => {
   t.throws(() => serialize(AttachResponse, welcome('a', 1.5)))
   t.same(AttachResponse.decode(serialize(AttachResponse, welcome('b'))), welcome('b'))
+})
+
+t.test('numbers of any size are read back, and a cut message is refused', async t => {
+  for (const term of [0, 1, 127, 128, 2 ** 32, Number.MAX_SAFE_INTEGER])
+    t.strictSame(deserialize(AttachResponse, serialize(AttachResponse, welcome('a', term))), welcome('a', term))
+  t.throws(() => deserialize(AttachResponse, serialize(AttachResponse, welcome('a')).subarray(0, 3)))
 })

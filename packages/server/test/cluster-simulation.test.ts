@@ -7,12 +7,11 @@ const SEEDS = process.env.TEST_LONG ? 20 : 4
 const MUTANT_SEEDS = 8
 /** A bug that the first seeds do not show has seeds of its own. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  'hasty-leader': 12,
+  'hasty-leader': 7,
   'returned-early': 2,
-  'no-obituaries': 11,
   'no-borrowing': 3,
   'any-term': 3,
-  'struck-off-is-believed': 33,
+  'struck-off-is-believed': 6,
   'wall-clock': 9,
 }
 

@@ -20,6 +20,7 @@ import type {
   RouterQuestion,
   SignalInstanceResponse,
   WatchInstancesResponse,
+  Welcome,
 } from '../generated/waiter/v1/coordinator.ts'
 import { callUnary, isUnimplemented, fromServiceError } from '../rpc/call-unary.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
@@ -39,21 +40,12 @@ import type {
   MergedOutput,
   RecordedDemand,
   RouterAnswers,
-  ServiceUseRow,
   ServiceView,
   SourceToken,
   SuccessionRequest,
 } from './leader-link.ts'
-import {
-  fromLoadRow,
-  fromReference,
-  fromSuccession,
-  toAssignmentChange,
-  toBelief,
-  toInstancesChange,
-  toServiceView,
-  toUse,
-} from './wire.ts'
+import { RouterUplink } from './router-uplink.ts'
+import { fromNeed, fromSuccession, toAssignmentChange, toBelief, toInstancesChange, toServiceView } from './wire.ts'
 
 /** At most one load report in this time: under load, figures change with every request. */
 const REPORT_FLOOR_MS = 50
@@ -67,6 +59,8 @@ const LEADER_RETRY_MS = 100
 const LISTING_SIZE = 16 * 1024 * 1024
 /** The call had no effect, or its outcome is unknown. Another leader may answer. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
+
+type AttachStream = ClientDuplexStream<AttachRequest, AttachResponse>
 
 type StartCall<Response> = (
   client: CoordinatorServiceClient,
@@ -110,12 +104,12 @@ export class RouterAgent implements LeaderLink {
   readonly #unsubscribe: () => void
   /** Where the present stream goes. */
   #address: string | undefined
-  #stream: ClientDuplexStream<AttachRequest, AttachResponse> | undefined
+  #stream: AttachStream | undefined
   #isClosed = false
-  #isWelcome = false
   #leaderId: string | null = null
   #term: Term = 0
-  #version = 0
+  /** Undefined while no leader has welcomed it. Needs and loads are collected again for the next one. */
+  #uplink: RouterUplink | undefined
   #platforms: readonly PlatformStatus[] = []
   /** The definitions of services. The leader sends each only once. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
@@ -148,30 +142,23 @@ export class RouterAgent implements LeaderLink {
   }
 
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
-    this.#send({
-      $case: 'needed',
-      value: {
-        serviceId: definition.id,
-        definitionJson: JSON.stringify(definition),
-        sourceTokensJson: JSON.stringify(sourceTokens),
-      },
-    })
+    this.#uplink?.need(fromNeed(definition, sourceTokens))
     // Without its load, the leader would not take a slot from a router that needs it less. This cannot wait for the
     // floor: nothing that runs here will ever free a slot for this request. One report for all needs of a turn.
     if (this.#isNeedReportDue) return
     this.#isNeedReportDue = true
     setImmediate(() => {
       this.#isNeedReportDue = false
-      this.#report(false)
+      this.#report()
     })
   }
 
   wantSuccession(request: SuccessionRequest): void {
-    this.#send({ $case: 'succession', value: fromSuccession(request) })
+    this.#uplink?.send({ $case: 'succession', value: fromSuccession(request) })
   }
 
   followService(serviceId: ServiceId): void {
-    this.#send({ $case: 'follow', value: { serviceIds: [serviceId] } })
+    this.#uplink?.send({ $case: 'follow', value: { serviceIds: [serviceId] } })
   }
 
   noteLoadChange(): void {
@@ -179,8 +166,8 @@ export class RouterAgent implements LeaderLink {
     this.#isReportDue = true
     const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.#clock.elapsedMs()
     // Even an "at once" report waits for the end of this loop turn, so that one burst is one report.
-    if (waitMs <= 0) this.#clock.soon(() => this.#report(false))
-    else this.#cancelReport = this.#clock.schedule(waitMs, () => this.#report(false))
+    if (waitMs <= 0) this.#clock.soon(() => this.#report())
+    else this.#cancelReport = this.#clock.schedule(waitMs, () => this.#report())
   }
 
   setDraining(isDraining: boolean): void {
@@ -193,7 +180,7 @@ export class RouterAgent implements LeaderLink {
    * later.
    */
   reportEnded(routerId: RouterId): void {
-    this.#send({ $case: 'ended', value: { routerId } })
+    this.#uplink?.send({ $case: 'ended', value: { routerId } })
   }
 
   noteReducedUse(): void {
@@ -201,7 +188,7 @@ export class RouterAgent implements LeaderLink {
     this.#isAckDue = true
     this.#clock.soon(() => {
       this.#isAckDue = false
-      this.#acknowledge(this.#options.host.collectReducedUse())
+      this.#uplink?.acknowledgeReducedUse()
     })
   }
 
@@ -338,12 +325,17 @@ export class RouterAgent implements LeaderLink {
 
   close(): void {
     this.#isClosed = true
-    this.#isWelcome = false
+    this.#uplink?.close()
+    this.#uplink = undefined
     this.#cancelReconnect()
     this.#cancelReport()
     this.#unsubscribe()
     this.#stream?.cancel()
     this.#clients.close()
+  }
+
+  get #isWelcome(): boolean {
+    return this.#uplink !== undefined
   }
 
   #leaderAddress(): string {
@@ -412,11 +404,11 @@ export class RouterAgent implements LeaderLink {
     stream.write({ message: { $case: 'hello', value } })
   }
 
-  #onResponse(stream: ClientDuplexStream<AttachRequest, AttachResponse>, response: AttachResponse): void {
+  #onResponse(stream: AttachStream, response: AttachResponse): void {
     if (stream !== this.#stream) return
     switch (response.message?.$case) {
       case 'welcome':
-        this.#onWelcome(response.message.value.term, response.message.value.leaderId)
+        this.#onWelcome(stream, response.message.value)
         return
       case 'assignment':
         this.#onAssignment(response.message.value)
@@ -431,29 +423,29 @@ export class RouterAgent implements LeaderLink {
     }
   }
 
-  #onWelcome(term: Term, leaderId: string): void {
+  #onWelcome(stream: AttachStream, welcome: Welcome): void {
+    const { term, leaderId } = welcome
     if (term < this.#term) {
       this.#options.log.warn({ term, knownTerm: this.#term, leaderId }, 'refused a leader of an older term')
-      this.#stream?.cancel()
+      stream.cancel()
       return
     }
     this.#term = term
-    this.#version = 0
+    this.#uplink = new RouterUplink(stream, this.#options.host, welcome)
     this.#definitions.clear()
     this.#pieces = undefined
     this.#platforms = []
     this.#leaderId = leaderId
-    this.#isWelcome = true
     this.#options.log.info({ term, leaderId }, 'attached to the leader')
     if (this.#isDraining) this.#tellDraining()
     // Needs first: of a service that the leader does not know, it ignores the load.
     for (const need of this.#options.host.collectNeeds()) this.needService(need.definition, need.sourceTokens)
-    this.#report(true)
+    this.#report()
     for (const request of this.#options.host.collectSuccessions()) this.wantSuccession(request)
   }
 
   #onAssignment(assignment: Assignment): void {
-    const isNewer = assignment.term === this.#term && assignment.version > this.#version
+    const isNewer = assignment.term === this.#term && assignment.version > (this.#uplink?.version ?? 0)
     if (!isNewer) {
       this.#options.log.warn({ term: assignment.term, version: assignment.version }, 'refused an old assignment')
       return
@@ -461,15 +453,14 @@ export class RouterAgent implements LeaderLink {
     const change = joinAssignments(this.#pieces, toAssignmentChange(assignment, this.#definitions))
     this.#pieces = assignment.moreFollows ? change : undefined
     if (assignment.moreFollows) return
-    const { host } = this.#options
-    host.applyAssignment(change)
-    this.#version = assignment.version
+    this.#options.host.applyAssignment(change)
     this.#reconnectMs = RECONNECT_MS_FIRST
-    this.#acknowledge(host.collectUse(change.upserts.map(({ definition }) => definition.id)))
+    const serviceIds = change.upserts.map(({ definition }) => definition.id)
+    this.#uplink?.acknowledge(assignment.version, serviceIds)
   }
 
   /** A missing answer only makes the caller wait. */
-  async #answer(stream: ClientDuplexStream<AttachRequest, AttachResponse>, question: RouterQuestion): Promise<void> {
+  async #answer(stream: AttachStream, question: RouterQuestion): Promise<void> {
     const { answer, log } = this.#options
     try {
       const answerJson = JSON.stringify((await answer?.(question.topic, JSON.parse(question.argumentJson))) ?? null)
@@ -480,15 +471,12 @@ export class RouterAgent implements LeaderLink {
     }
   }
 
-  #onLost(
-    stream: ClientDuplexStream<AttachRequest, AttachResponse>,
-    error: Error | undefined,
-    reconnectMs: number = this.#reconnectMs,
-  ): void {
+  #onLost(stream: AttachStream, error: Error | undefined, reconnectMs: number = this.#reconnectMs): void {
     if (stream !== this.#stream || this.#isClosed) return
     if (this.#isWelcome) this.#options.log.warn({ cause: error?.message }, 'lost the leader; serving goes on')
     this.#stream = undefined
-    this.#isWelcome = false
+    this.#uplink?.close()
+    this.#uplink = undefined
     this.#options.host.leaderLost()
     this.#reconnect(reconnectMs)
     this.#reconnectMs = Math.min(RECONNECT_MS_MAX, this.#reconnectMs * 2)
@@ -499,25 +487,12 @@ export class RouterAgent implements LeaderLink {
     this.#cancelReconnect = this.#clock.schedule(delayMs, () => this.#attach())
   }
 
-  #report(all: boolean): void {
+  #report(): void {
     this.#isReportDue = false
     this.#cancelReport()
     // Rows stay marked as changed until a leader is there to receive them.
     if (!this.#isWelcome) return
-    const references = this.#options.host.collectReferences(all)
-    if (references.length > 0) this.#send({ $case: 'referenced', value: { references: references.map(fromReference) } })
-    const rows = this.#options.host.collectLoads(all)
     this.#lastReportMs = this.#clock.elapsedMs()
-    if (rows.length > 0 || all) this.#send({ $case: 'report', value: { services: rows.map(fromLoadRow) } })
-  }
-
-  #acknowledge(rows: readonly ServiceUseRow[]): void {
-    if (!this.#isWelcome || this.#version === 0) return
-    this.#send({ $case: 'ack', value: { term: this.#term, version: this.#version, services: rows.map(toUse) } })
-  }
-
-  #send(message: NonNullable<AttachRequest['message']>): void {
-    // Not connected: needs and loads are collected anew for the next leader.
-    if (this.#isWelcome) this.#stream?.write({ message })
+    this.#uplink?.report()
   }
 }

@@ -59,9 +59,13 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
 }
 
 /** What does not change, and goes to many routers, is rendered once: definitions, and what led to a service. */
-const rendered = new WeakMap<object, string>()
+let rendered = new WeakMap<object, string>()
+let lookups = 0
+/** Most definitions are sent only while their service is new, so the cache is emptied after so many lookups. */
+const LOOKUPS_MAX = 200_000
 
 function renderOnce(value: object): string {
+  if (++lookups % LOOKUPS_MAX === 0) rendered = new WeakMap()
   const known = rendered.get(value)
   if (known !== undefined) return known
   const json = JSON.stringify(value)
@@ -153,6 +157,14 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
     slowestSuccessMs: row.slowestSuccessMs ?? 0,
     refused: row.refused ?? 0,
     outstandingMs: row.outstandingMs ?? 0,
+  }
+}
+
+export function fromNeed(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): proto.ServiceNeeded {
+  return {
+    serviceId: definition.id,
+    definitionJson: JSON.stringify(definition),
+    sourceTokensJson: JSON.stringify(sourceTokens),
   }
 }
 

@@ -25,6 +25,7 @@ import type {
   ReadLogResponse,
   ReportExternalMetricsRequest,
   ReportExternalMetricsResponse,
+  ServiceNeeded,
   ServiceView,
   SignalInstanceRequest,
   SignalInstanceResponse,
@@ -158,6 +159,11 @@ function serveWatch(
  */
 const NEEDS_PER_TURN_FIRST = 1
 
+function takeNeed(leader: Leader, session: RouterSession, need: ServiceNeeded): void {
+  const definition = leader.definitionOf(need.serviceId) ?? parseDefinition(need.definitionJson)
+  leader.need(definition, parseSourceTokens(need.sourceTokensJson), session)
+}
+
 /** One router's stream: hello first, then reports, needs and acknowledgements. */
 function serveRouter(
   current: () => Leader,
@@ -196,11 +202,11 @@ function serveRouter(
         return
       case 'needed':
         needs.count(call)
-        leader.need(
-          leader.definitionOf(message.value.serviceId) ?? parseDefinition(message.value.definitionJson),
-          parseSourceTokens(message.value.sourceTokensJson),
-          session,
-        )
+        takeNeed(leader, session, message.value)
+        return
+      case 'needBatch':
+        needs.count(call)
+        for (const need of message.value.needs) takeNeed(leader, session, need)
         return
       case 'referenced':
         leader.reference(message.value.references.map(toReference))

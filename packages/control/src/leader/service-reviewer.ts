@@ -91,10 +91,7 @@ export class ServiceReviewer {
   review(service: ManagedService, nowMs: number): number {
     const { settings, sessions } = this.#state
     const nextUseMs = this.#noteUse(service, nowMs)
-    if (service.reviewProblem(settings.deploymentError, nowMs)) {
-      this.#state.publish(service)
-      this.#logFailure(service)
-    }
+    this.#publishSummary(service, nowMs)
     const nextSubscriberMs = Math.min(service.nextPublishMs, this.#subscriptions.review(service, nowMs))
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
     if (service.deletion === undefined) {
@@ -104,8 +101,8 @@ export class ServiceReviewer {
       const nextGarbageMs = this.#considerGarbage(service, nowMs)
       const nextHoldersMs = this.#share(service, expired, nowMs)
       this.#stopReleased(service, nowMs)
-      const nextTurnMs =
-        sessions.size > 1 && service.loads.waiting > 0 ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
+      const needsTurn = sessions.size > 1 && service.loads.waiting > 0 && service.ledger.needsTurns
+      const nextTurnMs = needsTurn ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
       const nextDrainMs = nextDrainOf(service, nowMs)
       return Math.min(
         nextSubscriberMs,
@@ -127,6 +124,16 @@ export class ServiceReviewer {
     if (isWaiting) return Number.POSITIVE_INFINITY
     const { drainUntilMs, isClosing } = service.deletion
     return isClosing ? drainUntilMs : Math.max(nowMs, drainUntilMs - GOODBYE_MS)
+  }
+
+  #publishSummary(service: ManagedService, nowMs: number): void {
+    const { settings, sessions } = this.#state
+    const urgency = service.reviewProblem(settings.deploymentError, sessions.size, nowMs)
+    if (urgency === 'now') {
+      this.#state.publish(service)
+      this.#logFailure(service)
+    } else if (urgency === 'soon')
+      for (const routerId of service.subscribers.ids()) sessions.get(routerId)?.markDirtyLazily(service.id)
   }
 
   /** Once for a row of failures; what instances wrote stays out of the log. */

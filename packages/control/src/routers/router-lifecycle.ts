@@ -123,7 +123,7 @@ export class RouterLifecycle implements SessionSource {
       source: this,
       term,
       isUnregistered,
-      soon: task => clock.soon(task),
+      turns: clock,
     })
     if (!isUnregistered) this.#introduceToOthers(session)
     this.#state.sessions.set(routerId, session)

@@ -16,12 +16,20 @@ export interface RpcClients {
   router(address: string): RouterServiceClient
 }
 
+/**
+ * gRPC reports a message as sent when it is in the buffer for retries. With the default of 1 MiB, `RouterUplink` would not
+ * notice a backlog. Small calls still fit.
+ */
+const SMALL_RETRY_BUFFER = { 'grpc.per_rpc_retry_buffer_size': 256 }
+
 /** Clients over gRPC that prove which cluster they belong to. */
 export function createRpcClients(auth: NodeAuth): RpcClients {
-  const rest = [auth.channelCredentials, channelOptions(auth)] as const
+  const options = channelOptions(auth)
+  const rest = [auth.channelCredentials, options] as const
   return {
     cluster: address => new ClusterServiceClient(address, ...rest),
-    coordinator: address => new CoordinatorClient(address, ...rest),
+    coordinator: address =>
+      new CoordinatorClient(address, auth.channelCredentials, { ...options, ...SMALL_RETRY_BUFFER }),
     keyValue: address => new KeyValueServiceClient(address, ...rest),
     router: address => new RouterServiceClient(address, ...rest),
   }

@@ -1,6 +1,6 @@
 import { makeGenericClientConstructor } from '@grpc/grpc-js'
 import * as generated from '../generated/waiter/v1/coordinator.ts'
-import { serialize } from './serialize.ts'
+import { deserialize, serialize } from './serialize.ts'
 
 /** The generated service, with cheaper encoding on the stream that carries all reports and assignments. */
 export const CoordinatorServiceService: generated.CoordinatorServiceService = {
@@ -8,6 +8,7 @@ export const CoordinatorServiceService: generated.CoordinatorServiceService = {
   attach: {
     ...generated.CoordinatorServiceService.attach,
     requestSerialize: request => serialize(generated.AttachRequest, request),
+    requestDeserialize: bytes => deserialize(generated.AttachRequest, bytes),
     responseSerialize: response => serialize(generated.AttachResponse, response),
   },
 }

@@ -23,7 +23,7 @@ import { ServiceJournal } from '../journal/service-journal.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { ServiceScaler } from './service-scaler.ts'
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
-import { SummaryThrottle } from './summary-throttle.ts'
+import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 import { Unanswering } from './unanswering.ts'
 
@@ -460,9 +460,9 @@ export class ManagedService {
     this.ledger.setInstances(shared.map(rowOf))
   }
 
-  /** Looks for a reason why instances do not start. @returns true if routers need a new summary */
-  reviewProblem(config: DeploymentErrorConfig, nowMs: Millis): boolean {
-    if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return false
+  /** Looks for a reason why instances do not start. @returns when routers need a new summary */
+  reviewProblem(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
+    if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return 'none'
     this.#reviewedRevision = this.#revision
     this.#starts = examineStarts({
       definition: this.definition,
@@ -476,9 +476,10 @@ export class ManagedService {
       nowMs,
     })
     const { nextMs } = this.#starts
-    const { isDue, postponedUntilMs } = this.#throttle.offer(this.summary(), this.subscribers.size, nowMs)
+    const audience = { routers, subscribers: this.subscribers.size }
+    const { urgency, postponedUntilMs } = this.#throttle.offer(this.summary(), audience, nowMs)
     this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
-    return isDue
+    return urgency
   }
 
   /** Why nothing of it comes up, though it is tried. */

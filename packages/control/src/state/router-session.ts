@@ -3,6 +3,7 @@ import type { PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceLeases } from '../agent/leader-link.ts'
 import { fromServiceLeases } from '../agent/wire.ts'
+import type { Turns } from '../clock.ts'
 import type {
   Assignment,
   AttachResponse,
@@ -59,6 +60,9 @@ function sizeOf(service: ServiceAssignment | undefined): number {
   return REST_SIZE + jsonSize + instances.length * INSTANCE_SIZE
 }
 
+/** News that can wait are collected for this long. A message costs as much as several services in it. */
+const LAZY_MS = 500
+
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
 
 /**
@@ -80,7 +84,7 @@ export class RouterSession {
   readonly #source: SessionSource
   readonly #term: Term
   readonly #joinsPieces: boolean
-  readonly #soon: (task: () => void) => void
+  readonly #turns: Turns
   readonly #dirty = new Set<ServiceId>()
   readonly #sent = new Map<ServiceId, SentService>()
   /** Peers and deaths that are still to be sent, and the stream version that carried each death. */
@@ -90,6 +94,7 @@ export class RouterSession {
   #streamVersion = 0
   #isFull = true
   #isFlushDue = false
+  #isLazyFlushDue = false
   #isBlocked = false
   #isAllowed = false
   #isClosed = false
@@ -108,8 +113,7 @@ export class RouterSession {
     readonly term: Term
     /** It may have been declared dead earlier, and use slots that others hold by now. */
     readonly isUnregistered?: boolean
-    /** Runs a task at the end of the turn. */
-    readonly soon: (task: () => void) => void
+    readonly turns: Turns
   }) {
     this.routerId = options.routerId
     this.nodeId = options.nodeId
@@ -122,13 +126,24 @@ export class RouterSession {
     this.#term = options.term
     this.#isIntroduced = options.isUnregistered !== true
     this.#joinsPieces = options.joinsPieces ?? false
-    this.#soon = options.soon
+    this.#turns = options.turns
   }
 
   /** Queues the service for the next assignment. */
   markDirty(serviceId: ServiceId): void {
     this.#dirty.add(serviceId)
     this.#scheduleFlush()
+  }
+
+  /** Like `markDirty`, but the service may wait for an assignment that is sent anyway. */
+  markDirtyLazily(serviceId: ServiceId): void {
+    this.#dirty.add(serviceId)
+    if (this.#isLazyFlushDue) return
+    this.#isLazyFlushDue = true
+    this.#turns.schedule(LAZY_MS, () => {
+      this.#isLazyFlushDue = false
+      this.#scheduleFlush()
+    })
   }
 
   /** Another router has attached or returned. Acknowledging its earlier death does not count for its next one. */
@@ -172,7 +187,8 @@ export class RouterSession {
   }
 
   begin(leaderId: string): void {
-    this.#stream.write({ message: { $case: 'welcome', value: { term: this.#term, leaderId } } })
+    const value = { term: this.#term, leaderId, takesNeedBatches: true }
+    this.#stream.write({ message: { $case: 'welcome', value } })
   }
 
   /** The router may get slots from now on. Sends the first, full assignment even when there is nothing to assign. */
@@ -216,7 +232,7 @@ export class RouterSession {
   #scheduleFlush(): void {
     if (this.#isFlushDue || this.#isBlocked || this.#isClosed || !this.#isAllowed) return
     this.#isFlushDue = true
-    this.#soon(() => {
+    this.#turns.soon(() => {
       this.#isFlushDue = false
       this.#flush()
     })

@@ -48,8 +48,9 @@ export class ClientEnd extends Emitter {
     this.#stream = stream
   }
 
-  write(message: unknown): boolean {
+  write(message: unknown, onSent?: () => void): boolean {
     this.#stream.toServer(message)
+    if (onSent !== undefined) this.#stream.client.clock.schedule(1, onSent)
     return true
   }
 

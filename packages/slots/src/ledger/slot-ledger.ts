@@ -245,6 +245,19 @@ export class SlotLedger {
     return changed
   }
 
+  /** False if further turns move no slot until something else changes (rule L15). */
+  get needsTurns(): boolean {
+    if (this.#isTargetStale || this.#added.length > 0) return true
+    let isAnyFull = false
+    let isAtRest = this.#isAtRest
+    for (const { demand, lastingDemand, sharedByDemand, targetTotal, isStarved } of this.#leases.values()) {
+      if (isStarved || lastingDemand !== demand || (demand > 0 && targetTotal === 0)) return true
+      isAnyFull ||= demand >= targetTotal
+      isAtRest &&= demand === sharedByDemand
+    }
+    return isAnyFull && !isAtRest
+  }
+
   /** Changes when `holderIds` may answer something else. */
   get holdersRevision(): number {
     return this.#holdersRevision

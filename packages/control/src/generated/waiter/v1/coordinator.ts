@@ -36,6 +36,9 @@ export interface AttachRequest {
     | { $case: "follow"; value: ServicesFollowed }
     | { $case: "draining"; value: RouterDraining }
     | { $case: "ended"; value: RouterEnded }
+    | //
+    /** Only for a leader that has set `takes_need_batches`. */
+    { $case: "needBatch"; value: NeedBatch }
     | undefined;
 }
 
@@ -121,6 +124,7 @@ export interface InstanceBelief {
 export interface Welcome {
   term: number;
   leaderId: string;
+  takesNeedBatches: boolean;
 }
 
 /** Rows of services whose figures changed since the last report; a row replaces the earlier one. */
@@ -175,6 +179,10 @@ export interface ServiceNeeded {
   definitionJson: string;
   /** JSON of [{"token","version"}]. */
   sourceTokensJson: string;
+}
+
+export interface NeedBatch {
+  needs: ServiceNeeded[];
 }
 
 /** References from tokens to services that are new to this router. */
@@ -567,6 +575,9 @@ export const AttachRequest: MessageFns<AttachRequest> = {
       case "ended":
         RouterEnded.encode(message.message.value, writer.uint32(114).fork()).join();
         break;
+      case "needBatch":
+        NeedBatch.encode(message.message.value, writer.uint32(122).fork()).join();
+        break;
     }
     return writer;
   },
@@ -662,6 +673,14 @@ export const AttachRequest: MessageFns<AttachRequest> = {
             }
 
             message.message = { $case: "ended", value: RouterEnded.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.message = { $case: "needBatch", value: NeedBatch.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1361,7 +1380,7 @@ export const InstanceBelief: MessageFns<InstanceBelief> = {
 };
 
 function createBaseWelcome(): Welcome {
-  return { term: 0, leaderId: "" };
+  return { term: 0, leaderId: "", takesNeedBatches: false };
 }
 
 export const Welcome: MessageFns<Welcome> = {
@@ -1371,6 +1390,9 @@ export const Welcome: MessageFns<Welcome> = {
     }
     if (message.leaderId !== "") {
       writer.uint32(18).string(message.leaderId);
+    }
+    if (message.takesNeedBatches !== false) {
+      writer.uint32(24).bool(message.takesNeedBatches);
     }
     return writer;
   },
@@ -1402,6 +1424,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.leaderId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.takesNeedBatches = reader.bool();
             continue;
           }
         }
@@ -1800,6 +1830,52 @@ export const ServiceNeeded: MessageFns<ServiceNeeded> = {
             }
 
             message.sourceTokensJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNeedBatch(): NeedBatch {
+  return { needs: [] };
+}
+
+export const NeedBatch: MessageFns<NeedBatch> = {
+  encode(message: NeedBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.needs) {
+      ServiceNeeded.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NeedBatch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNeedBatch();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.needs.push(ServiceNeeded.decode(reader, reader.uint32()));
             continue;
           }
         }
