@@ -94,3 +94,29 @@ t.test('news is reviewed before a backlog of timers, which still moves on', asyn
   t.ok(reviewed.indexOf('timer0@0') < reviewed.indexOf('news499@0'))
   t.same([reviewed.length, new Set(reviewed).size], [1_000, 1_000])
 })
+
+t.test('a healthy instance comes before a backlog of other news', async t => {
+  const { clock, queue, reviewed } = world()
+  for (let at = 0; at < 500; at++) queue.touch(`news${at}`)
+  queue.touchFirst('news499')
+  await clock.settle()
+  t.same([reviewed[0], reviewed.length], ['news499@0', 500])
+})
+
+t.test('turns are short, but reviews get as much time as a flood of messages', async t => {
+  let nowMs = 0
+  const tasks = []
+  const clock = { nowMs: () => nowMs, soon: task => tasks.push(task) }
+  const queue = new ReviewQueue(clock, () => {
+    nowMs += 1
+    return Number.POSITIVE_INFINITY
+  })
+  for (let at = 0; at < 1_000; at++) queue.touch(at)
+  const turnsMs = [500, 0, 150, 5_000, 1].map(messagesMs => {
+    nowMs += messagesMs
+    const startMs = nowMs
+    tasks.shift()()
+    return nowMs - startMs
+  })
+  t.same(turnsMs, [4, 4, 150, 200, 4])
+})

@@ -1,8 +1,8 @@
 import { schedulerError } from './errors.ts'
 import type { SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
-/** Events kept for one slow watcher before they are dropped in favour of a fresh listing. */
-const WATCH_QUEUE_EVENTS_MAX = 1024
+/** Events kept for one slow watcher before they are dropped in favour of a fresh listing, which costs more. */
+const WATCH_QUEUE_EVENTS_MAX = 8_192
 /** Watchers at once; a leak of watchers must not become a leak of memory. */
 const WATCHERS_MAX = 128
 

@@ -1,4 +1,4 @@
-import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
+import type { Clocks, InstanceId, RouterId, ServiceId } from '@waiter/base'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type {
@@ -22,6 +22,8 @@ import { InstanceCommands } from '../scheduler/instance-commands.ts'
 import { applyExternalMetrics } from '../services/external-metrics.ts'
 import type { InstanceWatcher } from '../state/instance-watchers.ts'
 import type { LeaderOptions } from '../state/leader-options.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import { isRenewalDue } from '../services/subscribers.ts'
 import { LeaderState } from '../state/leader-state.ts'
 import { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
@@ -108,26 +110,33 @@ export class Leader {
   }
 
   report(session: RouterSession, rows: readonly ServiceLoadRow[]): void {
-    const nowMs = this.#state.clock.nowMs()
+    const { clock, services } = this.#state
+    const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()]
+    const received = { nowMs: () => nowMs, wallMs: () => wallMs }
     for (const row of rows) {
-      const service = this.#state.services.get(row.serviceId)
-      if (service === undefined) continue
-      this.#subscriptions.follow(service, session.routerId)
-      const { failingRevision } = service.loads
-      const before = service.loads.of(session.routerId)
-      service.traffic.absorb(before, row, nowMs)
-      service.journal.updates += 1
-      // Not by the router's clock, which may be set back.
-      const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
-      if (isUsed) service.noteUse(nowMs)
-      const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
-      service.loads.set(session.routerId, row, this.#state.clock)
-      service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
-      if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
-      if (row.outstanding > 0) service.revokeDeletion()
-      if (service.loads.failingRevision !== failingRevision) this.#state.touch(service)
-      else this.#state.reviews.touchBy(service, this.#lifecycle.reviewer.loadReviewAtMs(service, nowMs))
+      const service = services.get(row.serviceId)
+      if (service !== undefined) this.#takeLoad(service, session, row, received)
     }
+  }
+
+  #takeLoad(service: ManagedService, session: RouterSession, row: ServiceLoadRow, received: Clocks): void {
+    const nowMs = received.nowMs()
+    const { failingRevision } = service.loads
+    const before = service.loads.of(session.routerId)
+    if (before === undefined || isRenewalDue(before.reportedAtMs, nowMs))
+      this.#subscriptions.follow(service, session.routerId)
+    service.traffic.absorb(before, row, nowMs)
+    service.journal.updates += 1
+    // Not by the router's clock, which may be set back.
+    const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
+    if (isUsed) service.noteUse(nowMs)
+    const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
+    service.loads.set(session.routerId, row, received)
+    service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
+    if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
+    if (row.outstanding > 0) service.revokeDeletion()
+    if (service.loads.failingRevision !== failingRevision) this.#state.touch(service)
+    else this.#state.reviews.touchBy(service, this.#lifecycle.reviewer.loadReviewAtMs(service, nowMs), nowMs)
   }
 
   acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {

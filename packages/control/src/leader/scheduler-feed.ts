@@ -82,5 +82,6 @@ export class SchedulerFeed {
     service.setInstance(record, clock, isFresh)
     this.#lifecycle.observe(service, record)
     this.#state.touch(service)
+    if (record.state === 'healthy') this.#state.reviews.touchFirst(service)
   }
 }

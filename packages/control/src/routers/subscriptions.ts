@@ -143,9 +143,10 @@ export class Subscriptions {
   }
 
   #welcome(service: ManagedService, routerId: RouterId): void {
-    if (!service.ledger.has(routerId)) service.ledger.routerJoined(routerId)
+    // A router that joins gets its assignment from the review (rule L6).
+    if (service.ledger.has(routerId)) this.#state.sessions.get(routerId)?.markDirty(service.id)
+    else service.ledger.routerJoined(routerId)
     this.#leaveOutIfDraining(service, routerId)
     this.#state.touch(service)
-    this.#state.sessions.get(routerId)?.markDirty(service.id)
   }
 }

@@ -28,5 +28,7 @@ function findClosing(service: ManagedService): readonly InstanceId[] {
   if (service.deletion === undefined && service.removals.size === 0) return NO_INSTANCES
   if (service.deletion?.isClosing)
     return [...service.instances.values()].filter(it => !isEnded(it)).map(it => it.instanceId)
-  return [...service.removals].filter(([, removal]) => removal.isClosing).map(([instanceId]) => instanceId)
+  const closing: InstanceId[] = []
+  for (const [instanceId, { isClosing }] of service.removals) if (isClosing) closing.push(instanceId)
+  return closing
 }

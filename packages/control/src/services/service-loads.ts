@@ -11,7 +11,7 @@ const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
 export class ServiceLoads {
   readonly #rows = new Map<RouterId, Remembered>()
   /** Routers with an instance that failed the last time. */
-  readonly #failing = new Set<RouterId>()
+  #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
   #failingRevision = 0
   #outstanding = 0
@@ -65,7 +65,7 @@ export class ServiceLoads {
     return longestMs === undefined ? undefined : Math.min(longestMs, seenMs)
   }
 
-  of(routerId: RouterId): ServiceLoadRow | undefined {
+  of(routerId: RouterId): Readonly<Remembered> | undefined {
     return this.#rows.get(routerId)
   }
 
@@ -128,7 +128,7 @@ export class ServiceLoads {
 
   /** Instances that failed some router so often in a row. */
   suspects(afterFailures: number): ReadonlySet<InstanceId> {
-    if (this.#failing.size === 0) return NO_SUSPECTS
+    if (this.#failing === undefined) return NO_SUSPECTS
     const suspects = new Set<InstanceId>()
     for (const routerId of this.#failing)
       for (const { instanceId, consecutiveFailures } of this.#rows.get(routerId)?.instances ?? [])
@@ -137,7 +137,8 @@ export class ServiceLoads {
   }
 
   #noteFailing(routerId: RouterId, isFailing: boolean): void {
-    if (!isFailing && !this.#failing.has(routerId)) return
+    if (!isFailing && !this.#failing?.has(routerId)) return
+    this.#failing ??= new Set()
     if (isFailing) this.#failing.add(routerId)
     else this.#failing.delete(routerId)
     this.#failingRevision += 1
@@ -146,21 +147,27 @@ export class ServiceLoads {
 
 type Remembered = { -readonly [Key in keyof ServiceLoadRow]-?: ServiceLoadRow[Key] } & { reportedAtMs: Millis }
 
-const NO_INSTANCES: ServiceLoadRow['instances'] = []
-const NO_COUNTS: ServiceLoadRow['latencyCounts'] = []
+const EMPTY: readonly never[] = []
 
-function rememberRow(
-  { serviceId, outstanding, waiting, total, lastRequestMs, finished, failed, ...row }: ServiceLoadRow,
-  reportedAtMs: Millis,
-): Remembered {
-  const instances = row.instances.length === 0 ? NO_INSTANCES : row.instances
-  const latencyCounts = row.latencyCounts.length === 0 ? NO_COUNTS : row.latencyCounts
-  const counts = { serviceId, outstanding, waiting, total, lastRequestMs, instances, finished, failed, latencyCounts }
+/** A decoded list has room for 16 more items, and a copy has none. */
+function compact<Item>(list: readonly Item[]): readonly Item[] {
+  return list.length === 0 ? EMPTY : list.slice()
+}
+
+function rememberRow(row: ServiceLoadRow, reportedAtMs: Millis): Remembered {
   return {
-    ...counts,
-    refused: row.refused ?? 0,
-    slowestSuccessMs: row.slowestSuccessMs ?? 0,
+    serviceId: row.serviceId,
+    outstanding: row.outstanding,
     outstandingMs: row.outstandingMs ?? 0,
+    waiting: row.waiting,
+    total: row.total,
+    lastRequestMs: row.lastRequestMs,
+    instances: compact(row.instances),
+    finished: row.finished,
+    failed: row.failed,
+    refused: row.refused ?? 0,
+    latencyCounts: compact(row.latencyCounts),
+    slowestSuccessMs: row.slowestSuccessMs ?? 0,
     reportedAtMs,
   }
 }
@@ -171,11 +178,11 @@ function updateRow(known: Remembered, row: ServiceLoadRow, reportedAtMs: Millis)
   known.waiting = row.waiting
   known.total = row.total
   known.lastRequestMs = row.lastRequestMs
-  known.instances = row.instances.length === 0 ? NO_INSTANCES : row.instances
+  known.instances = compact(row.instances)
   known.finished = row.finished
   known.failed = row.failed
   known.refused = row.refused ?? 0
-  known.latencyCounts = row.latencyCounts.length === 0 ? NO_COUNTS : row.latencyCounts
+  known.latencyCounts = compact(row.latencyCounts)
   known.slowestSuccessMs = row.slowestSuccessMs ?? 0
   known.reportedAtMs = reportedAtMs
 }

@@ -1,10 +1,14 @@
 import type { Millis, RouterId } from '@waiter/base'
 
-/** A router follows a service for this long after its last request for it. */
+/** A router follows a service for about this long after its last request for it. */
 export const INTEREST_MS = 300_000
 
-/** Interest is noted again after this: routers report several times a second. */
-const INTEREST_STEP_MS = 1_000
+const RENEWAL_MS = 20_000
+
+/** Routers report several times a second. Only the first report in each period renews the subscription. */
+export function isRenewalDue(lastReportMs: Millis, nowMs: Millis): boolean {
+  return Math.floor(lastReportMs / RENEWAL_MS) !== Math.floor(nowMs / RENEWAL_MS)
+}
 
 /**
  * The routers that follow one service: its homes (`chooseHomes`), and routers with recent requests for it. This class
@@ -38,9 +42,7 @@ export class Subscribers {
 
   /** The service is asked for at this router. @returns true when it did not follow it before */
   note(routerId: RouterId, nowMs: Millis): boolean {
-    const knownMs = this.#interestedAtMs.get(routerId)
-    if (knownMs !== undefined && nowMs >= knownMs && nowMs < knownMs + INTEREST_STEP_MS) return false
-    const isNew = knownMs === undefined
+    const isNew = !this.#interestedAtMs.has(routerId)
     this.#interestedAtMs.set(routerId, nowMs)
     if (!this.#homes.includes(routerId)) this.#dueAtMs = Math.min(this.#dueAtMs, nowMs + INTEREST_MS)
     return isNew

@@ -2,10 +2,12 @@ import type { Millis } from '@waiter/base'
 import type { LeaderClock } from '../clock.ts'
 import { DueQueue } from './due-queue.ts'
 
-/** Further reviews wait for the next turn, so that messages are handled in between. */
-const REVIEWS_PER_TURN_MAX = 128
-/** News, such as a healthy instance, come before timers. This share of a turn keeps timers from starving. */
-const OVERDUE_PER_TURN_MIN = 32
+/** After this many reviews or this long, the others wait for the next turn, so that messages are handled in between. */
+const TURN = { reviews: 128, ms: 4 }
+/** Under overload, reviews get as much time as the messages before them took, up to these limits. */
+const LONG_TURN = { reviews: 2_048, ms: 200 }
+/** After so many touched services, one overdue service is reviewed. This keeps timers from starving. */
+const TOUCHED_PER_OVERDUE = 3
 
 /**
  * Has services reviewed: those that were touched at the end of the turn, each once, and those whose time has come. One
@@ -14,11 +16,14 @@ const OVERDUE_PER_TURN_MIN = 32
 export class ReviewQueue<Service> {
   readonly #clock: LeaderClock
   readonly #review: (service: Service, nowMs: Millis) => Millis
+  readonly #urgent = new Set<Service>()
   readonly #touched = new Set<Service>()
   readonly #overdue = new Set<Service>()
   readonly #due = new DueQueue<Service>()
   #cancelWake: () => void = () => undefined
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
+  /** When the last turn ended, if it left reviews undone. */
+  #interruptedAtMs: Millis | undefined
   #isReviewDue = false
   #isStopped = false
 
@@ -34,9 +39,15 @@ export class ReviewQueue<Service> {
     this.#reviewSoon()
   }
 
+  /** Requests may wait for this change, so the service comes before all others. */
+  touchFirst(service: Service): void {
+    this.#urgent.add(service)
+    this.touch(service)
+  }
+
   /** It is to be reviewed by then, if not sooner. A time that has come: at the end of the turn. */
-  touchBy(service: Service, atMs: Millis): void {
-    if (atMs <= this.#clock.nowMs()) {
+  touchBy(service: Service, atMs: Millis, nowMs: Millis = this.#clock.nowMs()): void {
+    if (atMs <= nowMs) {
       this.#overdue.add(service)
       this.#reviewSoon()
       return
@@ -48,6 +59,7 @@ export class ReviewQueue<Service> {
 
   /** The service is gone. */
   forget(service: Service): void {
+    this.#urgent.delete(service)
     this.#touched.delete(service)
     this.#overdue.delete(service)
     this.#due.delete(service)
@@ -70,18 +82,38 @@ export class ReviewQueue<Service> {
 
   #reviewAll(): void {
     if (this.#isStopped) return
-    const nowMs = this.#clock.nowMs()
-    for (const service of this.#due.takeDue(nowMs)) this.#overdue.add(service)
-    // A service that is touched meanwhile is reviewed in the next turn. One that is forgotten meanwhile is skipped.
-    const touched = firstOf(this.#touched, REVIEWS_PER_TURN_MAX - Math.min(OVERDUE_PER_TURN_MIN, this.#overdue.size))
-    const overdue = firstOf(this.#overdue, REVIEWS_PER_TURN_MAX - touched.length)
-    for (const service of touched) if (this.#touched.has(service)) this.#reviewOne(service, nowMs)
-    for (const service of overdue) if (this.#overdue.has(service)) this.#reviewOne(service, nowMs)
-    if (this.#touched.size + this.#overdue.size > 0) this.#reviewSoon()
+    const startMs = this.#clock.nowMs()
+    for (const service of this.#due.takeDue(startMs)) this.#overdue.add(service)
+    const owedMs = Math.min(LONG_TURN.ms, startMs - (this.#interruptedAtMs ?? startMs))
+    const endMs = startMs + Math.max(TURN.ms, owedMs)
+    let nowMs = startMs
+    // A service that is touched meanwhile waits for the next turn. One that is forgotten meanwhile is skipped.
+    for (const service of this.#listNext(owedMs > TURN.ms ? LONG_TURN.reviews : TURN.reviews)) {
+      if (this.#touched.has(service) || this.#overdue.has(service)) this.#reviewOne(service, nowMs)
+      nowMs = this.#clock.nowMs()
+      if (nowMs >= endMs) break
+    }
+    const isDone = this.#touched.size + this.#overdue.size === 0
+    this.#interruptedAtMs = isDone ? undefined : nowMs
+    if (!isDone) this.#reviewSoon()
     this.#armWake()
   }
 
+  /** The order of this turn's reviews. */
+  *#listNext(count: number): Generator<Service> {
+    const urgent = firstOf(this.#urgent, count)
+    const touched = firstOf(this.#touched, count - urgent.length)
+    const overdue = firstOf(this.#overdue, count).reverse()
+    yield* urgent
+    for (const [at, service] of touched.entries()) {
+      yield service
+      if ((at + 1) % TOUCHED_PER_OVERDUE === 0) yield* overdue.splice(-1)
+    }
+    yield* overdue.reverse().slice(0, count - urgent.length - touched.length)
+  }
+
   #reviewOne(service: Service, nowMs: Millis): void {
+    this.#urgent.delete(service)
     this.#touched.delete(service)
     this.#overdue.delete(service)
     this.#due.set(service, this.#review(service, nowMs))
@@ -96,7 +128,7 @@ export class ReviewQueue<Service> {
     if (nextAtMs === Number.POSITIVE_INFINITY) return
     this.#cancelWake = this.#clock.schedule(nextAtMs - this.#clock.nowMs(), () => {
       this.#wakeAtMs = Number.POSITIVE_INFINITY
-      this.#reviewAll()
+      if (!this.#isReviewDue) this.#reviewAll()
     })
   }
 }
