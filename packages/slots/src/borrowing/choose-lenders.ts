@@ -25,29 +25,14 @@ export function chooseLenders(
     if (known.has(id) && id !== borrowerId) keptCount += 1
     if (keptCount * 2 >= LENDERS_MAX) return current
   }
-  const kept = current.filter(id => known.has(id) && id !== borrowerId)
+  const chosen = current.filter(id => known.has(id) && id !== borrowerId)
   const hash = hashText(borrowerId)
-  const best: Ranked[] = []
-  const count = LENDERS_MAX - kept.length
-  for (const id of holders) {
-    const preference = preferenceOf(hash, hashText(id))
-    const last = best[count - 1]
-    if (last !== undefined && !isBefore({ id, preference }, last)) continue
-    if (id === borrowerId || kept.includes(id)) continue
-    best.push({ id, preference })
-    best.sort((a, b) => (isBefore(a, b) ? -1 : 1))
-    best.length = Math.min(best.length, count)
+  while (chosen.length < LENDERS_MAX) {
+    let at = preferenceOf(hash, chosen.length) % others.length
+    while (others[at] === borrowerId || chosen.includes(others[at]!)) at = (at + 1) % others.length
+    chosen.push(others[at]!)
   }
-  return kept.concat(best.map(({ id }) => id))
-}
-
-interface Ranked {
-  readonly id: RouterId
-  readonly preference: number
-}
-
-function isBefore(a: Ranked, b: Ranked): boolean {
-  return a.preference > b.preference || (a.preference === b.preference && a.id < b.id)
+  return chosen.slice()
 }
 
 function isSame(a: readonly RouterId[], b: readonly RouterId[]): boolean {

@@ -26,8 +26,8 @@ export function chooseHomes(serviceHash: number, routers: readonly HashedRouter[
     const preference = preferenceOf(serviceHash, hash)
     const last = best[HOMES - 1]
     if (last !== undefined && !isBefore({ routerId, preference }, last)) continue
-    best.push({ routerId, preference })
-    best.sort((a, b) => (isBefore(a, b) ? -1 : 1))
+    const ranked = { routerId, preference }
+    best.splice(best.findLastIndex(other => isBefore(other, ranked)) + 1, 0, ranked)
     best.length = Math.min(best.length, HOMES)
   }
   return best.map(({ routerId }) => routerId)

@@ -106,9 +106,13 @@ function moveSlots(routers: readonly Party[], slots: number, free: Map<InstanceI
     missing -= given
     unleased += given
   }
+  if (unleased === 0) return
+  const offers = [...free]
+    .filter(([, left]) => left > 0)
+    .map(([instanceId, left]) => ({ instanceId, hash: hashText(instanceId), left }))
   for (const { router, amount } of [...urgent, ...patient]) {
     const taken = Math.min(amount, unleased)
-    take(router, taken, free)
+    if (taken > 0) take(router, taken, offers)
     unleased -= taken
   }
 }
@@ -137,33 +141,48 @@ function give(router: Party, amount: number, free: Map<InstanceId, number>): voi
   router.total -= amount
 }
 
+/** The free slots of one instance. */
+interface Offer {
+  readonly instanceId: InstanceId
+  readonly hash: number
+  left: number
+}
+
+interface RankedOffer {
+  readonly offer: Offer
+  readonly share: number
+  readonly preference: number
+}
+
 /** Takes free slots, spread over as many instances as possible; first where it has fewest, then by preference. */
-function take(router: Party, amount: number, free: Map<InstanceId, number>): void {
+function take(router: Party, amount: number, offers: readonly Offer[]): void {
   const hash = hashText(router.routerId)
-  const order = [...free].filter(([, slots]) => slots > 0).map(([instanceId]) => rankFor(router, hash, instanceId))
-  order.sort((a, b) => a.share - b.share || b.preference - a.preference || (a.instanceId < b.instanceId ? -1 : 1))
+  const ranked = offers
+    .filter(offer => offer.left > 0)
+    .map(offer => ({
+      offer,
+      share: router.shares.get(offer.instanceId) ?? 0,
+      preference: preferenceOf(hash, offer.hash),
+    }))
+  // Among many routers, most take a single slot. That needs no sorting.
+  const order = amount === 1 ? [ranked.reduce((a, b) => (compareOffers(a, b) < 0 ? a : b))] : ranked.sort(compareOffers)
   let left = amount
   while (left > 0) {
-    const open = order.filter(({ instanceId }) => free.get(instanceId)! > 0)
+    const open = order.filter(({ offer }) => offer.left > 0)
     const portion = Math.max(1, Math.floor(left / open.length))
-    for (const { instanceId } of open) {
-      const taken = Math.min(left, portion, free.get(instanceId)!)
+    for (const { offer } of open) {
+      const taken = Math.min(left, portion, offer.left)
       if (taken === 0) break
-      changeShare(router, instanceId, taken)
-      free.set(instanceId, free.get(instanceId)! - taken)
+      changeShare(router, offer.instanceId, taken)
+      offer.left -= taken
       left -= taken
     }
   }
   router.total += amount
 }
 
-function rankFor(
-  router: Party,
-  hash: number,
-  instanceId: InstanceId,
-): { instanceId: InstanceId; share: number; preference: number } {
-  const preference = preferenceOf(hash, hashText(instanceId))
-  return { instanceId, share: router.shares.get(instanceId) ?? 0, preference }
+function compareOffers(a: RankedOffer, b: RankedOffer): number {
+  return a.share - b.share || b.preference - a.preference || (a.offer.instanceId < b.offer.instanceId ? -1 : 1)
 }
 
 function changeShare(router: Party, instanceId: InstanceId, difference: number): void {
