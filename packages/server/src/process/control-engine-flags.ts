@@ -1,12 +1,11 @@
 import { getHeapStatistics } from 'node:v8'
 
-/**
- * The heap limit of a control process. V8 lets the old generation grow to four times the live objects, but to less than
- * twice under this limit. That saves 250 MB in a leader of 10,000 services (benchmarks/leader/README.md).
- */
+/** The heap limit of a control process. A leader of 10,000 services keeps about 350 MB (benchmarks/leader/README.md). */
 export const OLD_SPACE_MB = 1_536
 /** V8 grows the young generation in a storm of starts, or for a list of thousands of pods. This limit saves 60 MB. */
 const SEMI_SPACE_MB = 32
+/** Garbage may add this much to the live objects. V8's own choice of about 80 % costs such a leader 100 MB more. */
+const GROWTH_PERCENT = 50
 const BYTES_PER_MB = 2 ** 20
 
 /** @param given the operator's flags for Node; a limit among them is kept */
@@ -15,7 +14,8 @@ export function controlEngineFlags(given: readonly string[]): readonly string[] 
   // On a small machine Node's own limits are lower.
   const ownMb = Math.floor(getHeapStatistics().heap_size_limit / BYTES_PER_MB)
   const flags: string[] = []
-  if (!isGiven('max-old-space-size')) flags.push(`--max-old-space-size=${Math.min(OLD_SPACE_MB, ownMb)}`)
+  if (!isGiven('max-old-space-size'))
+    flags.push(`--max-old-space-size=${Math.min(OLD_SPACE_MB, ownMb)}`, `--heap-growing-percent=${GROWTH_PERCENT}`)
   if (!isGiven('semi-space-size') && ownMb > OLD_SPACE_MB) flags.push(`--max-semi-space-size=${SEMI_SPACE_MB}`)
   return flags
 }
