@@ -158,3 +158,16 @@ t.test('what a dead router had borrowed is free for nobody if the same, first as
     t.equal(request.isServed, !isFull, 'from assignment to assignment, it is ours until we acknowledge that it is not')
   }
 })
+
+t.test('the leader is not asked while other routers lend slots, but when the last lender goes', async t => {
+  const { table, assign, wait, needs } = createWaitingTable()
+  table.applyAssignment({
+    isFull: false,
+    upserts: [{ definition, leases: [], summary, lenderIds: ['b'] }],
+    removals: [],
+  })
+  wait()
+  t.equal(needs(), 0)
+  assign([])
+  t.equal(needs(), 1)
+})

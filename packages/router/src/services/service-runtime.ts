@@ -126,6 +126,8 @@ export class ServiceRuntime implements SharedService {
   neededAtMs: number = Number.NEGATIVE_INFINITY
   /** The leader took the service away: forgotten once nothing runs here any more. */
   isRemoved = false
+  /** Other routers have slots of it. */
+  hasLenders = false
   readonly #listener: RuntimeListener
   readonly #time: RuntimeTime
   #cancelTimer: (() => void) | undefined

@@ -136,11 +136,13 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       if (!isHopelessOnly || runtime.leases.size === 0) runtime.refuseWaiting(reason)
   }
 
-  /** A request waits and no instance is assigned. Notifies the leader at once. */
+  /** A request waits and no instance is assigned. Notifies the leader at once, unless the service runs. */
   need(runtime: ServiceRuntime, sourceTokens: readonly SourceToken[]): void {
     const nowMs = this.#time.nowMs()
     if (runtime.sourceTokens === sourceTokens && nowMs < runtime.neededAtMs + NEED_REPEAT_MS) return
     runtime.sourceTokens = sourceTokens
+    // The request borrows a slot, and the next load report tells the leader all that it needs.
+    if (runtime.hasLenders) return
     runtime.neededAtMs = nowMs
     this.#link?.needService(runtime.definition, sourceTokens)
   }
@@ -206,7 +208,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       const runtime = this.open(service.definition)
       runtime.machine.noteWaitingElsewhere(service.waitingElsewhere ?? 0)
       runtime.isRemoved = false
-      this.#apply(runtime, () => runtime.apply(service.definition, service.leases, service.summary))
+      this.#apply(runtime, service)
       runtime.tunnels.closeOn(service.closingInstanceIds ?? [])
       this.#exchange?.setLenders(runtime.id, service.lenderIds ?? [])
     }
@@ -342,20 +344,23 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   #remove(runtime: ServiceRuntime | undefined): void {
     if (runtime === undefined) return
     runtime.isRemoved = true
-    this.#apply(runtime, () => runtime.apply(runtime.definition, [], undefined))
+    this.#apply(runtime, undefined)
     this.#forgetIfIdle(runtime)
   }
 
-  #apply(runtime: ServiceRuntime, change: () => void): void {
+  /** @param service undefined if it was removed */
+  #apply(runtime: ServiceRuntime, service: AssignmentChange['upserts'][number] | undefined): void {
     const before = [...runtime.leases.values()]
-    change()
+    const hadSlots = before.length > 0 || runtime.hasLenders
+    runtime.hasLenders = (service?.lenderIds?.length ?? 0) > 0
+    runtime.apply(service?.definition ?? runtime.definition, service?.leases ?? [], service?.summary)
     for (const lease of before)
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)
     if (isReduced(runtime)) this.#reduced.add(runtime)
     runtime.neededAtMs = Number.NEGATIVE_INFINITY
     // If requests wait when the last instance or the service goes, the need is sent again. That is not necessary while
     // the first instance still starts, because the leader knows of it.
-    const isTakenAway = before.length > 0 || runtime.isRemoved
+    const isTakenAway = (hadSlots && !runtime.hasLenders) || runtime.isRemoved
     if (isTakenAway && runtime.isNeeded) this.#link?.needService(runtime.definition, runtime.sourceTokens)
   }
 
