@@ -13,6 +13,8 @@ const RISE_PERCENT_MAX = { control: 5, router: 10 }
 const USABLE_MS_MAX = 1_000
 /** The compiler has finished with new code by then. */
 const SETTLING_MS = 15_000
+/** A router follows the leader's rows for 30 s after its last viewer. Settling takes the other half. */
+const LINGER_MS = 17_000
 const PAGE_LOADS = 5
 const SAMPLE_MS = 10_000
 /** Above the ports of tests, and below those that Linux hands out. */
@@ -73,14 +75,18 @@ async function measure(waiter: StartedWaiter) {
   using viewers = await openViewers(waiter.url, active, viewerCount)
   const during = await measureCpu(waiter, `with ${viewerCount} viewers`)
   const usableMs = await timePageLoads(waiter.url, PAGE_LOADS)
-  const requests = [before.requests, during.requests]
+  viewers[Symbol.dispose]()
+  await pause(LINGER_MS)
+  const after = await measureCpu(waiter, 'without viewers again')
+  const requests = [before.requests, during.requests, after.requests]
   const compare = (role: 'control' | 'router') => {
-    const rise = during[role] - before[role]
+    const without = (before[role] + after[role]) / 2
+    const rise = during[role] - without
     return {
-      without: round(before[role]),
+      without: round(without),
       with: round(during[role]),
       rise: round(rise),
-      relativeRise: round((100 * rise) / before[role]),
+      relativeRise: round((100 * rise) / without),
     }
   }
   const percent = { control: compare('control'), router: compare('router') }

@@ -11,7 +11,7 @@ import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { COLD_STARTS_MAX } from '../../packages/control/src/journal/cold-starts.ts'
 import { EVENTS_MAX } from '../../packages/control/src/journal/service-journal.ts'
-import { FIGURE_ROWS_PER_SECOND } from '../../packages/control/src/status/status-feed.ts'
+import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../packages/control/src/status/status-feed.ts'
 import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/control/src/status/status-reporter.ts'
 import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
@@ -277,6 +277,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['stopped services in `/explain`', count(STOPPED_HISTORIES_MAX), 'the same', FIXED],
       ['stopped services in `/overview`', count(STOPPED_MAX), 'the same', FIXED],
       ['new figures in `/overview`', `${FIGURE_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
+      ['the same, of calm services', `${CALM_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
       ['reason in `/overview`', `${REASON_CHARS_MAX} characters`, 'it is cut', FIXED],
       ['web token (`jwt`)', `${count(TOKEN_CHARS_MAX)} characters`, '401', FIXED],
       [

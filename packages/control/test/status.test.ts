@@ -2,7 +2,7 @@ import { LATENCY_BUCKETS, latencyBucket } from '@waiter/services'
 import type { StatusChanges, StatusCursor } from '@waiter/services/status'
 import t, { type Test } from 'tap'
 import { EVENTS_MAX } from '../src/journal/service-journal.ts'
-import { FIGURE_ROWS_PER_SECOND } from '../src/status/status-feed.ts'
+import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../src/status/status-feed.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 
 const SECOND = 1_000
@@ -155,7 +155,7 @@ t.test('routers get pages, then changes only; figures take turns, and failures d
       [0, false],
     ],
   )
-  for (const id of ids) report(id, 1, 0)
+  for (const id of ids) report(id, 1, 1)
   await become('failed', ids.at(-1))
   await w.pass(SECOND, SECOND)
   const { changed, epoch } = read()
@@ -165,4 +165,18 @@ t.test('routers get pages, then changes only; figures take turns, and failures d
   t.equal(new Set([...changed, ...read().changed].map(({ id }) => id)).size, ids.length)
   await w.pass(61 * SECOND, 61 * SECOND)
   t.not(read().epoch, epoch, 'without readers, the leader drops the feed')
+})
+
+t.test('calm services take turns slowly, and one with an error does not wait for them', async t => {
+  const { w, read, report } = await world(t)
+  const ids = Array.from({ length: 3 * CALM_ROWS_PER_SECOND }, (_, index) => `${APP.id}-${index}`)
+  for (const id of ids) w.leader.need({ ...APP, id }, [])
+  await w.pass(3 * SECOND, SECOND)
+  read()
+  for (const id of ids) report(id, 1, id === ids.at(-1) ? 1 : 0)
+  await w.pass(SECOND, SECOND)
+  const { changed } = read()
+  t.same([changed.length, changed[0].id], [CALM_ROWS_PER_SECOND + 1, ids.at(-1)])
+  await w.pass(2 * SECOND, SECOND)
+  t.equal(changed.length + read().changed.length, ids.length)
 })

@@ -257,6 +257,10 @@ export class RouterAgent implements LeaderLink {
     return JSON.parse(response.outputJson) as MergedOutput
   }
 
+  probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderLink['probeOutput']> {
+    return this.#callIfKnown((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
+  }
+
   async signalInstance({ kind, ...signal }: InstanceSignal): Promise<{ readonly isFound: boolean }> {
     const response = await this.#call<SignalInstanceResponse>((client, ...rest) =>
       client.signalInstance({ ...signal, signal: kind }, ...rest),

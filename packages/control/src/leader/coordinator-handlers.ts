@@ -86,6 +86,10 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       void unary(callback, async () => ({
         outputJson: JSON.stringify(await current().readOutput(JSON.parse(call.request.queryJson))),
       })),
+    probeOutput: (call, callback) =>
+      void unary(callback, async () => ({
+        json: JSON.stringify(await current().probeOutput(JSON.parse(call.request.queriesJson))),
+      })),
     signalInstance: (
       call: ServerUnaryCall<SignalInstanceRequest, SignalInstanceResponse>,
       callback: sendUnaryData<SignalInstanceResponse>,

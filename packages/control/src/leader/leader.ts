@@ -294,6 +294,10 @@ export class Leader {
     return this.#feed.counters.list()
   }
 
+  async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
+    return await this.#instances.probeOutput(queries)
+  }
+
   async readOutput(query: OutputQuery): Promise<MergedOutput> {
     return await this.#instances.readOutput(query)
   }

@@ -3,6 +3,7 @@ import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedule
 import type { InstanceSignal, MergedOutput } from '../agent/leader-link.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { mergeOutput } from './merge-output.ts'
 
 /** What people want of single instances: that they go, and what they have written. */
 export class InstanceCommands {
@@ -46,8 +47,13 @@ export class InstanceCommands {
   }
 
   async readOutput(query: OutputQuery): Promise<MergedOutput> {
-    const { mergeOutput } = await import('./merge-output.ts')
     return mergeOutput((await this.#state.scheduler.readOutput?.(query)) ?? [], query)
+  }
+
+  /** Answers the queries that find no line. The others get null, because their lines may not fit into one message. */
+  async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
+    const outputs = await Promise.all(queries.map(query => this.readOutput({ ...query, linesMax: 1 })))
+    return outputs.map(output => (output.chunks.length === 0 ? output : null))
   }
 
   /** Ended ones that are remembered count as well. */

@@ -18,6 +18,11 @@ export class TrafficTotals implements TrafficFigures {
   readonly latencyCounts: number[] = new Array<number>(LATENCY_BUCKETS).fill(0)
   readonly #snapshots: { readonly atMs: Millis; readonly figures: TrafficFigures; readonly refused: number }[] = []
 
+  /** Requests that failed or got no instance. */
+  get errors(): number {
+    return this.failed + this.#refused
+  }
+
   /** Adds what a router's new row says beyond its former one. */
   absorb(before: ServiceLoadRow | undefined, row: ServiceLoadRow, nowMs: Millis): void {
     const last = this.#snapshots.at(-1)

@@ -6,6 +6,8 @@ import type { ManagedService } from '../services/managed-service.ts'
 const PAGE_ROWS_MAX = 1_000
 /** Services whose figures alone have changed take turns at this rate. It bounds the cost of a busy cluster. */
 export const FIGURE_ROWS_PER_SECOND = 200
+/** The same for services that run without a queue or new errors, at about the same load. */
+export const CALM_ROWS_PER_SECOND = 20
 const FIGURE_ROWS_MIN = 20
 /** The pause between two searches for changes grows with their cost: a second for 10,000 services. */
 const PAUSE_MS_PER_SERVICE = 0.1
@@ -25,6 +27,8 @@ interface Entry {
   readonly updates: number | undefined
   readonly sources: unknown
   readonly agesAtMs: Millis
+  /** Undefined unless it was calm. */
+  readonly outline: string | undefined
 }
 
 /** Numbers the changes of services' statuses. A change is rendered once, however many routers read it. */
@@ -37,6 +41,7 @@ export class StatusFeed {
   readonly #due: Set<ServiceId>
   /** Services with new figures, in the order of their turns. */
   readonly #queued = new Set<ServiceId>()
+  readonly #calm = new Set<ServiceId>()
   #revision = 0
   #removals = 0
   #searchedAtMs: Millis = Number.NEGATIVE_INFINITY
@@ -82,13 +87,16 @@ export class StatusFeed {
   }
 
   #search(nowMs: Millis): void {
-    for (const { id, journal, references } of this.#services.values()) {
+    for (const service of this.#services.values()) {
+      const { id, journal, references } = service
       const entry = this.#entries.get(id)
       if (entry?.events !== journal.revision || entry.sources !== references.sourceTokens) this.#due.add(id)
-      else if (entry.updates !== journal.updates || nowMs >= entry.agesAtMs) this.#queued.add(id)
+      else if (entry.updates !== journal.updates || nowMs >= entry.agesAtMs)
+        (entry.outline === outlineOf(service) ? this.#calm : this.#queued).add(id)
     }
-    const earned = ((nowMs - this.#searchedAtMs) / MS_PER_SECOND) * FIGURE_ROWS_PER_SECOND
-    for (const id of take(this.#queued, Math.max(FIGURE_ROWS_MIN, earned))) this.#due.add(id)
+    const seconds = (nowMs - this.#searchedAtMs) / MS_PER_SECOND
+    for (const id of take(this.#queued, Math.max(FIGURE_ROWS_MIN, seconds * FIGURE_ROWS_PER_SECOND))) this.#due.add(id)
+    for (const id of take(this.#calm, Math.max(FIGURE_ROWS_MIN, seconds * CALM_ROWS_PER_SECOND))) this.#due.add(id)
     this.#searchedAtMs = nowMs
   }
 
@@ -100,6 +108,7 @@ export class StatusFeed {
     const isSame = known !== undefined && known.json === json
     if (!isSame) this.#entries.delete(id)
     if (status === undefined) this.#removals += 1
+    this.#calm.delete(id)
     this.#entries.set(id, {
       id,
       revision: isSame ? known.revision : ++this.#revision,
@@ -108,8 +117,18 @@ export class StatusFeed {
       updates: service?.journal.updates,
       sources: service?.references.sourceTokens,
       agesAtMs: status?.recent?.requests ? nowMs + AGING_MS : Number.POSITIVE_INFINITY,
+      outline: service && status && isCalm(status) ? outlineOf(service) : undefined,
     })
   }
+}
+
+function isCalm({ state, needsAttention, waiting, successions }: ServiceStatus): boolean {
+  return state === 'running' && !needsAttention && waiting === 0 && successions.length === 0
+}
+
+/** Changes with all that a viewer should see soon. The load counts only when it doubles or halves. */
+function outlineOf({ requested, loads, traffic, successions }: ManagedService): string {
+  return `${requested} ${loads.waiting} ${Math.clz32(loads.outstanding >> 1)} ${traffic.errors} ${successions.size}`
 }
 
 /** Removes the first ids from the set. */

@@ -30,13 +30,27 @@ export interface Reader {
  * An explanation costs the leader a call. While only the load changes, it serves for as many reads as there are open
  * views, up to this number.
  */
-const EXPLANATION_READS_MAX = 10
+const EXPLANATION_READS_MAX = 30
+/** The same for the members of the cluster. */
+const MEMBERS_READS_MAX = 3
 const EXPLAINED = ['state', 'needs-attention', 'instances', 'wanted-instances', 'service-id', 'wanted-version'] as const
 
 export function openReader(view: View, sources: Sources, index: RowIndex): Reader {
   if (view.kind === 'list') return openList(view, sources, index)
   if (view.kind === 'service') return openService(view, sources)
-  return { read: async () => ({ cluster: await sources.members() }) }
+  return openCluster(sources)
+}
+
+function openCluster(sources: Sources): Reader {
+  let readsLeft = 0
+  return {
+    read: async views => {
+      if (--readsLeft > 0) return {}
+      const cluster = await sources.members()
+      readsLeft = Math.min(views, MEMBERS_READS_MAX)
+      return { cluster }
+    },
+  }
 }
 
 function openList(view: ListView, { overview }: Sources, index: RowIndex): Reader {

@@ -79,6 +79,7 @@ export class FakeLink implements LeaderLink {
   /** Set by `startTestRouter`: this router answers for itself. */
   answer: AnswerQuestion = async () => null
 
+  probeOutput: LeaderLink['probeOutput'] = async () => undefined
   readOutput: LeaderLink['readOutput'] = async () => ({ chunks: [], positions: [], isCut: false, warnings: [] })
 
   async readLog(_service: string, _instance: string, _path: string, range: LogRange): Promise<LogPiece> {

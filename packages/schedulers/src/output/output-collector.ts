@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { InstanceId, Logger } from '@waiter/base'
+import type { InstanceId, Logger, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { OUTPUT_NAMES } from '../process/spawn/spawn-shell.ts'
 import { replaceFile } from '../process/state-files.ts'
@@ -10,6 +10,7 @@ import type { Timer, Timers } from '../timers.ts'
 import type { OutputChunk, OutputPage, OutputQuery } from './output.ts'
 import { OutputArchive, type OutputRetention } from './output-archive.ts'
 import { OutputTail, PIECE_BYTES_MAX } from './output-tail.ts'
+import { readArchive } from './read-archive.ts'
 
 const ROUND_MS = 1_000
 /** The pause after a round that left output unread. */
@@ -34,6 +35,7 @@ export interface OutputCollectorOptions extends OutputSettings {
 }
 
 interface Followed {
+  readonly serviceId: ServiceId
   readonly instanceId: InstanceId
   readonly definition: ServiceDefinition
   readonly tails: readonly { readonly stream: OutputChunk['stream']; readonly tail: OutputTail }[]
@@ -80,7 +82,7 @@ export class OutputCollector {
       stream,
       tail: new OutputTail(join(sandbox, stream), offsets?.[index] ?? 0),
     }))
-    this.#followed.set(instanceId, { instanceId, definition, tails })
+    this.#followed.set(instanceId, { serviceId: definition.id, instanceId, definition, tails })
   }
 
   /** Archives the last lines of an instance, and why it ended. */
@@ -103,9 +105,8 @@ export class OutputCollector {
   }
 
   async read(query: OutputQuery): Promise<OutputPage> {
-    const { readArchive } = await import('./read-archive.ts')
     const ids = new Set(query.serviceIds)
-    this.#collectAll([...this.#followed.values()].filter(({ definition }) => ids.has(definition.id)))
+    this.#collectAll([...this.#followed.values()].filter(({ serviceId }) => ids.has(serviceId)))
     return await readArchive(this.#archive, this.#progress.source, query)
   }
 

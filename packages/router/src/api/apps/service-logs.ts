@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { MergedOutput } from '@waiter/control'
 import type { OutputQuery } from '@waiter/schedulers'
@@ -8,6 +7,7 @@ import { type ApiParts, leaderOf, notManager, viewerOf } from '../api-context.ts
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, integer, type QueryOf, text } from '../contract/query.ts'
 import { findService } from './apps.ts'
+import { LogPoller } from './log-poller.ts'
 
 const LINES_DEFAULT = 200
 export const LINES_MAX = 10_000
@@ -18,11 +18,6 @@ const SERVICES_MAX = 100
 export const SOURCES_MAX = 100
 /** Below the idle timeouts of common load balancers. */
 const WAIT_SECS_MAX = 30
-/** Hosts collect output at this rate. */
-const POLL_MS = 1_000
-/** If clients follow many logs, each is read less often. This keeps the load on the leader low. */
-const LOGS_PER_POLL = 5
-const PAUSES_MAX = 10
 const START = 'start'
 
 const QUERY = {
@@ -53,7 +48,7 @@ const logSchema = z.strictObject({
 
 /** `/logs`: the output of all instances of a token or a service, including those that have ended. */
 export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const poll = createPoll(parts)
+  const poller = new LogPoller(parts)
   endpoints.add(
     {
       method: 'get',
@@ -83,35 +78,14 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
         !call.env.exchange.isFinished &&
         !parts.drain.isLeaving &&
         versionOfToken() === version
-      let output = await (mayWait() ? poll(wanted) : leaderOf(parts).readOutput(wanted))
-      while (output.chunks.length === 0 && mayWait()) output = await poll(wanted)
+      let output = await (mayWait() ? poller.poll(wanted) : leaderOf(parts).readOutput(wanted))
+      while (output.chunks.length === 0 && mayWait()) output = await poller.poll(wanted)
       // A new version is another service. The cursor must not pass its first lines.
       if (versionOfToken() !== version)
         output = await leaderOf(parts).readOutput({ ...wanted, serviceIds: await findServices() })
       return call.json(renderLog(output, wanted), 200, { 'cache-control': 'no-store' })
     },
   )
-}
-
-/** Reads after a pause. Clients that follow the same log share one call to the leader. */
-function createPoll(parts: ApiParts): (query: OutputQuery) => Promise<MergedOutput> {
-  const pending = new Map<string, Promise<MergedOutput>>()
-  const waitForTurn = async (): Promise<void> => {
-    for (let pauses = 1; pauses <= PAUSES_MAX && !parts.drain.isLeaving; pauses++) {
-      await pause(POLL_MS)
-      if (pauses * LOGS_PER_POLL >= pending.size) return
-    }
-  }
-  return query => {
-    const key = JSON.stringify(query)
-    const answer =
-      pending.get(key) ??
-      waitForTurn()
-        .then(() => leaderOf(parts).readOutput(query))
-        .finally(() => pending.delete(key))
-    pending.set(key, answer)
-    return answer
-  }
 }
 
 /** The permission is checked for each version, so a new owner of a token cannot read what it logged for the previous one. */

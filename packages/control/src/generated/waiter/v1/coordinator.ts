@@ -417,6 +417,16 @@ export interface ReadOutputResponse {
   outputJson: string;
 }
 
+export interface ProbeOutputRequest {
+  /** A list of OutputQuery. */
+  queriesJson: string;
+}
+
+export interface ProbeOutputResponse {
+  /** For each query: its MergedOutput, or null if it has lines. */
+  json: string;
+}
+
 export interface ReadLogRequest {
   serviceId: string;
   instanceId: string;
@@ -3739,6 +3749,98 @@ export const ReadOutputResponse: MessageFns<ReadOutputResponse> = {
   },
 };
 
+function createBaseProbeOutputRequest(): ProbeOutputRequest {
+  return { queriesJson: "" };
+}
+
+export const ProbeOutputRequest: MessageFns<ProbeOutputRequest> = {
+  encode(message: ProbeOutputRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queriesJson !== "") {
+      writer.uint32(10).string(message.queriesJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ProbeOutputRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseProbeOutputRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.queriesJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseProbeOutputResponse(): ProbeOutputResponse {
+  return { json: "" };
+}
+
+export const ProbeOutputResponse: MessageFns<ProbeOutputResponse> = {
+  encode(message: ProbeOutputResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.json !== "") {
+      writer.uint32(10).string(message.json);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ProbeOutputResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseProbeOutputResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.json = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseReadLogRequest(): ReadLogRequest {
   return { serviceId: "", instanceId: "", path: "", offset: 0, length: 0 };
 }
@@ -4931,6 +5033,16 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadOutputResponse): Buffer => Buffer.from(ReadOutputResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadOutputResponse => ReadOutputResponse.decode(value),
   },
+  /** Answers the queries that find no new line. Leaders of earlier releases do not know it. */
+  probeOutput: {
+    path: "/waiter.v1.CoordinatorService/ProbeOutput" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ProbeOutputRequest): Buffer => Buffer.from(ProbeOutputRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ProbeOutputRequest => ProbeOutputRequest.decode(value),
+    responseSerialize: (value: ProbeOutputResponse): Buffer => Buffer.from(ProbeOutputResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ProbeOutputResponse => ProbeOutputResponse.decode(value),
+  },
   /** Replaces or stops one instance at a user's request. */
   signalInstance: {
     path: "/waiter.v1.CoordinatorService/SignalInstance" as const,
@@ -5024,6 +5136,8 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   readLog: handleUnaryCall<ReadLogRequest, ReadLogResponse>;
   /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
   readOutput: handleUnaryCall<ReadOutputRequest, ReadOutputResponse>;
+  /** Answers the queries that find no new line. Leaders of earlier releases do not know it. */
+  probeOutput: handleUnaryCall<ProbeOutputRequest, ProbeOutputResponse>;
   /** Replaces or stops one instance at a user's request. */
   signalInstance: handleUnaryCall<SignalInstanceRequest, SignalInstanceResponse>;
   /** Puts a question to every attached router and gathers the answers. */
@@ -5124,6 +5238,22 @@ export interface CoordinatorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadOutputResponse) => void,
+  ): ClientUnaryCall;
+  /** Answers the queries that find no new line. Leaders of earlier releases do not know it. */
+  probeOutput(
+    request: ProbeOutputRequest,
+    callback: (error: ServiceError | null, response: ProbeOutputResponse) => void,
+  ): ClientUnaryCall;
+  probeOutput(
+    request: ProbeOutputRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ProbeOutputResponse) => void,
+  ): ClientUnaryCall;
+  probeOutput(
+    request: ProbeOutputRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ProbeOutputResponse) => void,
   ): ClientUnaryCall;
   /** Replaces or stops one instance at a user's request. */
   signalInstance(
