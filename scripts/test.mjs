@@ -9,7 +9,7 @@ import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { fillCompileCache } from './lib/fill-compile-cache.mjs'
 import { ensureInstalled, ROOT } from './lib/install.mjs'
-import { runTestFile, takeCpuSeconds } from './lib/run-test-file.mjs'
+import { bundleTestLibrary, runTestFile, takeCpuSeconds } from './lib/run-test-file.mjs'
 
 /** More than there are cores here (2): many tests wait for other processes, or for time to pass. */
 const JOBS = 5
@@ -18,6 +18,7 @@ const TIMEOUT_SECS = 240
 
 const { options, wanted } = readArguments()
 ensureInstalled({ dev: true })
+bundleTestLibrary()
 takeCpuSeconds() // the installation is not part of the first test
 fillCompileCache()
 const waiting = wanted.length === 0 ? listTests() : wanted.flatMap(findTests)

@@ -1,5 +1,5 @@
 // Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { NODE_FLAGS } from './foreground.mjs'
@@ -8,6 +8,12 @@ import { pinnedNode, ROOT, toolEnvironment } from './install.mjs'
 /** For a file that is told that it took too long, to say what it was waiting for. */
 const LAST_WORDS_MS = 10_000
 const TICKS_PER_SECOND = 100
+const TEST_IMPORTS = new URL('test-imports.mjs', import.meta.url).href
+
+/** Call this once before `runTestFile`. */
+export function bundleTestLibrary() {
+  execFileSync(pinnedNode(), ['scripts/lib/bundle-test-library.mjs'], { cwd: ROOT, env: toolEnvironment() })
+}
 
 /**
  * Runs one test file and reads the TAP that it prints.
@@ -17,7 +23,7 @@ const TICKS_PER_SECOND = 100
  */
 export function runTestFile(file, { timeoutMs }) {
   const startedMs = performance.now()
-  const child = spawn(pinnedNode(), [...NODE_FLAGS, file], {
+  const child = spawn(pinnedNode(), [...NODE_FLAGS, `--import=${TEST_IMPORTS}`, file], {
     cwd: ROOT,
     env: { ...testEnvironment(), TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
