@@ -5,11 +5,11 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { eventually } from '@waiter/testkit'
+import { eventually, fastKitchenCommand } from '@waiter/testkit'
 import t from 'tap'
 import { createExampleDefinition, SchedulerView } from '../src/contract.ts'
 import type { InstanceRecord } from '../src/index.ts'
-import { healthyCommand, SILENT } from './support/commands.ts'
+import { SILENT } from './support/commands.ts'
 import { FENCE, isRunning, openScheduler, processesBelow } from './support/open.ts'
 
 type Test = Pick<typeof t, 'teardown'>
@@ -23,7 +23,7 @@ function makeDir(t: Test): string {
 /** A Waiter in a process of its own, with healthy instances of the service `s`. */
 async function startWaiter(t: Test, dataDir: string, cmd: string, count = 1) {
   const program = join(import.meta.dirname, 'support/waiter-process.ts')
-  const waiter: ChildProcess = spawn(process.execPath, [program, dataDir, cmd, String(count)], {
+  const waiter: ChildProcess = spawn(process.execPath, [...process.execArgv, program, dataDir, cmd, String(count)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   t.teardown(() => waiter.kill('SIGKILL'))
@@ -52,7 +52,7 @@ const file = (dataDir: string, instance: InstanceRecord): string =>
 
 t.test('after a crash of Waiter, instances are adopted with their ports and are healthy at once', async t => {
   const dataDir = makeDir(t)
-  const waiter = await startWaiter(t, dataDir, healthyCommand(), 2)
+  const waiter = await startWaiter(t, dataDir, fastKitchenCommand(), 2)
   await waiter.crash()
   const { view, scheduler, timers } = await openScheduler(t, { dataDir })
   await view.until('listing', () => view.listings === 1)
@@ -69,7 +69,7 @@ t.test('after a crash of Waiter, instances are adopted with their ports and are 
 
 t.test('the death of an adopted instance is noticed and it is replaced', async t => {
   const dataDir = makeDir(t)
-  const waiter = await startWaiter(t, dataDir, healthyCommand())
+  const waiter = await startWaiter(t, dataDir, fastKitchenCommand())
   await waiter.crash()
   const { view } = await openScheduler(t, { dataDir })
   const [old] = waiter.instances
@@ -96,7 +96,7 @@ t.test('an adopted instance that stopped listening meanwhile is unhealthy at onc
 
 t.test('an instance that ended while Waiter was down is recorded, cleaned up and replaced', async t => {
   const dataDir = makeDir(t)
-  const cmd = `(setsid sleep 1000 &) ; echo last words >&2; ${healthyCommand()}`
+  const cmd = `(setsid sleep 1000 &) ; echo last words >&2; ${fastKitchenCommand()}`
   const waiter = await startWaiter(t, dataDir, cmd)
   await waiter.crash()
   const [old] = waiter.instances
@@ -122,7 +122,7 @@ for (const [story, content] of [
 ] as const) {
   t.test(`an instance file that is ${story}: moved aside, its process killed, a new one started`, async t => {
     const dataDir = makeDir(t)
-    const waiter = await startWaiter(t, dataDir, healthyCommand())
+    const waiter = await startWaiter(t, dataDir, fastKitchenCommand())
     await waiter.crash()
     const [old] = waiter.instances
     const path = file(dataDir, old!)
@@ -138,7 +138,7 @@ for (const [story, content] of [
 
 t.test('a service file that cannot be read: the service is forgotten and its processes are killed', async t => {
   const dataDir = makeDir(t)
-  const waiter = await startWaiter(t, dataDir, healthyCommand())
+  const waiter = await startWaiter(t, dataDir, fastKitchenCommand())
   await waiter.crash()
   writeFileSync(join(dataDir, 'instances', 's', 'service.json'), 'not JSON')
   const { view } = await openScheduler(t, { dataDir })
@@ -149,7 +149,7 @@ t.test('a service file that cannot be read: the service is forgotten and its pro
 
 t.test('a crash between intent and spawn, and between spawn and its record, leaves nothing behind', async t => {
   const dataDir = makeDir(t)
-  const waiter = await startWaiter(t, dataDir, healthyCommand())
+  const waiter = await startWaiter(t, dataDir, fastKitchenCommand())
   await waiter.crash()
   const [old] = waiter.instances
   const stored = JSON.parse(readFileSync(file(dataDir, old!), 'utf8'))
@@ -167,7 +167,7 @@ for (const [story, change, message] of [
 ] as const) {
   t.test(`a file ${story} adopts nothing and harms no process`, async t => {
     const dataDir = makeDir(t)
-    const waiter = await startWaiter(t, dataDir, healthyCommand())
+    const waiter = await startWaiter(t, dataDir, fastKitchenCommand())
     await waiter.crash()
     const [old] = waiter.instances
     const stored = JSON.parse(readFileSync(file(dataDir, old!), 'utf8'))
@@ -186,13 +186,13 @@ t.test('strange files in the data directory are no obstacle', async t => {
   writeFileSync(join(dataDir, 'fence.json'), 'garbage')
   writeFileSync(join(dataDir, 'owner.json'), '[]')
   const { view, scheduler } = await openScheduler(t, { dataDir })
-  await scheduler.create(createExampleDefinition('s', healthyCommand()), 1, FENCE)
+  await scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 1, FENCE)
   await view.untilHealthy('s', 1)
 })
 
 t.test('an older scheduler on the same directory goes quiet and starts nothing more', async t => {
   const first = await openScheduler(t)
-  await first.scheduler.create(createExampleDefinition('s', healthyCommand()), 1, FENCE)
+  await first.scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 1, FENCE)
   const [instance] = await first.view.untilHealthy('s', 1)
   const second = await first.reopen()
   await second.view.untilHealthy('s', 1)
@@ -227,7 +227,7 @@ t.test('one that was held up while another took over stops nothing by its old ti
 
 t.test('after stop, calls are refused, watches end and processes keep running', async t => {
   const { scheduler, view, dataDir } = await openScheduler(t)
-  await scheduler.create(createExampleDefinition('s', healthyCommand()), 1, FENCE)
+  await scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 1, FENCE)
   await view.untilHealthy('s', 1)
   await scheduler.stop()
   await t.rejects(scheduler.scale('s', 2, FENCE), { code: 'WTR_SCHEDULER_STOPPED', retryable: true })
@@ -241,7 +241,7 @@ t.test('after stop, calls are refused, watches end and processes keep running', 
 
 t.test('stopAll forgets the services: the next Waiter starts with nothing', async t => {
   const { scheduler, view, reopen, dataDir } = await openScheduler(t)
-  await scheduler.create(createExampleDefinition('s', healthyCommand()), 2, FENCE)
+  await scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 2, FENCE)
   await view.untilHealthy('s', 2)
   await scheduler.stopAll(1000)
   t.same(await processesBelow(dataDir), [])
@@ -252,8 +252,8 @@ t.test('stopAll forgets the services: the next Waiter starts with nothing', asyn
 
 t.test('ended records survive a restart, and forgotten directories are removed in time', async t => {
   const { scheduler, view, reopen, dataDir } = await openScheduler(t)
-  await scheduler.create(createExampleDefinition('s', healthyCommand()), 2, FENCE)
-  await scheduler.create(createExampleDefinition('gone', healthyCommand()), 1, FENCE)
+  await scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 2, FENCE)
+  await scheduler.create(createExampleDefinition('gone', fastKitchenCommand()), 1, FENCE)
   const [victim] = await view.untilHealthy('s', 2)
   await view.untilHealthy('gone', 1)
   await scheduler.kill({ ...victim!, graceMs: 0, reason: 'for the record' }, FENCE)

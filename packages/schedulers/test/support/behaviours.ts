@@ -1,9 +1,10 @@
+import { fastKitchenCommand } from '@waiter/testkit'
 import type { Behaviour } from '../../src/contract.ts'
 import { answeringCommand, healthyCommand, SILENT } from './commands.ts'
 
 /** Commands that behave like this. */
 export const COMMANDS: Readonly<Record<Behaviour, string>> = {
-  healthy: healthyCommand(),
+  healthy: fastKitchenCommand(),
   fails: 'exit 3',
   silent: SILENT,
   stubborn: healthyCommand('0.0.0.0', 'process.on("SIGTERM",()=>{})'),
