@@ -11,6 +11,7 @@ import { createExampleDefinition, SchedulerView } from '../src/contract.ts'
 import type { InstanceRecord } from '../src/index.ts'
 import { SILENT } from './support/commands.ts'
 import { FENCE, isRunning, openScheduler, processesBelow } from './support/open.ts'
+import { portRange } from './support/ports.ts'
 
 type Test = Pick<typeof t, 'teardown'>
 
@@ -23,7 +24,8 @@ function makeDir(t: Test): string {
 /** A Waiter in a process of its own, with healthy instances of the service `s`. */
 async function startWaiter(t: Test, dataDir: string, cmd: string, count = 1) {
   const program = join(import.meta.dirname, 'support/waiter-process.ts')
-  const waiter: ChildProcess = spawn(process.execPath, [...process.execArgv, program, dataDir, cmd, String(count)], {
+  const args = [program, dataDir, cmd, `${count}`, JSON.stringify(portRange)]
+  const waiter: ChildProcess = spawn(process.execPath, [...process.execArgv, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   t.teardown(() => waiter.kill('SIGKILL'))

@@ -6,16 +6,17 @@ import { createExampleDefinition, schedulerContract } from '../src/contract.ts'
 import { createProcessScheduler } from '../src/index.ts'
 import { COMMANDS } from './support/behaviours.ts'
 import { processesBelow } from './support/open.ts'
+import { portRange } from './support/ports.ts'
 
 const cases = schedulerContract({
   open: async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'waiter-contract-'))
-    let scheduler = await createProcessScheduler({ dataDir })
+    let scheduler = await createProcessScheduler({ dataDir, portRange })
     return {
       scheduler,
       reopen: async () => {
         await scheduler.stop()
-        scheduler = await createProcessScheduler({ dataDir })
+        scheduler = await createProcessScheduler({ dataDir, portRange })
         return scheduler
       },
       close: async () => {

@@ -6,6 +6,7 @@ import t from 'tap'
 import { createExampleDefinition, SchedulerView } from '../src/contract.ts'
 import { healthyCommand, nodeCommand, SILENT } from './support/commands.ts'
 import { FENCE, openScheduler, processesBelow } from './support/open.ts'
+import { portRange } from './support/ports.ts'
 
 /** For tests whose clock races: health checks must not judge a process that is slow in real time. */
 const PATIENT = { 'grace-period-secs': 0, 'health-check-interval-secs': 86_400 }
@@ -290,7 +291,7 @@ t.test('a port in use is skipped; a lack of ports is reported and the start is r
 })
 
 t.test('a port of an instance that never was healthy needs no rest', async t => {
-  const { scheduler, view } = await openScheduler(t, { portRange: { first: 18_390, last: 18_390 } })
+  const { scheduler, view } = await openScheduler(t, { portRange: { first: portRange.first, last: portRange.first } })
   await scheduler.create(createExampleDefinition('s', 'exit 1'), 1, FENCE)
   await view.until('the only port is used again at once', () => view.inState('s', 'failed').length >= 2)
 })

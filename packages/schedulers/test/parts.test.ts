@@ -20,6 +20,7 @@ import { applyEnded, applyFailure, createServiceState } from '../src/process/ser
 import { computeBackoffMs } from '../src/restart-backoff.ts'
 import { Tenancy } from '../src/process/tenancy.ts'
 import { Turns } from '../src/process/turns.ts'
+import { portRange } from './support/ports.ts'
 
 function makeDir(t: Pick<typeof import('tap').t, 'teardown'>): string {
   const directory = mkdtempSync(join(tmpdir(), 'waiter-parts-test-'))
@@ -124,7 +125,7 @@ function createPool(first: number, last: number) {
 }
 
 t.test('ports: never two holders, a rest after use, and a clear failure when none is left', async t => {
-  const { pool, clock } = createPool(18_400, 18_409)
+  const { pool, clock } = createPool(portRange.first, portRange.first + 9)
   const held = await Promise.all([pool.reserve(4), pool.reserve(3), pool.reserve(3)])
   t.equal(new Set(held.flat()).size, 10)
   await t.rejects(pool.reserve(1), { code: 'WTR_NO_FREE_PORT', retryable: true, message: /Only 0 of 1 ports/ })
@@ -137,7 +138,7 @@ t.test('ports: never two holders, a rest after use, and a clear failure when non
 })
 
 t.test('ports: one rests while there are others, and is given before nothing is, the longest rested first', async t => {
-  const { pool, clock } = createPool(18_410, 18_413)
+  const { pool, clock } = createPool(portRange.first, portRange.first + 3)
   const [a, b, c, d] = (await pool.reserve(4)) as [number, number, number, number]
   pool.release([b])
   clock.nowMs = 10

@@ -6,10 +6,11 @@ import { createExampleDefinition, schedulerContract } from '../../src/contract.t
 import { createProcessScheduler, FleetScheduler, type ProcessScheduler } from '../../src/index.ts'
 import { COMMANDS } from '../support/behaviours.ts'
 import { processesBelow } from '../support/open.ts'
+import { portRange } from '../support/ports.ts'
 
 /** A cluster of one host. Several, by gRPC: packages/control/test/hosts/contract.test.ts. */
 async function open(dataDir: string): Promise<{ fleet: FleetScheduler; scheduler: ProcessScheduler }> {
-  const scheduler = await createProcessScheduler({ dataDir })
+  const scheduler = await createProcessScheduler({ dataDir, portRange })
   const fleet = new FleetScheduler()
   fleet.setHosts([{ hostId: 'a', scheduler, capacity: () => ({ cpus: 4, memMb: 16_384 }) }])
   return { fleet, scheduler }

@@ -5,6 +5,7 @@ import { createPrng } from '@waiter/base'
 import { SchedulerView } from '../../src/contract.ts'
 import { createProcessScheduler, type ProcessScheduler, type ProcessSchedulerOptions } from '../../src/index.ts'
 import { ProcessTable, readStat } from '../../src/process/process-table.ts'
+import { portRange } from './ports.ts'
 import { WarpTimers } from './warp-timers.ts'
 
 export const FENCE = { term: 1 }
@@ -34,6 +35,7 @@ export async function openScheduler(t: Teardown, options: Partial<ProcessSchedul
   seed += 1
   const scheduler = await createProcessScheduler({
     timers,
+    portRange,
     prng: createPrng(seed),
     log: { debug: note, info: note, warn: note, error: note },
     ...options,

@@ -5,8 +5,8 @@
 import { createExampleDefinition, SchedulerView } from '../../src/contract.ts'
 import { createProcessScheduler } from '../../src/index.ts'
 
-const [dataDir = '', cmd = '', count = '1'] = process.argv.slice(2)
-const scheduler = await createProcessScheduler({ dataDir })
+const [dataDir = '', cmd = '', count = '1', ports = ''] = process.argv.slice(2)
+const scheduler = await createProcessScheduler({ dataDir, portRange: JSON.parse(ports) })
 const view = new SchedulerView(scheduler)
 await scheduler.create(createExampleDefinition('s', cmd), Number(count), { term: 3 })
 const healthy = await view.untilHealthy('s', Number(count))
