@@ -5,7 +5,9 @@
 // which file into every Node that a test starts, Waiter's own processes included: that is for coverage (`npm run
 // coverage`), costs a third of the processor's time, and makes what is tested something else than what users run.
 import { readdirSync, statSync } from 'node:fs'
+import { cpus } from 'node:os'
 import { join, relative } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { fillCompileCache } from './lib/fill-compile-cache.mjs'
 import { ensureInstalled, ROOT } from './lib/install.mjs'
@@ -13,6 +15,12 @@ import { bundleTestLibrary, runTestFile, takeCpuSeconds } from './lib/run-test-f
 
 /** More than there are cores here (2): many tests wait for other processes, or for time to pass. */
 const JOBS = 5
+/** With the files that start because a core is idle. */
+const JOBS_MAX = 7
+const IDLE_CORES_MIN = 0.3
+const IDLE_CHECK_MS = 100
+/** Their tests start processes and wait for them, as the end-to-end tests do. */
+const SLOW_PACKAGES = ['cli', 'schedulers']
 /** This catches a file that hangs. On two slow cores, an end-to-end test can take three minutes beside the other jobs. */
 const TIMEOUT_SECS = 240
 
@@ -32,7 +40,9 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => i
 let passed = 0
 let failed = 0
 let allCpuSeconds = 0
-await Promise.all(Array.from({ length: options.jobs }, (_, job) => work(job)))
+const jobs = Array.from({ length: options.jobs ?? JOBS }, work)
+if (options.jobs === undefined) jobs.push(useIdleCores())
+await Promise.all(jobs)
 if (passed + failed === 0) {
   console.log('no test ran')
   failed += 1
@@ -41,22 +51,35 @@ console.log(`${process.uptime().toFixed(0)} s, ${allCpuSeconds.toFixed(0)} s of 
 console.log(`${passed} passed, ${failed} failed`)
 process.exit(failed === 0 ? 0 : 1)
 
-async function work(job) {
-  // The end-to-end tests at the front of the list often wait. The second job fills that time with unit tests from its end.
-  const take = () => (job === 1 ? waiting.pop() : waiting.shift())
-  for (let file = take(); file !== undefined; file = take()) {
-    const run = runTestFile(file, { timeoutMs: options.timeout * 1000 })
-    running.add(run)
-    const { counts, report, problem, seconds, cpuSeconds } = await run.ended
-    running.delete(run)
-    const isGood = problem === undefined && counts.failed === 0
-    allCpuSeconds += cpuSeconds
-    passed += counts.passed
-    // A file that dies without a failed assertion is one failure of its own.
-    failed += isGood ? 0 : Math.max(1, counts.failed)
-    if (!isGood) console.log(`\n${report.join('\n')}${problem === undefined ? '' : `\n${problem}`}`)
-    console.log(`${isGood ? 'passed' : 'FAILED'} ${file} (${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU)`)
+async function work() {
+  while (waiting.length > 0) await runAndReport(waiting.shift())
+}
+
+/** The tests at the front of the list often wait. This fills that time with unit tests from its end. */
+async function useIdleCores() {
+  const readIdleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0)
+  const runs = []
+  while (waiting.length > 0) {
+    const beforeMs = readIdleMs()
+    await delay(IDLE_CHECK_MS)
+    const isIdle = readIdleMs() - beforeMs >= IDLE_CHECK_MS * IDLE_CORES_MIN
+    if (isIdle && running.size < JOBS_MAX && waiting.length > 0) runs.push(runAndReport(waiting.pop()))
   }
+  await Promise.all(runs)
+}
+
+async function runAndReport(file) {
+  const run = runTestFile(file, { timeoutMs: options.timeout * 1000 })
+  running.add(run)
+  const { counts, report, problem, seconds, cpuSeconds } = await run.ended
+  running.delete(run)
+  const isGood = problem === undefined && counts.failed === 0
+  allCpuSeconds += cpuSeconds
+  passed += counts.passed
+  // A file that dies without a failed assertion is one failure of its own.
+  failed += isGood ? 0 : Math.max(1, counts.failed)
+  if (!isGood) console.log(`\n${report.join('\n')}${problem === undefined ? '' : `\n${problem}`}`)
+  console.log(`${isGood ? 'passed' : 'FAILED'} ${file} (${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU)`)
 }
 
 function readArguments() {
@@ -66,7 +89,7 @@ function readArguments() {
       allowPositionals: true,
     })
     return {
-      options: { jobs: readCount(values.jobs, JOBS), timeout: readCount(values.timeout, TIMEOUT_SECS) },
+      options: { jobs: readCount(values.jobs), timeout: readCount(values.timeout, TIMEOUT_SECS) },
       wanted: positionals,
     }
   } catch (error) {
@@ -83,7 +106,7 @@ function readCount(text, byDefault) {
 
 /** Those of the whole first: they take the longest, and short ones at the end leave no job waiting for another. */
 function listTests() {
-  const packages = readdirSync(join(ROOT, 'packages')).sort()
+  const packages = [...new Set([...SLOW_PACKAGES, ...readdirSync(join(ROOT, 'packages')).sort()])]
   return ['test', ...packages.map(name => `packages/${name}/test`)].flatMap(findTests)
 }
 
