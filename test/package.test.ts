@@ -20,7 +20,10 @@ t.setTimeout(timeout)
 const home = mkdtempSync(join(tmpdir(), 'waiter-package-'))
 startGuard(home, true)
 // This package is most of an installation, and only the Kubernetes scheduler loads it.
-const registry = await startLocalRegistry({ emptied: SKIPS_LONG_TESTS ? ['@kubernetes/client-node'] : [] })
+const registry = await startLocalRegistry({
+  emptied: SKIPS_LONG_TESTS ? ['@kubernetes/client-node'] : [],
+  hasTypes: !SKIPS_LONG_TESTS,
+})
 t.teardown(() => registry.close())
 const { version } = readJson('package.json')
 const ports = await claimPorts()

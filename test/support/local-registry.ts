@@ -8,11 +8,14 @@ import type { AddressInfo } from 'node:net'
  * An npm registry on loopback that serves what the checkout has installed. Installations need no network with it.
  *
  * @param emptied packages that are served without code and dependencies
+ * @param hasTypes whether TypeScript files are served, which only a compiler reads
  */
 export async function startLocalRegistry({
   emptied,
+  hasTypes,
 }: {
   readonly emptied: readonly string[]
+  readonly hasTypes: boolean
 }): Promise<{ readonly url: string; close(): void }> {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
   // Workspaces are links. No real registry has them.
@@ -24,8 +27,11 @@ export async function startLocalRegistry({
     if (packed !== undefined) {
       const args = ['-c', '--hard-dereference', '--exclude=./node_modules', '--transform=s,^[.],package,']
       const content = emptied.includes(packed.replace('node_modules/', '')) ? './package.json' : '.'
-      // Thousands of C headers and source maps would only cost time.
-      spawn('tar', [...args, '--exclude=./include', '--exclude=*.map', '-C', packed, content]).stdout.pipe(response)
+      // Thousands of C headers, source maps and types would only cost time.
+      const unused = ['./include', '*.map', ...(hasTypes ? [] : ['*.ts', '*.[cm]ts'])].map(
+        files => `--exclude=${files}`,
+      )
+      spawn('tar', [...args, ...unused, '-C', packed, content]).stdout.pipe(response)
       return
     }
     const versions = folders
