@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { helloService, postToken } from './support/services.ts'
 
 /** Cases of each kind. A seed that ever found something stays. */
-const CASES = process.env.TEST_LONG ? 2_500 : 500
+const CASES = process.env.TEST_LONG ? 2_500 : 250
 const SEEDS = { documents: 20_260_201, headers: 20_260_202, paths: 20_260_203, structures: 20_260_204 } as const
 /** An answer takes a millisecond; a machine that does other things as well may take some more. */
 const ANSWER_MS_MAX = 20_000

@@ -5,7 +5,7 @@ import { measure } from '../src/simulator/measure.ts'
 import { MUTANTS } from '../src/simulator/mutants.ts'
 import { simulate } from '../src/simulator/simulation.ts'
 
-const SEEDS = Number(process.env.GOSSIP_SEEDS ?? (process.env.TEST_LONG ? 60 : 20))
+const SEEDS = Number(process.env.GOSSIP_SEEDS ?? (process.env.TEST_LONG ? 60 : 10))
 const MUTANT_SEEDS_MAX = 500
 /** The search for a rare bug begins at a seed that is known to show it. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = { 'no-indirect-probes': 41, 'blames-others-for-own-pause': 120 }

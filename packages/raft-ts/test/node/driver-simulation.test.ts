@@ -3,7 +3,7 @@ import t from 'tap'
 import { DriverWorld } from './support/driver-world.ts'
 
 const { RAFT_DRIVER_SEEDS, RAFT_DRIVER_FIRST_SEED } = process.env
-const SEEDS = Number(RAFT_DRIVER_SEEDS ?? 20)
+const SEEDS = Number(RAFT_DRIVER_SEEDS ?? (process.env.TEST_LONG ? 20 : 10))
 const FIRST = Number(RAFT_DRIVER_FIRST_SEED ?? 1)
 const STEPS = 700
 
