@@ -42,12 +42,12 @@ export function openReader(view: View, sources: Sources, index: RowIndex): Reade
 }
 
 function openCluster(sources: Sources): Reader {
-  let readsLeft = 0
+  let age = Number.POSITIVE_INFINITY
   return {
     read: async views => {
-      if (--readsLeft > 0) return {}
+      if (++age < Math.min(views, MEMBERS_READS_MAX)) return {}
       const cluster = await sources.members()
-      readsLeft = Math.min(views, MEMBERS_READS_MAX)
+      age = 0
       return { cluster }
     },
   }
@@ -67,18 +67,17 @@ function openList(view: ListView, { overview }: Sources, index: RowIndex): Reade
 
 function openService({ name, requester, baseUrl }: ServiceView, { overview }: Sources): Reader {
   let explained: StatusRow | undefined
-  let readsLeft = 0
+  let age = Number.POSITIVE_INFINITY
   return {
     read: async views => {
       const row = overview.rows.get(name)
-      if (--readsLeft > 0 && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key]))
-        return { status: row }
-      readsLeft = 0
+      const isRecent = ++age < Math.min(views, EXPLANATION_READS_MAX)
+      if (isRecent && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key])) return { status: row }
+      age = Number.POSITIVE_INFINITY
       const { status, ...explanation } = await overview.explain(name, requester)
       explained = status
       // A start makes progress that the row does not show.
-      if (status.state !== 'starting' && explanation.deployment?.state !== 'starting')
-        readsLeft = Math.min(views, EXPLANATION_READS_MAX)
+      if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') age = 0
       const url = status.kind === 'token' ? tokenUrl(name, baseUrl) : null
       return { status, explanation, url, isOwn: overview.isOwn(requester, status) }
     },
