@@ -662,3 +662,11 @@ t.test('a slot that comes to who waits: the leader hears that the instance is in
   w.assign({ a: 1, b: 1 })
   t.match(report(), [{ inUse: 1 }, { inUse: 1 }])
 })
+
+t.test('the callback of a request is not allocated among old objects', async t => {
+  process.getBuiltinModule('node:v8').setFlagsFromString('--allow-natives-syntax')
+  const isYoung = new Function('value', 'return %InYoungGeneration(value)')
+  const w = world(t)
+  // A full collection may promote one of them.
+  t.ok([1, 2, 3].some(() => isYoung(w.request().exchange.onClientGone)))
+})

@@ -99,7 +99,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     const nowMs = this.environment.nowMs()
     runtime.accept(nowMs)
     runtime.metrics.onRequest(nowMs)
-    exchange.onClientGone = () => this.#onClientGone()
+    // V8 allocates a function that is assigned to a property in the old generation, where it would keep the request alive.
+    exchange.onClientGone = this.#onClientGone.bind(this)
     const { totalTimeoutMs } = this.parts.timeouts
     if (totalTimeoutMs !== Number.POSITIVE_INFINITY) {
       // It may have waited for another version before.
@@ -175,7 +176,6 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (runtime.leases.size === 0) this.environment.needService(runtime, descriptor)
   }
 
-  /** A method, not a closure: with one closure more per request the collector took a third of the CPU. */
   onResponseTrailers(get: HeaderGetter): void {
     this.#noteGrpcStatus(get)
   }
@@ -455,11 +455,11 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       return
     }
     this.#count(count, nowMs)
-    this.parts.runtime.release(slot, status, nowMs, this.#latencyMs)
+    this.parts.runtime.release(slot, status, nowMs, this.#latencyMs())
   }
 
   /** As load balancing takes it: an instance that fails is not fast. */
-  get #latencyMs(): number {
+  #latencyMs(): number {
     if (!this.parts.runtime.machine.wantsLatency) return NEVER
     if (this.#isBusy || (this.status ?? 0) >= 500) return Number.POSITIVE_INFINITY
     return this.answeredAtMs === NEVER ? NEVER : this.answeredAtMs - this.grantedAtMs

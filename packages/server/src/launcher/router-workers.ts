@@ -22,6 +22,12 @@ export interface RouterAddresses {
 }
 
 /**
+ * Other versions of Node may refuse these flags. Without the first, the young generation grows by some 30 MiB while old
+ * objects are marked. Without the second, Node switches an unused context for every read.
+ */
+const NODE_24_FLAGS = ['--no-separate-gc-phases', '--no-async-context-frame']
+
+/**
  * How V8 manages a router's memory. Nearly everything that a request allocates is garbage when it ends.
  *
  * - A first burst, in which requests wait and so outlive a collection or two, made V8 decide for good that requests
@@ -34,9 +40,10 @@ export interface RouterAddresses {
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
-  '--min-semi-space-size=16',
-  '--max-semi-space-size=16',
+  '--min-semi-space-size=8',
+  '--max-semi-space-size=8',
   '--single-threaded-gc',
+  ...(process.versions.node.startsWith('24.') ? NODE_24_FLAGS : []),
 ]
 
 export interface RouterWorkersOptions {
