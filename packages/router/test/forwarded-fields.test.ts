@@ -98,3 +98,26 @@ t.test('what is dropped is logged once for each peer, and not for any number of 
   for (let peer = 0; peer < 1_000; peer++) told(fields, `10.0.${peer >> 8}.${peer & 255}`, { 'x-forwarded-for': 'x' })
   t.equal(logged.length, 16)
 })
+
+t.test('a request never gets the lines of the one before it', async t => {
+  const create = () => new ForwardedFields(() => true, silentLogger)
+  const shared = create()
+  const usual = { remoteAddress: '10.0.0.1', isSecure: false, head: headOf({ headers: [['host', 'a']] }) }
+  const proxied = headOf({
+    headers: [
+      ['host', 'a'],
+      ['x-forwarded-for', '192.0.2.1'],
+    ],
+  })
+  const changes = [
+    { remoteAddress: '10.0.0.2' },
+    { isSecure: true },
+    { head: headOf({ headers: [['host', 'b']] }) },
+    { head: proxied, hasWithheldFields: true },
+  ]
+  const requests = changes.flatMap(change => [usual, usual, usual, { ...usual, ...change }, { ...usual, ...change }])
+  t.same(
+    requests.map(request => shared.linesOf(request)),
+    requests.map(request => create().linesOf(request)),
+  )
+})

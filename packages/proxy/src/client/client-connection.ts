@@ -90,7 +90,7 @@ export class ClientConnection implements SocketListener {
     return this.#socket.bufferedBytes + this.#input.length
   }
 
-  get #isReading(): boolean {
+  #isReading(): boolean {
     return !this.#isLingering && !this.#isClosed
   }
 
@@ -255,7 +255,7 @@ export class ClientConnection implements SocketListener {
   }
 
   onBytes(bytes: Buffer, length: number): void {
-    if (!this.#isReading) {
+    if (!this.#isReading()) {
       this.#hasSwallowed = true
       return
     }
@@ -313,7 +313,7 @@ export class ClientConnection implements SocketListener {
 
   /** Uses some input; false when there is nothing to do with it now. */
   #step(): boolean {
-    if (!this.#isReading || this.#input.length === 0) return false
+    if (!this.#isReading() || this.#input.length === 0) return false
     if (this.#isTunnel) {
       const { bytes, start, end } = this.#input
       this.#input.clear()

@@ -180,12 +180,12 @@ export class BodyDecoder {
     }
     // The byte that breaks the framing stays here: the other side sees a message cut short, never a malformed one.
     this.rawEnd = this.error === '' ? pos : pos - 1
-    if (this.#isOmitting) this.rawStart = this.rawEnd
+    if (this.#isOmitting()) this.rawStart = this.rawEnd
     return pos
   }
 
   /** Whether the current bytes are omitted from the relayed body. */
-  get #isOmitting(): boolean {
+  #isOmitting(): boolean {
     return this.#phase === BLANKS || this.#phase === EXTENSION
   }
 
@@ -294,7 +294,7 @@ export class BodyDecoder {
 
   /** Ends the raw range here if it is still open. By default the next range begins here. */
   #relayUpTo(bytes: Buffer, pos: number): void {
-    if (this.#isRaw && !this.#isOmitting && pos > this.rawStart) this.#relay(bytes, this.rawStart, pos)
+    if (this.#isRaw && !this.#isOmitting() && pos > this.rawStart) this.#relay(bytes, this.rawStart, pos)
     this.rawStart = pos
   }
 

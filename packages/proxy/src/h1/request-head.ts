@@ -13,6 +13,7 @@ import {
 import { type ConnectionOptions, findField, markNominated, readConnectionOptions } from './head-fields.ts'
 import type { HeadScanner } from './head-scanner.ts'
 import { parseHost } from './host-cache.ts'
+import { latin1Of } from './latin1.ts'
 
 /** A head that is well-formed as text but may not be served. */
 export interface HeadRefusal {
@@ -123,7 +124,7 @@ export class H1RequestHead implements RequestHead {
 
 /** Interprets a scanned head strictly by RFC 9112 §3 and §6. Ambiguous heads are refused. */
 export function readRequestHead(bytes: Buffer, base: number, scanner: HeadScanner): H1RequestHead | HeadRefusal {
-  const head = new H1RequestHead(bytes.toString('latin1', base, base + scanner.headEnd), scanner)
+  const head = new H1RequestHead(latin1Of(bytes, base, base + scanner.headEnd), scanner)
   const connection: ConnectionOptions = { close: false, keepAlive: false, upgrade: false, nominated: null }
   const refusal = readFields(head, scanner, connection) ?? readTarget(head)
   if (refusal !== null) return refusal

@@ -5,6 +5,7 @@ import { equalsLower, parseContentLength } from './field-values.ts'
 import { type ConnectionOptions, findField, markNominated, readConnectionOptions } from './head-fields.ts'
 import { HeadRepair } from './head-repair.ts'
 import { type HeadLimits, HeadScanner, Scan } from './head-scanner.ts'
+import { latin1Of } from './latin1.ts'
 
 /** The response head of one upstream connection; one object for all its responses, so valid until the next. */
 export class ResponseHead {
@@ -83,7 +84,7 @@ export class ResponseHead {
   /** Gives the scanned head its meaning; false when its fields do not say in one usual way how long the body is. */
   #interpret(bytes: Buffer, base: number, isHeadRequest: boolean): boolean {
     const scanner = this.scanner
-    this.text = bytes.toString('latin1', base, base + scanner.headEnd)
+    this.text = latin1Of(bytes, base, base + scanner.headEnd)
     this.status = scanner.status
     this.contentLength = -1
     this.isChunked = false

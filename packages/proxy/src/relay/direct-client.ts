@@ -5,6 +5,7 @@ import { FieldCode } from '../h1/field-table.ts'
 import type { UpstreamConnection } from '../upstream/upstream-connection.ts'
 import { Http1ClientSide, TEXT_WRITE_BYTES_MAX } from './http1-client-side.ts'
 import type { RelayBodySink } from './sides.ts'
+import { latin1Of } from '../h1/latin1.ts'
 
 /** The part of the backend half that the client half uses. */
 export interface DirectBackend {
@@ -66,7 +67,7 @@ export class DirectClient extends Http1ClientSide<string> implements ChunkWriter
 
   #writeBytes(bytes: Buffer, start: number, end: number): void {
     if (this.text.length + end - start <= TEXT_WRITE_BYTES_MAX) {
-      this.text += bytes.toString('latin1', start, end)
+      this.text += latin1Of(bytes, start, end)
       return
     }
     const { text } = this

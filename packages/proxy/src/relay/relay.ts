@@ -93,7 +93,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
 
   start(upstream: RelayUpstream): void {
     this.#upstream = upstream
-    upstream.start(this.#mayRepeat && this.#client.isRequestComplete)
+    upstream.start(this.#mayRepeat() && this.#client.isRequestComplete)
   }
 
   /** The owner gives up. */
@@ -113,7 +113,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   }
 
   onClientDrain(): void {
-    if (!this.#isOver) this.#upstream.resume()
+    if (!this.#isOver()) this.#upstream.resume()
   }
 
   onClientTunnelBytes(bytes: Buffer): void {
@@ -132,14 +132,14 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   // The request's body, from the client.
 
   onRequestBody(bytes: Buffer, start: number, end: number): void {
-    if (this.#isOver) return
+    if (this.#isOver()) return
     if (this.#tunnel !== null) {
       this.#tunnel.passToBackend(bytes, start, end)
       return
     }
     this.#upstream.sendBody(bytes, start, end)
     // The send may have broken the stream.
-    if (this.#isOver) return
+    if (this.#isOver()) return
     const { pendingBytes } = this.#upstream
     if (pendingBytes > this.#bufferBytesMax) this.#client.holdBody()
     // Every byte sent gives the backend its whole time again; one that takes no more of a body has less: nobody reads
@@ -162,7 +162,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
 
   onRequestEnd(trailers: readonly HeaderField[] | null): void {
     if (this.#tunnel !== null) this.#tunnel.halfClose('client')
-    else if (!this.#isOver) this.#upstream.sendEnd(trailers)
+    else if (!this.#isOver()) this.#upstream.sendEnd(trailers)
   }
 
   onRequestMalformed(detail: string): void {
@@ -191,7 +191,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     if (this.#hasSent) this.#client.releaseBody()
     else this.#client.openBody(this)
     this.#hasSent = true
-    if (this.#isOver) return
+    if (this.#isOver()) return
     this.#client.continueIfKept()
     if (this.#client.awaitsContinue) this.#upstream.arm(CONTINUE_PATIENCE_MS)
   }
@@ -253,7 +253,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     }
     if (this.#stage !== Stage.STREAMING) return
     if (trailers !== null) this.#target.onResponseTrailers?.(getterOver(trailers))
-    if (this.#isOver) return
+    if (this.#isOver()) return
     this.#client.writeEnd(trailers)
     this.#complete()
   }
@@ -294,16 +294,16 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     }
   }
 
-  get #isOver(): boolean {
+  #isOver(): boolean {
     return this.#stage === Stage.OVER
   }
 
   /** A backend may get it once more, should it have got it already (RFC 9110 §9.2.2). */
-  get #mayRepeat(): boolean {
-    return !this.#isRepeated && this.#isIdempotent
+  #mayRepeat(): boolean {
+    return !this.#isRepeated && this.#isIdempotent()
   }
 
-  get #isIdempotent(): boolean {
+  #isIdempotent(): boolean {
     return IDEMPOTENT_METHODS.has(this.#owner.head.method)
   }
 
@@ -312,7 +312,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#status = status
     this.#stage = Stage.STREAMING
     this.#target.onResponseHead?.(status, head.get, head.fieldCount)
-    return !this.#isOver
+    return !this.#isOver()
   }
 
   // Failures of the backend.
@@ -328,7 +328,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     const isUntouched = !this.#client.hasBodyBeenTaken
     // Nothing was sent, or the backend says that it has not looked at it: any method may be sent again.
     const isUnseen = isUnsent || kind === 'gone-away'
-    const canReplace = isUnseen ? !isUntouched || (isStale && this.#isIdempotent) : isStale && this.#mayRepeat
+    const canReplace = isUnseen ? !isUntouched || (isStale && this.#isIdempotent()) : isStale && this.#mayRepeat()
     if (canReplace && this.#replace(isUnseen)) return
     if (kind === 'unprocessed' && isUntouched) this.#notSent('unprocessed', detail)
     else if (isUnseen && isUntouched) this.#notSent('stale', detail)
@@ -432,7 +432,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   #failBeforeResponse(reason: FailureReason, detail: string): void {
     this.#client.closeBody()
     const isUnanswered = this.#upstream.responseBytes === 0 && reason !== 'malformed-response'
-    const retryable = isUnanswered && !this.#client.hasBodyBeenTaken && this.#mayRepeat
+    const retryable = isUnanswered && !this.#client.hasBodyBeenTaken && this.#mayRepeat()
     this.#report({ kind: 'failed-before-response', reason, detail, retryable }, false)
   }
 
@@ -445,7 +445,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   }
 
   #failClient(status: number, message: string, outcome: AbandonedOutcome): void {
-    if (this.#isOver) return
+    if (this.#isOver()) return
     this.#abandon(outcome, true)
     if (this.#client.hasResponseStarted) this.#client.breakOff(ErrorCode.PROTOCOL_ERROR)
     else this.#client.refuse(status, message)
@@ -453,7 +453,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
 
   /** Nobody wants the response any more; the backend may still work on it. */
   #abandon(outcome: AbandonedOutcome, isExchangeOver: boolean): void {
-    if (this.#isOver) return
+    if (this.#isOver()) return
     const target = this.#target
     const isAnswering = this.#stage === Stage.STREAMING
     const isAtWork = isAnswering || this.#stage === Stage.WAITING
@@ -466,7 +466,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
 
   /** The one place where a relay ends. */
   #report(outcome: Outcome, isExchangeOver: boolean): void {
-    if (this.#isOver) return
+    if (this.#isOver()) return
     this.#stage = Stage.OVER
     this.#upstream.destroy()
     this.#owner.onForwardingOver(isExchangeOver)

@@ -6,6 +6,9 @@ export interface Clock {
   every(periodMs: number, tick: () => void): () => void
 }
 
+/** The global is a getter, which costs as much as reading the time. */
+const { performance } = globalThis
+
 /** The process's own monotonic clock. */
 export const systemClock: Clock = {
   nowMs: () => performance.now(),

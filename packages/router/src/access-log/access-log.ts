@@ -180,10 +180,10 @@ export class AccessLog {
     line.text(cid)
     if (this.#isShort) line.raw(KEY.time)
     else {
-      line.raw(KEY.requestId)
-      line.text(cid)
       // The scheme is appended to the id, in place of its closing quote.
-      line.length -= 1
+      const quoteAt = line.length - 1
+      line.raw(KEY.requestId)
+      line.repeat(KEY.cid.length, quoteAt)
       line.raw(exchange.isSecure ? KEY.secureRequestTime : KEY.requestTime)
     }
     line.raw(this.#clock.iso(exchange.arrivedAtMs))

@@ -9,7 +9,7 @@ const RESERVE_BYTES = 16 * 1024
 const VALUES_END_MAX = LINE_BYTES_MAX - RESERVE_BYTES
 /** From here on one native call is cheaper than a loop. */
 const LONG_CHARS = 24
-const COPY_BYTES = 48
+const COPY_BYTES = 16
 const BEYOND_ASCII = /[\x7f-\uffff]/g
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
@@ -41,6 +41,12 @@ export class LineWriter {
     if (length >= COPY_BYTES) bytes.set(ready, this.length)
     else for (let i = 0; i < length; i++) bytes[this.length + i] = ready[i]!
     this.length += length
+  }
+
+  /** Adds a part of this line again. */
+  repeat(from: number, to: number): void {
+    this.bytes.copyWithin(this.length, from, to)
+    this.length += to - from
   }
 
   /** A whole number, not below zero. */

@@ -17,3 +17,8 @@ export function viaOf(httpVersion: string, router: { readonly routerId: string; 
 export function contentTypeOf(mediaType: string, body: string): string {
   return mediaType.startsWith('text/') && /\P{ASCII}/u.test(body) ? `${mediaType};charset=utf-8` : mediaType
 }
+
+/** Joins lines that many requests use. The result of `+` is a tree of pieces, which every write would walk again. */
+export function joinLines(...lines: readonly string[]): string {
+  return lines.join('')
+}

@@ -26,7 +26,7 @@ import { type ErrorAbout, OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
 import { type Admission, AdmissionGates, type Visit } from '../gates/admission.ts'
 import { CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
-import { type HeaderPair, viaOf } from '../http/headers.ts'
+import { type HeaderPair, viaOf, joinLines } from '../http/headers.ts'
 import { BackendFields } from '../request/backend-fields.ts'
 import { classifyRequest } from './classify.ts'
 import { type ClientFacts, createClientFacts } from '../client/client-facts.ts'
@@ -157,10 +157,10 @@ export class Pipeline {
       interstitials: this.interstitials,
     })
     const responseLines = (version: string): string =>
-      options.renderHeader('via', viaOf(version, options)) + options.renderHeader(...VARY)
+      joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
     const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
     this.#environment = {
-      nowMs: () => performance.now(),
+      nowMs: performance.now.bind(performance),
       after: (delayMs, callback) => {
         const timer = setTimeout(callback, delayMs)
         return () => clearTimeout(timer)

@@ -6,7 +6,7 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { ForwardedFields } from './forwarded-fields.ts'
-import { viaOf } from '../http/headers.ts'
+import { joinLines, viaOf } from '../http/headers.ts'
 
 const AUTHORIZATION = 'authorization'
 /** Where a service finds Waiter's credentials when `authorization` is the client's own. Clients cannot send such a field. */
@@ -71,11 +71,11 @@ export class BackendFields {
   /** Waiter's credentials, who asks, and the way that the request came. */
   linesOf({ exchange, runtime, identity, authorization }: OutgoingParts): string {
     const isForwarding = authorization !== undefined
-    const known = runtime.requestLines
-    const isSame = known !== undefined && known.identity === identity && known.isForwarding === isForwarding
-    const shared = isSame ? known.lines : this.#renderShared(runtime, identity, isForwarding)
     const via = this.#viaByVersion[exchange.head.httpVersion]
-    return shared + (authorization ?? '') + via + this.#options.forwarded.linesOf(exchange)
+    const known = runtime.requestLines
+    const isSame = known?.via === via && known.identity === identity && known.isForwarding === isForwarding
+    const shared = isSame ? known.lines : this.#renderShared(runtime, identity, isForwarding, via)
+    return shared + (authorization ?? '') + this.#options.forwarded.linesOf(exchange)
   }
 
   /** @param isForwarding `authorization` is the client's own */
@@ -86,10 +86,10 @@ export class BackendFields {
   }
 
   /** The same for every request of one user to a service. */
-  #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, isForwarding: boolean): string {
+  #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, isForwarding: boolean, via: string): string {
     const credentials = this.#options.renderHeader(...this.#credentialsFor(runtime, isForwarding))
-    const lines = credentials + (identity?.requestLines ?? '')
-    runtime.requestLines = { identity, isForwarding, lines }
+    const lines = joinLines(credentials, identity?.requestLines ?? '', via)
+    runtime.requestLines = { identity, isForwarding, via, lines }
     return lines
   }
 

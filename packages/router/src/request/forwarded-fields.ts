@@ -2,6 +2,7 @@ import type { Logger } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import type { AuthenticatorSpec } from '../auth/create-authentication.ts'
 import { createAddressTest } from '../client/address-list.ts'
+import { joinLines } from '../http/headers.ts'
 
 /**
  * Fields in which proxies describe the client's own connection. Services believe them, so they reach a service only from
@@ -34,6 +35,8 @@ export class ForwardedFields {
   readonly #isTrusted: (address: string) => boolean
   readonly #log: Logger
   readonly #loggedPeers = new Set<string>()
+  /** The previous request without such fields. Its lines are kept once a second one is like it. */
+  readonly #last = { address: '', authority: '', isSecure: false, lines: '' }
 
   constructor(isTrusted: (address: string) => boolean, log: Logger) {
     this.#isTrusted = isTrusted
@@ -42,6 +45,21 @@ export class ForwardedFields {
 
   /** Lines for the service. Host and address go on as the engine read them: neither can end a line. */
   linesOf(exchange: Exchange): string {
+    if (exchange.hasWithheldFields) return this.#render(exchange)
+    const { head, remoteAddress, isSecure } = exchange
+    const last = this.#last
+    if (last.address === remoteAddress && last.authority === head.authority && last.isSecure === isSecure) {
+      last.lines ||= joinLines(this.#render(exchange).slice(0, -2), '\r\n')
+      return last.lines
+    }
+    last.address = remoteAddress
+    last.authority = head.authority
+    last.isSecure = isSecure
+    last.lines = ''
+    return this.#render(exchange)
+  }
+
+  #render(exchange: Exchange): string {
     const { head, remoteAddress, isSecure } = exchange
     // An IPv4 client of a socket that listens on both kinds.
     const peer = remoteAddress.startsWith('::ffff:') ? remoteAddress.slice(7) : remoteAddress

@@ -33,7 +33,7 @@ export interface RuntimeTime {
 }
 
 export const systemTime: RuntimeTime = {
-  nowMs: () => performance.now(),
+  nowMs: performance.now.bind(performance),
   epochMs: Date.now,
   schedule: (delayMs, task) => {
     const TIMER_MS_MAX = 2 ** 31 - 1
@@ -119,7 +119,9 @@ export class ServiceRuntime implements SharedService {
   summary: ServiceSummary | undefined
   lastRequestMs = 0
   /** Lines that requests of this service carry to its backend; cached here. */
-  requestLines: { readonly identity: unknown; readonly isForwarding: boolean; readonly lines: string } | undefined
+  requestLines:
+    | { readonly identity: unknown; readonly isForwarding: boolean; readonly via: string; readonly lines: string }
+    | undefined
   /** Waiter's own for its backend, in Base64; kept like the lines. */
   credentials: string | undefined
   /** When the leader was asked for it last, while nothing of it was assigned. */
