@@ -54,7 +54,7 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner {
 
   get hasWithheldFields(): boolean {
     const { requestTable } = this.context.policy
-    for (const { name } of this.head.fields) if (requestTable.codeOfName(name) === FieldCode.WITHHELD) return true
+    for (const field of this.head.fields) if (field.codeIn(requestTable) === FieldCode.WITHHELD) return true
     return false
   }
 

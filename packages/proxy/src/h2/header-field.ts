@@ -1,4 +1,5 @@
 import { IS_HOST, IS_IPV6, IS_TARGET, IS_TOKEN, IS_VALUE } from '../h1/char-tables.ts'
+import type { FieldTable } from '../h1/field-table.ts'
 import { encodeTarget, trimBlanks } from '../h1/field-values.ts'
 import { FieldKind, type FieldName, fieldNameOf, Indexing } from './field-name.ts'
 
@@ -25,6 +26,8 @@ export class HeaderField {
   readonly fault: string
   /** For an invalid field, the field that the peer probably meant. */
   readonly repaired: HeaderField | null
+  #table: FieldTable | null = null
+  #code = 0
 
   constructor(name: string, value: string, isSensitive = false) {
     this.name = name
@@ -34,6 +37,15 @@ export class HeaderField {
     this.size = name.length + value.length + FIELD_OVERHEAD_BYTES
     this.fault = computeFault(name, value, this.about.kind)
     this.repaired = this.fault === '' ? null : repair(this)
+  }
+
+  /** The `FieldCode` of its name. A field that repeats is looked up once. */
+  codeIn(table: FieldTable): number {
+    if (this.#table !== table) {
+      this.#table = table
+      this.#code = table.codeOfName(this.name)
+    }
+    return this.#code
   }
 }
 

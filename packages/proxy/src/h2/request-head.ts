@@ -41,7 +41,7 @@ export class Http2RequestHead implements RequestHead {
   }
 
   get host(): string {
-    if (this.#host === null) this.#host = this.authority.replace(/:[0-9]*$/, '').toLowerCase()
+    if (this.#host === null) this.#host = hostOf(this.authority)
     return this.#host
   }
 
@@ -60,7 +60,7 @@ export class Http2RequestHead implements RequestHead {
     if (lowerName === 'host') return this.authority === '' ? undefined : this.authority
     let joined: string | undefined
     for (const field of this.fields) {
-      if (field.name !== lowerName || isPseudo(field)) continue
+      if (field.name.length !== lowerName.length || field.name !== lowerName || isPseudo(field)) continue
       if (joined === undefined) joined = field.value
       else joined += (lowerName === 'cookie' ? '; ' : ', ') + field.value
     }
@@ -81,6 +81,14 @@ export class Http2RequestHead implements RequestHead {
       if (field.name.startsWith(lowerPrefix) && !isPseudo(field)) callback(field.name, field.value)
     }
   }
+}
+
+let last = { authority: '', host: '' }
+
+/** Requests of one connection come in a row, and usually have the same authority. */
+function hostOf(authority: string): string {
+  if (authority !== last.authority) last = { authority, host: authority.replace(/:[0-9]*$/, '').toLowerCase() }
+  return last.host
 }
 
 function isPseudo(field: HeaderField): boolean {

@@ -49,9 +49,9 @@ export class StreamTable {
     return this.#slots.filter(stream => stream !== null)
   }
 
-  /** Successive streams of a side are two apart. */
+  /** Successive streams of a side are two apart. The free slots between them end each search at once. */
   #homeOf(id: number): number {
-    return (id >>> 1) & this.#mask
+    return id & this.#mask
   }
 
   #put(stream: Http2Stream): void {

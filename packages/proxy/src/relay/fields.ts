@@ -14,8 +14,15 @@ const STATUS_MAX = 999
 /** Texts of lines remembered as a whole; there are a few for each service. */
 const COMMON_LINES_MAX = 512
 
+interface CommonLines {
+  readonly text: string
+  readonly fields: readonly HeaderField[]
+}
+
 const lines = new Map<string, HeaderField>()
-const commonLines = new Map<string, readonly HeaderField[]>()
+const commonLines = new Map<string, CommonLines>()
+/** The latest of each length, modulo the size of this list. Comparing a text is much cheaper than hashing it. */
+const recentLines = new Array<CommonLines | undefined>(251).fill(undefined)
 const statuses: (HeaderField | undefined)[] = new Array<HeaderField | undefined>(STATUS_MAX + 1).fill(undefined)
 
 /**
@@ -58,18 +65,26 @@ export function pushLines(fields: HeaderField[], text: string): void {
   const lastStart = text.lastIndexOf('\r\n', text.length - 3) + 2
   // A failed search returns -1, which gives 1 here.
   if (lastStart > 1) {
-    const common = text.slice(0, lastStart)
-    let known = commonLines.get(common)
-    if (known === undefined) {
-      known = parseLines(common)
-      if (commonLines.size >= COMMON_LINES_MAX) commonLines.clear()
-      commonLines.set(common, known)
-    }
+    const known = findCommon(text.slice(0, lastStart))
     for (let i = 0; i < known.length; i++) fields.push(known[i]!)
     fields.push(parseLine(text, lastStart, text.length - 2))
   } else {
     fields.push(parseLine(text, 0, text.length - 2))
   }
+}
+
+function findCommon(text: string): readonly HeaderField[] {
+  const at = text.length % recentLines.length
+  const recent = recentLines[at]
+  if (recent?.text === text) return recent.fields
+  let known = commonLines.get(text)
+  if (known === undefined) {
+    known = { text, fields: parseLines(text) }
+    if (commonLines.size >= COMMON_LINES_MAX) commonLines.clear()
+    commonLines.set(text, known)
+  }
+  recentLines[at] = known
+  return known.fields
 }
 
 /** Adds a target's fields to a response head. Its location replaces the backend's. */
@@ -123,7 +138,7 @@ export function collectResponse(fields: readonly HeaderField[], status: number, 
       if (status >= 200 && status !== 204) kept.push(field)
       continue
     }
-    const code = responseTable.codeOfName(field.name)
+    const code = field.codeIn(responseTable)
     if (code === FieldCode.OTHER) kept.push(field)
     else if (code === FieldCode.SET_COOKIE && !isDroppedCookie(field.value)) {
       kept.push(field)

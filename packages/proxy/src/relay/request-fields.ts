@@ -105,7 +105,7 @@ function pushHttp2Fields(
     if (kind === FieldKind.TE) hasTe = true
     else if (kind === FieldKind.CONTENT_LENGTH) fields.push(field)
     else if (kind === FieldKind.REGULAR || kind === FieldKind.COOKIE || kind === FieldKind.EXPECT) {
-      const code = table.codeOfName(field.name)
+      const code = field.codeIn(table)
       if (changedField !== undefined && field.name === changedField.name)
         fields.push(new HeaderField(changedField.name, changedField.value))
       else if (code === FieldCode.OTHER || code === FieldCode.EXPECT) fields.push(field)

@@ -23,6 +23,7 @@ interface KnownName {
   readonly absoluteByValue: Map<string, number>
   /** Its newest entry, or -1. */
   latest: number
+  latestField: HeaderField | null
   inserts: number
   hits: number
 }
@@ -97,7 +98,7 @@ export class HpackEncoder {
     if (about.indexing !== Indexing.INCREMENTAL) return this.#writeLiteral(field, out, at, staticIndex, 4, 0)
     const known = this.#names.get(name)
     if (known !== undefined) {
-      const absolute = known.absoluteByValue.get(value)
+      const absolute = known.latestField === field ? known.latest : known.absoluteByValue.get(value)
       if (absolute !== undefined) {
         known.hits += 1
         return writeInteger(out, at, this.#indexOf(absolute), 7, 0x80)
@@ -121,11 +122,12 @@ export class HpackEncoder {
     const absolute = this.#table.insertedCount - 1
     let entry = known
     if (entry === undefined) {
-      entry = { absoluteByValue: new Map(), latest: -1, inserts: 0, hits: 0 }
+      entry = { absoluteByValue: new Map(), latest: -1, latestField: null, inserts: 0, hits: 0 }
       this.#names.set(name, entry)
     }
     entry.absoluteByValue.set(value, absolute)
     entry.latest = absolute
+    entry.latestField = field
     entry.inserts += 1
     return pos
   }
@@ -138,7 +140,9 @@ export class HpackEncoder {
     const known = this.#names.get(field.name)
     if (known === undefined) return
     if (known.absoluteByValue.get(field.value) === absolute) known.absoluteByValue.delete(field.value)
-    if (known.latest === absolute) known.latest = -1
+    if (known.latest !== absolute) return
+    known.latest = -1
+    known.latestField = null
   }
 
   #writeLiteral(
