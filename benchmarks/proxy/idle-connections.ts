@@ -50,7 +50,7 @@ function openConnection(port: number): Promise<Socket> {
 }
 
 /** Without the pages of files, which programs share. */
-function anonymousBytes(pids: readonly number[]): number {
+export function anonymousBytes(pids: readonly number[]): number {
   const kibOf = (pid: number): number =>
     Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1])
   return pids.reduce((sum, pid) => sum + kibOf(pid), 0) * 1024

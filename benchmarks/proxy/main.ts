@@ -24,7 +24,8 @@ import { startWaiterContestant } from './waiter-contestant.ts'
 /** No round begins after this, so that the whole stays below 10 minutes, and 90 s with `--quick`. */
 const MEASURING_MS_MAX = 320_000
 const QUICK_MEASURING_MS_MAX = 70_000
-const WARM_UP_SECONDS = 1
+/** V8 compiles the request path for about this long. */
+const WARM_UP_SECONDS = 4
 /** Half of what Waiter does there is "half load" for everybody. */
 const FULL_LOAD_CASE = 'GET 100 B c64'
 

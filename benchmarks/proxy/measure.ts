@@ -2,6 +2,7 @@ import { residentBytes } from '../../packages/testkit/src/index.ts'
 import { type Contestant, PROXY_CPU } from './contestant.ts'
 import { busyUsOf, cpuUsOf } from './cpu.ts'
 import type { Load } from './generator.ts'
+import { anonymousBytes } from './idle-connections.ts'
 
 /** Share of a CPU's time that others may take during a run, by default. */
 const FOREIGN_SHARE_MAX = 0.25
@@ -18,6 +19,8 @@ export interface Sample {
   readonly p99Us: number
   readonly rssMib: number
   readonly dataPlaneRssMib: number
+  /** Without the program's file, which all processes share. */
+  readonly dataPlaneOwnMib: number
   /** Of the proxy's CPU: what neither idled nor belonged to the proxy. */
   readonly foreignShare: number
 }
@@ -70,6 +73,7 @@ async function runOnce(
     p99Us: load.p99Us,
     rssMib: rssMibOf(pids),
     dataPlaneRssMib: rssMibOf(dataPlanePids),
+    dataPlaneOwnMib: anonymousBytes(dataPlanePids) / 2 ** 20,
     foreignShare: foreignUs / wallUs,
   }
 }
