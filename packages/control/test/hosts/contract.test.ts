@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { RemoteHost } from '@waiter/control'
 import { createProcessScheduler, FleetScheduler } from '@waiter/schedulers'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '@waiter/schedulers/contract'
+import { fastKitchenCommand } from '@waiter/testkit'
 import t from 'tap'
 import { openSeat } from '../support/host-world.ts'
 import { auth } from '../support/rpc-world.ts'
@@ -12,7 +13,7 @@ const SERVER = 'require("node:http").createServer((q,r)=>r.end("ok")).listen(pro
 const answer = (status: string): string =>
   `exec ${process.execPath} -e 'let n=0;require("node:http").createServer((q,r)=>{n++;r.statusCode=${status};r.end()}).listen(process.env.PORT0)'`
 const COMMANDS: Readonly<Record<Behaviour, string>> = {
-  healthy: `exec ${process.execPath} -e '${SERVER}'`,
+  healthy: fastKitchenCommand(),
   fails: 'exit 3',
   silent: 'exec sleep 1000',
   stubborn: `exec ${process.execPath} -e 'process.on("SIGTERM",()=>{});${SERVER}'`,

@@ -1,8 +1,8 @@
-import { STATUS_CODES } from 'node:http'
 import { WaiterError } from '@waiter/base'
 import type { RequestHead } from '../contract/exchange.ts'
 import { renderHeader } from '../contract/header-lines.ts'
 import type { EngineContext } from './engine-context.ts'
+import { renderStatusLine } from '../h1/status-line.ts'
 
 /** Fields that frame a message: the engine renders them from what it knows. */
 const ENGINE_FIELDS = new Set(['content-length', 'transfer-encoding', 'connection', 'date', 'keep-alive', 'upgrade'])
@@ -32,7 +32,7 @@ export function renderOwnHead(context: EngineContext, head: OwnHead): string {
   if (!Number.isInteger(status) || status < 200 || status > 599) {
     throw new WaiterError(`${status} is no final HTTP status`, { code: 'WTR_BAD_HEADER' })
   }
-  let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\ndate: ${context.httpDate()}\r\n`
+  let text = `${renderStatusLine(status)}date: ${context.httpDate()}\r\n`
   for (const [name, value] of head.headers) {
     if (ENGINE_FIELDS.has(name.toLowerCase())) {
       throw new WaiterError(`the field ${name} is set by the proxy engine`, { code: 'WTR_BAD_HEADER' })

@@ -1,4 +1,3 @@
-import { STATUS_CODES } from 'node:http'
 import type { ChunkWriter } from '../client/half-close-probe.ts'
 import { renderConnection } from '../engine/own-response.ts'
 import type { H1RequestHead } from '../h1/request-head.ts'
@@ -7,6 +6,7 @@ import { Http1ClientSide, TEXT_WRITE_BYTES_MAX } from './http1-client-side.ts'
 import { trailerFields } from './request-fields.ts'
 import type { RelayResponse } from './sides.ts'
 import { webSocketAccept } from './web-socket-accept.ts'
+import { renderStatusLine } from '../h1/status-line.ts'
 
 /** An HTTP/1.x client of an HTTP/2 backend. */
 export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
@@ -21,7 +21,7 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
   }
 
   writeInterim({ status, fields }: RelayResponse): void {
-    if (this.mayWriteInterim(status)) this.client.writeText(`${statusLine(status)}${renderFields(fields)}\r\n`)
+    if (this.mayWriteInterim(status)) this.client.writeText(`${renderStatusLine(status)}${renderFields(fields)}\r\n`)
   }
 
   get isBetweenChunks(): boolean {
@@ -54,7 +54,7 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
     const keepAlive = client.settleKeepAlive(!this.isCloseDelimited)
     client.hasResponseStarted = true
     if (!hasDate(fields)) framing += `date: ${client.context.httpDate()}\r\n`
-    this.text += `${statusLine(status)}${renderFields(fields)}${framing}${renderConnection(keepAlive, minorVersion)}\r\n`
+    this.text += `${renderStatusLine(status)}${renderFields(fields)}${framing}${renderConnection(keepAlive, minorVersion)}\r\n`
     this.#scheduleFlush()
   }
 
@@ -87,7 +87,7 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
     const { client } = this
     const accept = webSocketAccept(this.head.get('sec-websocket-key') ?? '')
     client.writeText(
-      `${statusLine(101)}${renderFields(fields)}connection: upgrade\r\nupgrade: ${upgradeProtocol}\r\n` +
+      `${renderStatusLine(101)}${renderFields(fields)}connection: upgrade\r\nupgrade: ${upgradeProtocol}\r\n` +
         `sec-websocket-accept: ${accept}\r\n\r\n`,
     )
     client.enterTunnel()
@@ -104,8 +104,4 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
 function asksForTrailers(head: H1RequestHead): boolean {
   const te = head.get('te')
   return te !== undefined && /(?:^|,)[ \t]*trailers[ \t]*(?:$|,)/i.test(te)
-}
-
-function statusLine(status: number): string {
-  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n`
 }

@@ -1,4 +1,4 @@
-import { request as httpRequest, type IncomingHttpHeaders } from 'node:http'
+import type { IncomingHttpHeaders } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { request as httpsRequest } from 'node:https'
 
@@ -47,7 +47,7 @@ export async function askPageAt(hosts: readonly string[], page: Omit<PageRequest
 function askHttp1({ proto, host, port, path, authority, headers, timeoutMs }: PageRequest): Promise<Page> {
   return new Promise((resolve, reject) => {
     const signal = AbortSignal.timeout(Math.ceil(timeoutMs))
-    const start = proto === 'https' ? httpsRequest : httpRequest
+    const start = proto === 'https' ? httpsRequest : process.getBuiltinModule('node:http').request
     const sent = authority === undefined ? headers : { ...headers, host: authority }
     const options = { host, port, path, agent: false, signal, headers: sent, rejectUnauthorized: false }
     const request = start(options, response => {

@@ -1,0 +1,6 @@
+/** An `import` of this module would also load its WebSocket client, which takes 40 ms. */
+const { STATUS_CODES } = process.getBuiltinModule('node:http')
+
+export function renderStatusLine(status: number): string {
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n`
+}
