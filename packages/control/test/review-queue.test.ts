@@ -120,3 +120,20 @@ t.test('turns are short, but reviews get as much time as a flood of messages', a
   })
   t.same(turnsMs, [4, 4, 150, 200, 4])
 })
+
+t.test('a stream of slow, urgent reviews starves no other queue', async t => {
+  let nowMs = 0
+  const [tasks, reviewed] = [[], []]
+  const queue = new ReviewQueue({ nowMs: () => nowMs, soon: task => tasks.push(task) }, service => {
+    reviewed.push(service)
+    nowMs += 10
+    return Number.POSITIVE_INFINITY
+  })
+  queue.touchBy('timer', 0)
+  queue.touch('news')
+  for (let turn = 0; turn < 10; turn++) {
+    queue.touchFirst(turn)
+    tasks.shift()()
+  }
+  t.ok(reviewed.includes('timer') && reviewed.includes('news'))
+})

@@ -6,8 +6,8 @@ import { DueQueue } from './due-queue.ts'
 const TURN = { reviews: 128, ms: 4 }
 /** Under overload, reviews get as much time as the messages before them took, up to these limits. */
 const LONG_TURN = { reviews: 2_048, ms: 200 }
-/** After so many touched services, one overdue service is reviewed. This keeps timers from starving. */
-const TOUCHED_PER_OVERDUE = 3
+/** The order in which the queues take turns. Each has a share, so that none starves. */
+const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
 
 /**
  * Has services reviewed: those that were touched at the end of the turn, each once, and those whose time has come. One
@@ -24,6 +24,7 @@ export class ReviewQueue<Service> {
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
   /** When the last turn ended, if it left reviews undone. */
   #interruptedAtMs: Millis | undefined
+  #rotaAt = 0
   #isReviewDue = false
   #isStopped = false
 
@@ -39,7 +40,7 @@ export class ReviewQueue<Service> {
     this.#reviewSoon()
   }
 
-  /** Requests may wait for this change, so the service comes before all others. */
+  /** Requests may wait for this change, so the service passes most others. */
   touchFirst(service: Service): void {
     this.#urgent.add(service)
     this.touch(service)
@@ -95,21 +96,26 @@ export class ReviewQueue<Service> {
     }
     const isDone = this.#touched.size + this.#overdue.size === 0
     this.#interruptedAtMs = isDone ? undefined : nowMs
-    if (!isDone) this.#reviewSoon()
+    if (isDone) this.#rotaAt = 0
+    else this.#reviewSoon()
     this.#armWake()
   }
 
   /** The order of this turn's reviews. */
   *#listNext(count: number): Generator<Service> {
-    const urgent = firstOf(this.#urgent, count)
-    const touched = firstOf(this.#touched, count - urgent.length)
+    const urgent = firstOf(this.#urgent, count).reverse()
+    const touched = firstOf(this.#touched, count)
+      .filter(service => !this.#urgent.has(service))
+      .reverse()
     const overdue = firstOf(this.#overdue, count).reverse()
-    yield* urgent
-    for (const [at, service] of touched.entries()) {
+    const queues = { urgent, touched, overdue }
+    for (let left = Math.min(count, urgent.length + touched.length + overdue.length); left > 0; ) {
+      const service = queues[ROTA[this.#rotaAt]!].pop()
+      this.#rotaAt = (this.#rotaAt + 1) % ROTA.length
+      if (service === undefined) continue
+      left -= 1
       yield service
-      if ((at + 1) % TOUCHED_PER_OVERDUE === 0) yield* overdue.splice(-1)
     }
-    yield* overdue.reverse().slice(0, count - urgent.length - touched.length)
   }
 
   #reviewOne(service: Service, nowMs: Millis): void {
