@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap'
+import { RouterLifecycle } from '../src/routers/router-lifecycle.ts'
 import { INTEREST_MS } from '../src/services/subscribers.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 import type { ModelRouter } from './support/model-router.ts'
@@ -112,4 +113,21 @@ t.test('a router may follow what nobody asks it for, and hears when there is no 
   t.match(assignments, [{ $case: 'assignment', value: { removals: ['no-such-service'] } }])
   await w.quiesce()
   t.ok(knowing().includes(asking.id))
+})
+
+t.test('a router that attaches again keeps the slots of all its services', async t => {
+  const w = new LeaderWorld()
+  await w.start()
+  t.teardown(() => w.stop())
+  const router = w.router('a')
+  const count = 400
+  for (let at = 0; at < count; at++) w.leader.need(service(`many-${at}`), [])
+  await w.pass(2_000, 1_000)
+  const { leasesFor } = RouterLifecycle.prototype
+  const sent = t.capture(RouterLifecycle.prototype, 'leasesFor', leasesFor)
+  router.attach()
+  await w.quiesce()
+  const leases = sent().map(({ returned }) => returned.leases.leases.length)
+  t.ok(leases.length >= count)
+  t.equal(leases.filter(length => length === 0).length, 0)
 })

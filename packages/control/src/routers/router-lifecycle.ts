@@ -67,6 +67,8 @@ export class RouterLifecycle implements SessionSource {
   leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
     const service = this.#state.services.get(serviceId)
     if (!service?.subscribers.has(routerId)) return undefined
+    // The router has just joined. Without a review it would be told that it has no slots.
+    if (service.ledger.assignmentOf(routerId) === undefined) this.#state.reviews.reviewNow(service)
     return { leases: leasesOf(service, routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
   }
 

@@ -50,7 +50,6 @@ export class Subscriptions {
         inUseByInstance: new Map(belief?.map(row => [row.instanceId, row.inUse])),
       })
       this.#leaveOutIfDraining(service, routerId)
-      // In this order: the review comes before the flush, which must not repeat an assignment from before.
       this.#state.touch(service)
       session.markDirty(service.id)
     }

@@ -58,6 +58,13 @@ export class ReviewQueue<Service> {
     this.#armWake()
   }
 
+  /** Reviews a touched service at once. */
+  reviewNow(service: Service): void {
+    if (this.#isStopped || !this.#touched.has(service)) return
+    this.#reviewOne(service, this.#clock.nowMs())
+    this.#armWake()
+  }
+
   /** The service is gone. */
   forget(service: Service): void {
     this.#urgent.delete(service)

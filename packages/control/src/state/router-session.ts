@@ -266,8 +266,8 @@ export class RouterSession {
   #takeServices(): Pick<Assignment, 'upserts' | 'removals'> {
     const removals: ServiceId[] = []
     const take = (serviceId: ServiceId): ServiceAssignment | undefined => {
-      this.#dirty.delete(serviceId)
       const found = this.#source.leasesFor(serviceId, this.routerId)
+      this.#dirty.delete(serviceId)
       if (found === undefined) {
         removals.push(serviceId)
         this.#sent.delete(serviceId)
