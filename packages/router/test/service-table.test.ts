@@ -163,7 +163,7 @@ t.test('the leader is not asked while other routers lend slots, but when the las
   const { table, assign, wait, needs } = createWaitingTable()
   table.applyAssignment({
     isFull: false,
-    upserts: [{ definition, leases: [], summary, lenderIds: ['b'] }],
+    upserts: [{ definition, leases: [], summary: { ...summary, healthy: 1 }, lenderIds: ['b'] }],
     removals: [],
   })
   wait()

@@ -352,7 +352,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   #apply(runtime: ServiceRuntime, service: AssignmentChange['upserts'][number] | undefined): void {
     const before = [...runtime.leases.values()]
     const hadSlots = before.length > 0 || runtime.hasLenders
-    runtime.hasLenders = (service?.lenderIds?.length ?? 0) > 0
+    runtime.hasLenders = service !== undefined && service.summary.healthy > 0 && Boolean(service.lenderIds?.length)
     runtime.apply(service?.definition ?? runtime.definition, service?.leases ?? [], service?.summary)
     for (const lease of before)
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)
