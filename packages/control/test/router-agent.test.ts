@@ -218,13 +218,22 @@ t.test('the leader takes every need of a burst', async t => {
   t.ok(await eventually(() => scheduler.count('create') === 100 || undefined, 'all services'))
 })
 
-t.test('a probe answers silent logs, and names those that have lines', async t => {
+t.test('a probe answers silent logs, and leaves those that have lines, fail or hang', async t => {
   const { scheduler, server } = await lead(t, { term: 1 })
   const chunk = { position: 7, timeMs: 1, instanceId: 'i', text: 'hello' }
-  scheduler.readOutput = async ({ instance }) => [{ source: 'host', chunks: instance === 'i' ? [chunk] : [], end: 7 }]
-  const queries = ['quiet', 'i'].map(instance => ({ instance, after: {}, linesMax: 9, charsMax: 99 }))
+  const page = chunks => [{ source: 'host', chunks, end: 7 }]
+  const logs = {
+    quiet: () => page([]),
+    busy: () => page([chunk]),
+    broken: () => Promise.reject(new Error('broken')),
+    slow: () => new Promise(() => undefined),
+  }
+  scheduler.readOutput = async ({ instance }) => await logs[instance]()
+  const queries = Object.keys(logs).map(instance => ({ instance, after: {}, linesMax: 9, charsMax: 99 }))
   t.strictSame(await attach(t, server.address, new FakeHost()).probeOutput(queries), [
     { chunks: [], positions: [['host', 7]], isCut: false, warnings: [] },
+    null,
+    null,
     null,
   ])
 })

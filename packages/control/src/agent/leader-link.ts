@@ -314,7 +314,7 @@ export interface LeaderLink {
   listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]>
   readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece>
   readOutput(query: OutputQuery): Promise<MergedOutput>
-  /** The answer to each query, or null if it has lines. Undefined if the leader's release lacks this call. */
+  /** The answer to each query, or null if it may have lines. Undefined if the leader's release lacks this call. */
   probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[] | undefined>
   /** `isFound` false: no such instance runs. Resolves when it is under way, not when the instance is gone. */
   signalInstance(signal: InstanceSignal): Promise<{ readonly isFound: boolean }>

@@ -5,6 +5,9 @@ import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { mergeOutput } from './merge-output.ts'
 
+/** Hosts answer within milliseconds. A slower log must not delay the others of a probe. */
+const PROBE_MS_MAX = 250
+
 /** What people want of single instances: that they go, and what they have written. */
 export class InstanceCommands {
   readonly #state: LeaderState
@@ -50,10 +53,14 @@ export class InstanceCommands {
     return mergeOutput((await this.#state.scheduler.readOutput?.(query)) ?? [], query)
   }
 
-  /** Answers the queries that find no line. The others get null, because their lines may not fit into one message. */
+  /** Answers the queries that quickly find no line. The others get null, and have to be read one by one. */
   async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
-    const outputs = await Promise.all(queries.map(query => this.readOutput({ ...query, linesMax: 1 })))
-    return outputs.map(output => (output.chunks.length === 0 ? output : null))
+    const late = Promise.withResolvers<null>()
+    const cancel = this.#state.clock.schedule(PROBE_MS_MAX, () => late.resolve(null))
+    const probe = (query: OutputQuery) => this.readOutput({ ...query, linesMax: 1 }).catch(() => null)
+    const outputs = await Promise.all(queries.map(query => Promise.race([probe(query), late.promise])))
+    cancel()
+    return outputs.map(output => (output?.chunks.length === 0 ? output : null))
   }
 
   /** Ended ones that are remembered count as well. */

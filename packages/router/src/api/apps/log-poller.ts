@@ -8,7 +8,7 @@ const POLL_MS = 1_000
 /** If clients follow many logs, each is read less often. This keeps the load on the leader low. */
 const LOGS_PER_POLL = 5
 const PAUSES_MAX = 10
-/** The leader reads the logs of one call at the same time. */
+/** The leader starts to read all logs of a call in one turn. */
 const LOGS_PER_CALL_MAX = 50
 
 type Poll = PromiseWithResolvers<MergedOutput> & { readonly query: OutputQuery }
@@ -41,7 +41,7 @@ export class LogPoller {
     }
     const polls = [...this.#pending.values()]
     this.#pending.clear()
-    while (polls.length > 0) await this.#read(polls.splice(0, LOGS_PER_CALL_MAX))
+    while (polls.length > 0) void this.#read(polls.splice(0, LOGS_PER_CALL_MAX))
   }
 
   async #read(polls: readonly Poll[]): Promise<void> {

@@ -423,7 +423,7 @@ export interface ProbeOutputRequest {
 }
 
 export interface ProbeOutputResponse {
-  /** For each query: its MergedOutput, or null if it has lines. */
+  /** For each query: its MergedOutput, or null if it may have lines. */
   json: string;
 }
 
