@@ -8,6 +8,8 @@ const PAGE_ROWS_MAX = 1_000
 export const FIGURE_ROWS_PER_SECOND = 200
 /** The same for services that run without a queue or new errors, at about the same load. */
 export const CALM_ROWS_PER_SECOND = 20
+/** A row of this age is not calm any more, because its figures are those of the last minute. */
+const CALM_MS_MAX = 60_000
 const FIGURE_ROWS_MIN = 20
 /** The pause between two searches for changes grows with their cost: a second for 10,000 services. */
 const PAUSE_MS_PER_SERVICE = 0.1
@@ -26,6 +28,7 @@ interface Entry {
   readonly events: number | undefined
   readonly updates: number | undefined
   readonly sources: unknown
+  readonly atMs: Millis
   readonly agesAtMs: Millis
   /** Undefined unless it was calm. */
   readonly outline: string | undefined
@@ -92,12 +95,16 @@ export class StatusFeed {
       const entry = this.#entries.get(id)
       if (entry?.events !== journal.revision || entry.sources !== references.sourceTokens) this.#due.add(id)
       else if (entry.updates !== journal.updates || nowMs >= entry.agesAtMs)
-        (entry.outline === outlineOf(service) ? this.#calm : this.#queued).add(id)
+        this.#queueOf(service, entry, nowMs).add(id)
     }
     const seconds = (nowMs - this.#searchedAtMs) / MS_PER_SECOND
     for (const id of take(this.#queued, Math.max(FIGURE_ROWS_MIN, seconds * FIGURE_ROWS_PER_SECOND))) this.#due.add(id)
     for (const id of take(this.#calm, Math.max(FIGURE_ROWS_MIN, seconds * CALM_ROWS_PER_SECOND))) this.#due.add(id)
     this.#searchedAtMs = nowMs
+  }
+
+  #queueOf(service: ManagedService, { atMs, outline }: Entry, nowMs: Millis): Set<ServiceId> {
+    return nowMs < atMs + CALM_MS_MAX && outline === outlineOf(service) ? this.#calm : this.#queued
   }
 
   #update(id: ServiceId, nowMs: Millis): void {
@@ -116,6 +123,7 @@ export class StatusFeed {
       events: service?.journal.revision,
       updates: service?.journal.updates,
       sources: service?.references.sourceTokens,
+      atMs: nowMs,
       agesAtMs: status?.recent?.requests ? nowMs + AGING_MS : Number.POSITIVE_INFINITY,
       outline: service && status && isCalm(status) ? outlineOf(service) : undefined,
     })
