@@ -1,77 +1,36 @@
-import { type CallOptions, type ClientDuplexStream, type Metadata, type ServiceError, status } from '@grpc/grpc-js'
-import { type InstanceId, type Logger, type RouterId, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import type { LogEntry, LogPiece, LogRange, OutputQuery, PlatformStatus } from '@waiter/schedulers'
+import type { ClientDuplexStream } from '@grpc/grpc-js'
+import type { Logger, RouterId, ServiceId, Term } from '@waiter/base'
+import type { PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
-import { type MonotonicClock, systemClock } from '../clock.ts'
 import type {
-  AskRoutersResponse,
   Assignment,
   AttachRequest,
   AttachResponse,
-  CoordinatorServiceClient,
-  DeleteServiceResponse,
-  ListLogsResponse,
-  ListServicesResponse,
-  ReadDemandResponse,
-  ReadLogResponse,
-  ReadOutputResponse,
-  ReportExternalMetricsResponse,
   RouterQuestion,
-  SignalInstanceResponse,
-  WatchInstancesResponse,
   Welcome,
 } from '../generated/waiter/v1/coordinator.ts'
-import { callUnary, isUnimplemented, fromServiceError } from '../rpc/call-unary.ts'
-import { ClientPool } from '../rpc/client-pool.ts'
-import type { RpcClients } from '../rpc/clients.ts'
-import { type ControlLocator, leaderChange } from '../rpc/control-locator.ts'
-import { detailsOfView } from './describe-service.ts'
-import { joinAssignments, joinInstances } from './join-pieces.ts'
+import { joinAssignments } from './join-pieces.ts'
 import type {
   AgentHost,
   AnswerQuestion,
   AssignmentChange,
-  ClusterView,
-  ExternalMetricsRow,
-  InstanceSignal,
-  InstancesChange,
   LeaderLink,
-  MergedOutput,
-  RecordedDemand,
-  RouterAnswers,
-  ServiceView,
   SourceToken,
   SuccessionRequest,
 } from './leader-link.ts'
+import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
 import { RouterUplink } from './router-uplink.ts'
-import { fromNeed, fromSuccession, toAssignmentChange, toBelief, toInstancesChange, toServiceView } from './wire.ts'
+import { fromNeed, fromSuccession, toAssignmentChange, toBelief } from './wire.ts'
 
 /** At most one load report in this time: under load, figures change with every request. */
 const REPORT_FLOOR_MS = 50
 /** A lost stream is opened anew after this, doubling up to the maximum. */
 const RECONNECT_MS_FIRST = 20
 const RECONNECT_MS_MAX = 500
-/** A call waits so long for the next leader. */
-const LEADER_WAIT_MS = 1_500
-const LEADER_RETRY_MS = 100
-/** Characters of one part of a long list of services: few parts, since a busy leader needs a moment for each. */
-const LISTING_SIZE = 16 * 1024 * 1024
-/** The call had no effect, or its outcome is unknown. Another leader may answer. */
-const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
 
 type AttachStream = ClientDuplexStream<AttachRequest, AttachResponse>
 
-type StartCall<Response> = (
-  client: CoordinatorServiceClient,
-  metadata: Metadata,
-  options: Partial<CallOptions>,
-  callback: (error: ServiceError | null, response: Response) => void,
-) => { cancel(): void }
-
-export interface RouterAgentOptions {
-  readonly locator: ControlLocator
-  readonly clients: Pick<RpcClients, 'coordinator'>
+export interface RouterAgentOptions extends LeaderCallsOptions {
   readonly routerId: RouterId
   readonly nodeId: string
   /** The host it runs on, and which start of it. */
@@ -85,11 +44,8 @@ export interface RouterAgentOptions {
   /** Where this router gossips; empty: it does not (yet). */
   readonly gossipAddress?: () => string
   readonly host: AgentHost
-  /** How much of the list of services is asked for at a time. */
-  readonly listingSize?: number
   /** Absent: this router answers no questions. */
   readonly answer?: AnswerQuestion
-  readonly clock?: MonotonicClock
   readonly log: Logger
 }
 
@@ -97,10 +53,8 @@ export interface RouterAgentOptions {
  * The router's side of `Coordinator.Attach`: reports load up, applies assignments, acknowledges them. While the leader
  * is away it keeps trying; the router goes on with what it was assigned last.
  */
-export class RouterAgent implements LeaderLink {
+export class RouterAgent extends LeaderCalls implements LeaderLink {
   readonly #options: RouterAgentOptions
-  readonly #clients: ClientPool<CoordinatorServiceClient>
-  readonly #clock: MonotonicClock
   readonly #unsubscribe: () => void
   /** Where the present stream goes. */
   #address: string | undefined
@@ -125,11 +79,9 @@ export class RouterAgent implements LeaderLink {
   #isDraining = false
 
   constructor(options: RouterAgentOptions) {
+    super(options)
     this.#options = options
-    const { clients, locator, clock = systemClock } = options
-    this.#clients = new ClientPool(clients.coordinator)
-    this.#clock = clock
-    this.#unsubscribe = locator.onLeader(() => this.#onLeader())
+    this.#unsubscribe = options.locator.onLeader(() => this.#onLeader())
     this.#attach()
   }
 
@@ -164,10 +116,10 @@ export class RouterAgent implements LeaderLink {
   noteLoadChange(): void {
     if (this.#isReportDue) return
     this.#isReportDue = true
-    const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.#clock.elapsedMs()
+    const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.clock.elapsedMs()
     // Even an "at once" report waits for the end of this loop turn, so that one burst is one report.
-    if (waitMs <= 0) this.#clock.soon(() => this.#report())
-    else this.#cancelReport = this.#clock.schedule(waitMs, () => this.#report())
+    if (waitMs <= 0) this.clock.soon(() => this.#report())
+    else this.#cancelReport = this.clock.schedule(waitMs, () => this.#report())
   }
 
   setDraining(isDraining: boolean): void {
@@ -186,145 +138,10 @@ export class RouterAgent implements LeaderLink {
   noteReducedUse(): void {
     if (this.#isAckDue) return
     this.#isAckDue = true
-    this.#clock.soon(() => {
+    this.clock.soon(() => {
       this.#isAckDue = false
       this.#uplink?.acknowledgeReducedUse()
     })
-  }
-
-  async viewServices(serviceId?: ServiceId): Promise<ClusterView> {
-    const services: ServiceView[] = []
-    for (;;) {
-      const request = {
-        serviceId: serviceId ?? '',
-        pieceSize: this.#options.listingSize ?? LISTING_SIZE,
-        afterServiceId: services.at(-1)?.definition.id ?? '',
-      }
-      const response = await this.#call<ListServicesResponse>((client, ...rest) =>
-        client.listServices(request, ...rest),
-      )
-      services.push(...response.services.map(toServiceView))
-      const { term, leaderId, routers, moreFollows } = response
-      if (!moreFollows) return { term, leaderId, services, routers }
-    }
-  }
-
-  readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined> {
-    return this.#callIfKnown((client, ...rest) => client.readStatus(cursor, ...rest))
-  }
-
-  explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined> {
-    return this.#callIfKnown((client, ...rest) => client.explainServices({ serviceIds: [...serviceIds] }, ...rest))
-  }
-
-  async describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]> {
-    return (await this.viewServices(serviceId)).services.map(detailsOfView)
-  }
-
-  async deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }> {
-    // Stopping instances takes their termination grace period: up to 300 s, then SIGKILL.
-    const DELETE_TIMEOUT_MS = 330_000
-    const response = await this.#call<DeleteServiceResponse>(
-      (client, ...rest) => client.deleteService({ serviceId }, ...rest),
-      DELETE_TIMEOUT_MS,
-    )
-    return { isDeleted: response.deleted }
-  }
-
-  async listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
-    const response = await this.#call<ListLogsResponse>((client, ...rest) =>
-      client.listLogs({ serviceId, instanceId, path }, ...rest),
-    )
-    return JSON.parse(response.entriesJson) as LogEntry[]
-  }
-
-  async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
-    const request = { serviceId, instanceId, path, ...range }
-    return await this.#call<ReadLogResponse>((client, ...rest) => client.readLog(request, ...rest))
-  }
-
-  async readOutput(query: OutputQuery): Promise<MergedOutput> {
-    const request = { queryJson: JSON.stringify(query) }
-    const response = await this.#call<ReadOutputResponse>((client, ...rest) =>
-      client.readOutput(request, ...rest),
-    ).catch(error => {
-      if (!isUnimplemented(error)) throw error
-      throw new WaiterError('The leader runs a release that keeps no logs. Upgrade it.', {
-        code: 'WTR_PROTOCOL',
-        status: 404,
-      })
-    })
-    return JSON.parse(response.outputJson) as MergedOutput
-  }
-
-  probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderLink['probeOutput']> {
-    return this.#callIfKnown((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
-  }
-
-  async signalInstance({ kind, ...signal }: InstanceSignal): Promise<{ readonly isFound: boolean }> {
-    const response = await this.#call<SignalInstanceResponse>((client, ...rest) =>
-      client.signalInstance({ ...signal, signal: kind }, ...rest),
-    )
-    return { isFound: response.found }
-  }
-
-  async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {
-    // The leader gives up on silent routers at `timeoutMs`; its answer needs a moment more to get here.
-    const ANSWER_SLACK_MS = 2_000
-    const request = { topic, argumentJson: JSON.stringify(argument), timeoutMs }
-    const response = await this.#call<AskRoutersResponse>(
-      (client, ...rest) => client.askRouters(request, ...rest),
-      timeoutMs + ANSWER_SLACK_MS,
-    )
-    return {
-      answers: response.answers.map(({ routerId, answerJson }) => ({ routerId, answer: JSON.parse(answerJson) })),
-      silentRouterIds: response.silentRouterIds,
-    }
-  }
-
-  async readDemand(token: string, seconds: number): Promise<RecordedDemand> {
-    const response = await this.#call<ReadDemandResponse>((client, ...rest) =>
-      client.readDemand({ token, seconds }, ...rest),
-    ).catch(error => {
-      if (!isUnimplemented(error)) throw error
-      throw new WaiterError('The leader runs a release that records no demand. Upgrade it.', {
-        code: 'WTR_PROTOCOL',
-        status: 404,
-      })
-    })
-    return JSON.parse(response.demandJson) as RecordedDemand
-  }
-
-  async reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }> {
-    const response = await this.#call<ReportExternalMetricsResponse>((client, ...rest) =>
-      client.reportExternalMetrics({ instances: rows.map(row => ({ reportJson: '', ...row })) }, ...rest),
-    )
-    return { isUsed: response.used }
-  }
-
-  async *watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange> {
-    const address = this.#leaderAddress()
-    const stream = this.#clients.get(address).watchInstances({ joinsPieces: true })
-    const cancel = (): void => stream.cancel()
-    // Watchers start again with the new leader.
-    const unsubscribe = this.#options.locator.onLeader(cancel)
-    signal.addEventListener('abort', cancel, { once: true })
-    try {
-      if (signal.aborted) return
-      let pieces: InstancesChange | undefined
-      for await (const response of stream as AsyncIterable<WatchInstancesResponse>) {
-        pieces = joinInstances(pieces, toInstancesChange(response))
-        if (response.moreFollows) continue
-        yield pieces
-        pieces = undefined
-      }
-    } catch (error) {
-      if (!signal.aborted) throw fromServiceError(error as ServiceError)
-    } finally {
-      unsubscribe()
-      signal.removeEventListener('abort', cancel)
-      stream.cancel()
-    }
   }
 
   close(): void {
@@ -335,48 +152,16 @@ export class RouterAgent implements LeaderLink {
     this.#cancelReport()
     this.#unsubscribe()
     this.#stream?.cancel()
-    this.#clients.close()
+    this.clients.close()
   }
 
   get #isWelcome(): boolean {
     return this.#uplink !== undefined
   }
 
-  #leaderAddress(): string {
-    const { locator } = this.#options
-    return locator.leader() ?? locator.any()
-  }
-
-  /** Calls the leader; when that one does not lead any more, the next one. All calls may be repeated. */
-  async #call<Response>(start: StartCall<Response>, timeoutMs?: number): Promise<Response> {
-    const { locator } = this.#options
-    const giveUpAtMs = this.#clock.elapsedMs() + LEADER_WAIT_MS
-    for (;;) {
-      const address = this.#leaderAddress()
-      try {
-        return await callUnary<Response>((...rest) => start(this.#clients.get(address), ...rest), timeoutMs)
-      } catch (error) {
-        const leftMs = giveUpAtMs - this.#clock.elapsedMs()
-        const isAway = error instanceof WaiterError && LEADER_AWAY.has(error.code)
-        if (!isAway || !locator.hasOthers || leftMs <= 0) throw error
-        if (this.#leaderAddress() === address) await leaderChange(locator, Math.min(leftMs, LEADER_RETRY_MS))
-      }
-    }
-  }
-
-  /** @returns undefined if the leader's release lacks the call */
-  async #callIfKnown<Answer>(start: StartCall<{ json: string }>): Promise<Answer | undefined> {
-    const response = await this.#call<{ json: string } | undefined>((client, metadata, options, callback) =>
-      start(client, metadata, options, (error, got) =>
-        callback(error?.code === status.UNIMPLEMENTED ? null : error, got),
-      ),
-    )
-    return response && (JSON.parse(response.json) as Answer)
-  }
-
   /** Another one leads: this router's stream goes there, also when the old one only hangs. */
   #onLeader(): void {
-    const address = this.#leaderAddress()
+    const address = this.leaderAddress()
     if (this.#isClosed || (address === this.#address && this.#isWelcome)) return
     this.#reconnectMs = RECONNECT_MS_FIRST
     const stream = this.#stream
@@ -392,9 +177,9 @@ export class RouterAgent implements LeaderLink {
   }
 
   #attach(): void {
-    const address = this.#leaderAddress()
+    const address = this.leaderAddress()
     this.#address = address
-    const stream = this.#clients.get(address).attach()
+    const stream = this.clients.get(address).attach()
     this.#stream = stream
     const { routerId, nodeId, worker, httpUrl, peerAddress = '', hostId = '', startId = '' } = this.#options
     const gossipAddress = this.#options.gossipAddress?.() ?? ''
@@ -488,7 +273,7 @@ export class RouterAgent implements LeaderLink {
 
   #reconnect(delayMs: number): void {
     this.#cancelReconnect()
-    this.#cancelReconnect = this.#clock.schedule(delayMs, () => this.#attach())
+    this.#cancelReconnect = this.clock.schedule(delayMs, () => this.#attach())
   }
 
   #report(): void {
@@ -496,7 +281,7 @@ export class RouterAgent implements LeaderLink {
     this.#cancelReport()
     // Rows stay marked as changed until a leader is there to receive them.
     if (!this.#isWelcome) return
-    this.#lastReportMs = this.#clock.elapsedMs()
+    this.#lastReportMs = this.clock.elapsedMs()
     this.#uplink?.report()
   }
 }
