@@ -103,7 +103,7 @@ t.test('a healthy instance comes before a backlog of other news', async t => {
   t.same([reviewed[0], reviewed.length], ['news499@0', 500])
 })
 
-t.test('turns are short, but reviews get as much time as a flood of messages', async t => {
+t.test('turns are short, but reviews get as much time as a lasting flood of messages', async t => {
   let nowMs = 0
   const tasks = []
   const clock = { nowMs: () => nowMs, soon: task => tasks.push(task) }
@@ -112,13 +112,13 @@ t.test('turns are short, but reviews get as much time as a flood of messages', a
     return Number.POSITIVE_INFINITY
   })
   for (let at = 0; at < 1_000; at++) queue.touch(at)
-  const turnsMs = [500, 0, 150, 5_000, 1].map(messagesMs => {
+  const turnsMs = [500, 150, 5_000, 150, 1].map(messagesMs => {
     nowMs += messagesMs
     const startMs = nowMs
     tasks.shift()()
     return nowMs - startMs
   })
-  t.same(turnsMs, [4, 4, 150, 200, 4])
+  t.same(turnsMs, [4, 4, 200, 150, 4])
 })
 
 t.test('a stream of slow, urgent reviews starves no other queue', async t => {

@@ -178,13 +178,30 @@ function updateRow(known: Remembered, row: ServiceLoadRow, reportedAtMs: Millis)
   known.waiting = row.waiting
   known.total = row.total
   known.lastRequestMs = row.lastRequestMs
-  known.instances = compact(row.instances)
+  if (!isSameUse(known.instances, row.instances)) known.instances = compact(row.instances)
   known.finished = row.finished
   known.failed = row.failed
   known.refused = row.refused ?? 0
   known.latencyCounts = compact(row.latencyCounts)
   known.slowestSuccessMs = row.slowestSuccessMs ?? 0
   known.reportedAtMs = reportedAtMs
+}
+
+/** A list that is replaced has usually become old garbage, which is expensive to collect. */
+function isSameUse(known: ServiceLoadRow['instances'], reported: ServiceLoadRow['instances']): boolean {
+  return (
+    known.length === reported.length &&
+    reported.every((one, at) => {
+      const other = known[at]!
+      return (
+        one.inUse === other.inUse &&
+        one.unansweredMs === other.unansweredMs &&
+        one.asyncMs === other.asyncMs &&
+        one.consecutiveFailures === other.consecutiveFailures &&
+        one.instanceId === other.instanceId
+      )
+    })
+  )
 }
 
 function isAnyFailing({ instances }: ServiceLoadRow): boolean {

@@ -6,6 +6,8 @@ import { DueQueue } from './due-queue.ts'
 const TURN = { reviews: 128, ms: 4 }
 /** Under overload, reviews get as much time as the messages before them took, up to these limits. */
 const LONG_TURN = { reviews: 2_048, ms: 200 }
+/** A shorter backlog is only a burst. Long turns would delay the assignments of new instances. */
+const OVERLOAD_AFTER_MS = 1_000
 /** The order in which the queues take turns. Each has a share, so that none starves. */
 const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
 
@@ -22,8 +24,9 @@ export class ReviewQueue<Service> {
   readonly #due = new DueQueue<Service>()
   #cancelWake: () => void = () => undefined
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
-  /** When the last turn ended, if it left reviews undone. */
-  #interruptedAtMs: Millis | undefined
+  #lastTurnEndMs: Millis = 0
+  /** Since when each turn has left reviews undone. */
+  #behindSinceMs: Millis = Number.POSITIVE_INFINITY
   #rotaAt = 0
   #isReviewDue = false
   #isStopped = false
@@ -92,7 +95,8 @@ export class ReviewQueue<Service> {
     if (this.#isStopped) return
     const startMs = this.#clock.nowMs()
     for (const service of this.#due.takeDue(startMs)) this.#overdue.add(service)
-    const owedMs = Math.min(LONG_TURN.ms, startMs - (this.#interruptedAtMs ?? startMs))
+    const isOverloaded = startMs >= this.#behindSinceMs + OVERLOAD_AFTER_MS
+    const owedMs = isOverloaded ? Math.min(LONG_TURN.ms, startMs - this.#lastTurnEndMs) : 0
     const endMs = startMs + Math.max(TURN.ms, owedMs)
     let nowMs = startMs
     // A service that is touched meanwhile waits for the next turn. One that is forgotten meanwhile is skipped.
@@ -102,7 +106,8 @@ export class ReviewQueue<Service> {
       if (nowMs >= endMs) break
     }
     const isDone = this.#touched.size + this.#overdue.size === 0
-    this.#interruptedAtMs = isDone ? undefined : nowMs
+    this.#lastTurnEndMs = nowMs
+    this.#behindSinceMs = isDone ? Number.POSITIVE_INFINITY : Math.min(this.#behindSinceMs, nowMs)
     if (isDone) this.#rotaAt = 0
     else this.#reviewSoon()
     this.#armWake()

@@ -292,6 +292,7 @@ export class RouterSession {
   /** What there is to say of other routers. */
   #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'moreFollows'> {
     const isFull = this.#isFull
+    if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS
     this.#isFull = false
     // An unregistered router must first close all its streams. It treats the routers that are not listed as dead.
     const isAlone = !this.#isIntroduced

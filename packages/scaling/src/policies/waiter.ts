@@ -60,7 +60,11 @@ export function decideScale(
   const target = computeTarget(spec, ideal, previous, Math.max(0, elapsedSeconds))
   const wanted = snapshot.requested + computeAmount(spec, snapshot, ideal, target)
   const scaleTo = Math.max(spec.minInstances, wanted + computeReplacements(spec, snapshot, wanted))
-  return new Decision(target, scaleTo, snapshot.requested, { spec, snapshot, ideal }, explain)
+  const { outstanding, healthy } = snapshot
+  const { concurrencyLevel, minInstances, maxInstances } = spec
+  const expired = snapshot.expiredHealthy + snapshot.expiredUnhealthy
+  const facts = { ideal, outstanding, healthy, expired, concurrencyLevel, minInstances, maxInstances }
+  return new Decision(target, scaleTo, snapshot.requested, facts, explain)
 }
 
 /** Instances that could serve everything outstanding at once. */
@@ -98,26 +102,27 @@ function decideNothing(snapshot: ScaleSnapshot, target: number): ScaleDecision {
   }
 }
 
-interface Facts {
-  readonly spec: ScaleSpec
-  readonly snapshot: ScaleSnapshot
+/** The leader keeps the last decision of every service, so it holds only the numbers of its reason. */
+interface Facts extends Pick<ScaleSpec, 'concurrencyLevel' | 'minInstances' | 'maxInstances'> {
   readonly ideal: number
+  readonly outstanding: number
+  readonly healthy: number
+  readonly expired: number
 }
 
-function explain(facts: Facts, { target, amount }: ScaleDecision): string {
-  const { spec, snapshot, ideal } = facts
-  const { outstanding, requested, healthy } = snapshot
-  const expired = snapshot.expiredHealthy + snapshot.expiredUnhealthy
+function explain(facts: Facts, { target, scaleTo, amount }: ScaleDecision): string {
+  const { ideal, outstanding, healthy, expired } = facts
+  const requested = scaleTo - amount
   const need = `${outstanding === 1 ? 'needs' : 'need'} ${countOf(ideal, 'instance')}`
   return [
-    `${countOf(outstanding, 'request')} ${need} at concurrency ${spec.concurrencyLevel}`,
+    `${countOf(outstanding, 'request')} ${need} at concurrency ${facts.concurrencyLevel}`,
     describeTarget(facts, target),
     `${healthy} of ${requested} healthy${expired > 0 ? `, ${expired} expired` : ''}: ${describeAmount(amount)}.`,
   ].join('; ')
 }
 
-function describeTarget({ spec, ideal }: Facts, target: number): string {
-  if (target === spec.maxInstances && ideal > target) return `the maximum is ${target}`
-  if (target === spec.minInstances && ideal < target) return `the minimum is ${target}`
+function describeTarget({ ideal, minInstances, maxInstances }: Facts, target: number): string {
+  if (target === maxInstances && ideal > target) return `the maximum is ${target}`
+  if (target === minInstances && ideal < target) return `the minimum is ${target}`
   return `the moving average is ${Number(target.toFixed(2))}`
 }

@@ -241,7 +241,7 @@ export class SlotLedger {
     }
     this.#isSendDue = false
     this.#isAnyNew = false
-    this.#freed.clear()
+    if (this.#freed.size > 0) this.#freed.clear()
     return changed
   }
 
