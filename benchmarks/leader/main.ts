@@ -79,6 +79,7 @@ const definitions = Array.from({ length: services }, (_, index) =>
 let pushes = createHistogram()
 /** Slots of an instance travel from router to router later on: only the first assignment of each is timed. */
 const assigned = new Set<string>()
+let lastAssignedMs = 0
 const routers = Array.from(
   { length: routerCount },
   (_, index) =>
@@ -89,6 +90,7 @@ const routers = Array.from(
       onInstance: (instanceId, startedAtMs) => {
         if (assigned.has(instanceId)) return
         assigned.add(instanceId)
+        lastAssignedMs = Date.now()
         pushes.record(Math.max(1, Date.now() - startedAtMs))
       },
     }),
@@ -114,6 +116,7 @@ const startsPerSecond = storm.started / stormSeconds
 say(`${storm.started} of ${wanted} instances started in ${stormSeconds} s`)
 await pause(5_000)
 say(`${assigned.size} assigned`)
+const assignedPerSecond = Math.round((assigned.size / (lastAssignedMs - stormMs)) * 1_000)
 
 // Steady: a part of the services has load that changes, at every router.
 say(`${routerCount} routers report every ${REPORT_MS} ms …`)
@@ -185,6 +188,7 @@ const result = {
     instances: storm.started,
     seconds: stormSeconds,
     startsPerSecond: Math.round(startsPerSecond),
+    assignedPerSecond,
     /** What the leader's process computed for one start: where others share the machine, this tells more than time. */
     leaderCpuMsPerStart: Number(((storm.cpuMs - beforeStorm.cpuMs) / storm.started).toFixed(3)),
   },
