@@ -1,4 +1,4 @@
-import { type CallOptions, type Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import { type ServiceError, status } from '@grpc/grpc-js'
 import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
@@ -16,7 +16,7 @@ import type {
   SignalInstanceResponse,
   WatchInstancesResponse,
 } from '../generated/waiter/v1/coordinator.ts'
-import { callUnary, isUnimplemented, fromServiceError } from '../rpc/call-unary.ts'
+import { type ClientCall, callUnary, isUnimplemented, fromServiceError } from '../rpc/call-unary.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { RpcClients } from '../rpc/clients.ts'
 import { type ControlLocator, leaderChange } from '../rpc/control-locator.ts'
@@ -43,12 +43,7 @@ const LISTING_SIZE = 16 * 1024 * 1024
 /** The call had no effect, or its outcome is unknown. Another leader may answer. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
 
-type StartCall<Response> = (
-  client: CoordinatorServiceClient,
-  metadata: Metadata,
-  options: Partial<CallOptions>,
-  callback: (error: ServiceError | null, response: Response) => void,
-) => { cancel(): void }
+type StartCall<Response> = ClientCall<CoordinatorServiceClient, Response>
 
 export interface LeaderCallsOptions {
   readonly locator: ControlLocator

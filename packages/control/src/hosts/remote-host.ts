@@ -1,4 +1,4 @@
-import type { CallOptions, ClientReadableStream, Metadata, ServiceError } from '@grpc/grpc-js'
+import type { ClientReadableStream, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type {
   Fence,
@@ -26,7 +26,7 @@ import {
   type ReadHostedOutputResponse,
   type WatchHostResponse,
 } from '../generated/waiter/v1/host_scheduler.ts'
-import { callUnary, fromServiceError, isUnimplemented } from '../rpc/call-unary.ts'
+import { type ClientCall, callUnary, fromServiceError, isUnimplemented } from '../rpc/call-unary.ts'
 import { channelOptions } from '../rpc/channel-options.ts'
 import { ClientPool } from '../rpc/client-pool.ts'
 import type { NodeAuth } from '../rpc/node-auth.ts'
@@ -58,12 +58,7 @@ export interface RemoteHostOptions {
   readonly onDrains?: () => void
 }
 
-type Call<Response> = (
-  client: HostSchedulerServiceClient,
-  metadata: Metadata,
-  options: Partial<CallOptions>,
-  callback: (error: ServiceError | null, response: Response) => void,
-) => { cancel(): void }
+type Call<Response> = ClientCall<HostSchedulerServiceClient, Response>
 
 /** The scheduler of another host, by gRPC to the control process that keeps it. */
 export class RemoteHost implements FleetHost, Scheduler {

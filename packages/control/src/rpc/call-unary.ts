@@ -90,3 +90,11 @@ export function isUnimplemented(error: unknown): boolean {
     if ((cause as Partial<ServiceError>).code === status.UNIMPLEMENTED) return true
   return false
 }
+
+/** Starts a unary call on the client that it is given. */
+export type ClientCall<Client, Response> = (
+  client: Client,
+  metadata: Metadata,
+  options: Partial<CallOptions>,
+  callback: (error: ServiceError | null, response: Response) => void,
+) => { cancel(): void }

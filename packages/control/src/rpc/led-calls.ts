@@ -1,7 +1,7 @@
-import type { CallOptions, Metadata, ServiceError } from '@grpc/grpc-js'
+import type { ServiceError } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
 import type { KeyValueServiceClient } from '../generated/waiter/v1/key_value.ts'
-import { CALL_TIMEOUT_MS, callUnary } from './call-unary.ts'
+import { type ClientCall, CALL_TIMEOUT_MS, callUnary } from './call-unary.ts'
 import type { ClientPool } from './client-pool.ts'
 import { type ControlLocator, leaderChange } from './control-locator.ts'
 
@@ -13,12 +13,7 @@ const ATTEMPT_MS_MIN = 50
 const NEVER_SENT = /^No connection established/
 
 /** Begins a call of one of the store's methods. */
-export type StartCall<Response> = (
-  client: KeyValueServiceClient,
-  metadata: Metadata,
-  options: Partial<CallOptions>,
-  callback: (error: ServiceError | null, response: Response) => void,
-) => { cancel(): void }
+export type StartCall<Response> = ClientCall<KeyValueServiceClient, Response>
 
 /**
  * Calls whichever control node is best asked: the leader, if it can be reached. One that no longer leads is not waited for,
