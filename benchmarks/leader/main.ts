@@ -9,10 +9,11 @@ import { once } from 'node:events'
 import { createHistogram } from 'node:perf_hooks'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { setFlagsFromString } from 'node:v8'
 import { createPrng } from '@waiter/base'
 import { createNodeAuth } from '@waiter/control'
 import { createExampleDefinition } from '../../packages/schedulers/src/example-definition.ts'
-import { controlEngineFlags } from '../../packages/server/src/process/control-engine-flags.ts'
+import { controlEngineFlags, NO_PRETENURING } from '../../packages/server/src/process/control-engine-flags.ts'
 import { MALLOC_SETTINGS } from '../../packages/server/src/process/supervised-child.ts'
 import { policyOf } from '../load/policy-option.ts'
 import type { LeaderFigures } from './leader-process.ts'
@@ -57,6 +58,8 @@ const policy = policyOf(values.policy)
 const churn = Number(values.churn)
 const say = (line: string): void => console.error(line)
 
+// Real routers run with this flag, too.
+setFlagsFromString(NO_PRETENURING)
 const secret = randomBytes(16).toString('hex')
 const child = fork(fileURLToPath(new URL('leader-process.ts', import.meta.url)), [secret], {
   env: { ...MALLOC_SETTINGS, ...process.env },

@@ -15,17 +15,21 @@ function withOwnConnection(auth: NodeAuth): NodeAuth {
   return { ...auth, channelOptions: { ...auth.channelOptions, 'grpc.use_local_subchannel_pool': 1 } }
 }
 
+interface KnownService {
+  readonly serviceId: string
+  outstanding: number
+  total: number
+  isWanted: boolean
+  /** Other routers have slots. Like a real router, it then sends no need. */
+  hasLenders: boolean
+  instanceIds: readonly string[]
+}
+
 /** A router without clients: reports a given load, applies and acknowledges what it is assigned. */
 export class SimulatedRouter implements AgentHost {
   readonly #agent: RouterAgent
-  readonly #outstanding = new Map<string, number>()
-  readonly #totals = new Map<string, number>()
-  readonly #changed = new Set<string>()
-  readonly #wanted = new Map<string, ServiceDefinition>()
-  /** Services of which other routers have slots. Like a real router, it sends no need for them. */
-  readonly #withLenders = new Set<string>()
-  /** Instances assigned to it, by service. */
-  readonly #instances = new Map<string, Set<string>>()
+  readonly #services = new Map<string, KnownService>()
+  #changed = new Set<KnownService>()
   readonly #onInstance: (instanceId: string, startedAtMs: number) => void
 
   /** @param onInstance is called for each instance when it is first assigned here, with the time of its start */
@@ -55,20 +59,28 @@ export class SimulatedRouter implements AgentHost {
   /** Requests that this router has of all services now. */
   get demand(): number {
     let demand = 0
-    for (const outstanding of this.#outstanding.values()) demand += outstanding
+    for (const { outstanding } of this.#services.values()) demand += outstanding
     return demand
   }
 
   /** Requests that this router has of a service now; travels with the next report. */
   setLoad(definition: ServiceDefinition, outstanding: number): void {
-    const { id } = definition
-    this.#outstanding.set(id, outstanding)
-    this.#totals.set(id, (this.#totals.get(id) ?? 0) + Math.max(1, outstanding))
-    this.#changed.add(id)
-    if (outstanding > 0 && !this.#instances.has(id) && !this.#withLenders.has(id) && !this.#wanted.has(id)) {
-      this.#wanted.set(id, definition)
-      this.#agent.needService(definition, [])
+    const service = this.#open(definition.id)
+    service.outstanding = outstanding
+    service.total += Math.max(1, outstanding)
+    this.#changed.add(service)
+    if (outstanding === 0 || service.hasLenders || service.isWanted || service.instanceIds.length > 0) return
+    service.isWanted = true
+    this.#agent.needService(definition, [])
+  }
+
+  #open(serviceId: string): KnownService {
+    let service = this.#services.get(serviceId)
+    if (service === undefined) {
+      service = { serviceId, outstanding: 0, total: 0, isWanted: false, hasLenders: false, instanceIds: [] }
+      this.#services.set(serviceId, service)
     }
+    return service
   }
 
   report(): void {
@@ -81,35 +93,24 @@ export class SimulatedRouter implements AgentHost {
 
   applyAssignment(change: AssignmentChange): void {
     for (const { definition, leases, lenderIds = [] } of change.upserts) {
-      if (lenderIds.length > 0) this.#withLenders.add(definition.id)
-      else this.#withLenders.delete(definition.id)
-      const known = this.#instances.get(definition.id)
-      const instances = new Set<string>()
-      for (const { instanceId, startedAtMs } of leases) {
-        instances.add(instanceId)
-        if (known === undefined || !known.has(instanceId)) this.#onInstance(instanceId, startedAtMs)
-      }
-      if (instances.size === 0) this.#instances.delete(definition.id)
-      else this.#instances.set(definition.id, instances)
-      this.#wanted.delete(definition.id)
+      const service = this.#open(definition.id)
+      for (const { instanceId, startedAtMs } of leases)
+        if (!service.instanceIds.includes(instanceId)) this.#onInstance(instanceId, startedAtMs)
+      service.instanceIds = leases.map(({ instanceId }) => instanceId)
+      service.hasLenders = lenderIds.length > 0
+      service.isWanted = false
     }
-    for (const id of change.removals) {
-      this.#instances.delete(id)
-      this.#withLenders.delete(id)
-    }
+    for (const id of change.removals) Object.assign(this.#open(id), { instanceIds: [], hasLenders: false })
   }
 
   leaderLost(): void {}
 
   collectLoads(all: boolean): ServiceLoadRow[] {
-    const ids = all ? [...this.#outstanding.keys()] : [...this.#changed]
-    this.#changed.clear()
+    const services = all ? [...this.#services.values()].filter(({ total }) => total > 0) : [...this.#changed]
+    this.#changed = new Set()
     const lastRequestMs = Date.now()
-    return ids.map(serviceId => {
-      const outstanding = this.#outstanding.get(serviceId) ?? 0
-      const total = this.#totals.get(serviceId) ?? 0
-      const known = this.#instances.get(serviceId)
-      const instances = [...(known ?? [])].slice(0, outstanding)
+    return services.map(({ serviceId, outstanding, total, instanceIds }) => {
+      const instances = instanceIds.slice(0, outstanding)
       return {
         serviceId,
         outstanding,
