@@ -25,7 +25,7 @@ export function chooseHomes(serviceHash: number, routers: readonly HashedRouter[
   for (const { routerId, hash } of routers) {
     const preference = preferenceOf(serviceHash, hash)
     const last = best[HOMES - 1]
-    if (last !== undefined && !isBefore({ routerId, preference }, last)) continue
+    if (last !== undefined && preference < last.preference) continue
     const ranked = { routerId, preference }
     best.splice(best.findLastIndex(other => isBefore(other, ranked)) + 1, 0, ranked)
     best.length = Math.min(best.length, HOMES)

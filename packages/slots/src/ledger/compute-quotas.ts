@@ -77,7 +77,7 @@ function apportion(
   if (total === 0 || weightSum === 0) return weights.map(() => 0)
   const exact = weights.map(weight => (total * weight) / weightSum)
   const shares = exact.map(Math.floor)
-  const order = weights.map((_, index) => index)
+  const order = weights.map((_, index) => index).filter(index => weights[index]! > 0)
   const remainder = (index: number): number => exact[index]! - shares[index]!
   const losing = (index: number): number => claims[index]!.current - base[index]! - shares[index]!
   order.sort((a, b) => {

@@ -1,5 +1,5 @@
 import type { RouterId } from '@waiter/base'
-import type { Shares } from './distribute.ts'
+import { copyOf, type Shares } from './shares.ts'
 
 /** A router, as new slots are dealt out. */
 export interface DealRouter {
@@ -40,7 +40,7 @@ export function dealOut<Router extends DealRouter>(
       const index = chooseNext(routers, totals, evenly)
       const router = routers[index]!
       totals[index]! += 1
-      const target = dealt.get(router) ?? new Map(router.target)
+      const target = dealt.get(router) ?? copyOf(router.target)
       target.set(instanceId, (target.get(instanceId) ?? 0) + 1)
       dealt.set(router, target)
     }

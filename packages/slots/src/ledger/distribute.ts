@@ -1,9 +1,8 @@
 import type { InstanceId, RouterId } from '@waiter/base'
 import { computeQuotas } from './compute-quotas.ts'
+import type { DealRouter } from './deal-out.ts'
 import { hashText, preferenceOf } from '../rendezvous.ts'
-
-/** How many slots of each instance a router has; without zeros. */
-export type Shares = ReadonlyMap<InstanceId, number>
+import { copyOf, NOTHING, type Shares } from './shares.ts'
 
 export interface DistributeRouter {
   readonly routerId: RouterId
@@ -32,7 +31,28 @@ export interface DistributeInput {
  * demand that goes up and down elsewhere moves nothing. A router whose share stays gets `current` itself back.
  */
 export function distribute(input: DistributeInput): Map<RouterId, Shares> {
-  const routers = [...input.routers].sort((a, b) => (a.routerId < b.routerId ? -1 : 1)).map(createParty)
+  const routers = input.routers.toSorted((a, b) => (a.routerId < b.routerId ? -1 : 1))
+  const parties = routers.map(({ routerId, demand, inUse, current, isStarved = false }) =>
+    partyOf({ routerId, lastingDemand: demand, inUse, isStarved, target: current, targetTotal: 0 }),
+  )
+  shareAll(parties, input)
+  return new Map(parties.map(party => [party.routerId, sharesOf(party)]))
+}
+
+/**
+ * Like `distribute`, if only demand has changed since all slots were shared out. It reads only the shares that change.
+ *
+ * @param routers sorted by id
+ * @returns their new shares, in the same order
+ */
+export function followDemand(routers: readonly Holder[], turn: number): readonly Shares[] {
+  const parties = routers.map(partyOf)
+  const slots = parties.reduce((sum, { total }) => sum + total, 0)
+  moveSlots(parties, slots, new Map(), turn)
+  return parties.map(sharesOf)
+}
+
+function shareAll(routers: readonly Party[], input: DistributeInput): void {
   const held = new Map<InstanceId, number>()
   for (const { shares } of routers)
     for (const [instanceId, share] of shares) held.set(instanceId, (held.get(instanceId) ?? 0) + share)
@@ -46,7 +66,10 @@ export function distribute(input: DistributeInput): Map<RouterId, Shares> {
   }
   for (const router of routers) keepOnly(router, free)
   moveSlots(routers, slots, free, input.turn)
-  return new Map(routers.map(router => [router.routerId, router.shares]))
+}
+
+interface Holder extends DealRouter {
+  readonly inUse: Shares
 }
 
 interface Party {
@@ -60,9 +83,12 @@ interface Party {
   total: number
 }
 
-function createParty(router: DistributeRouter): Party {
-  const { routerId, demand, inUse, current, isStarved = false } = router
-  return { routerId, demand, inUse, isStarved, shares: current, ownShares: undefined, total: 0 }
+function partyOf({ routerId, lastingDemand, inUse, isStarved, target, targetTotal }: Holder): Party {
+  return { routerId, demand: lastingDemand, inUse, isStarved, shares: target, ownShares: undefined, total: targetTotal }
+}
+
+function sharesOf({ shares, ownShares }: Party): Shares {
+  return ownShares?.size === 0 ? NOTHING : shares
 }
 
 /** Takes so many slots of one instance from the routers, free ones first. */
@@ -87,6 +113,7 @@ function keepOnly(router: Party, known: ReadonlyMap<InstanceId, number>): void {
 }
 
 function moveSlots(routers: readonly Party[], slots: number, free: Map<InstanceId, number>, turn: number): void {
+  if (slots === 0) return
   const claims = routers.map(({ demand, total, isStarved }) => ({ demand, current: total, isStarved }))
   const quotas = computeQuotas(slots, claims, turn)
   const demanded = claims.reduce((sum, { demand }) => sum + demand, 0)
@@ -107,12 +134,12 @@ function moveSlots(routers: readonly Party[], slots: number, free: Map<InstanceI
     unleased += given
   }
   if (unleased === 0) return
-  const offers = [...free]
-    .filter(([, left]) => left > 0)
-    .map(([instanceId, left]) => ({ instanceId, hash: hashText(instanceId), left }))
+  const offers: Offer[] = []
+  for (const [instanceId, left] of free) if (left > 0) offers.push({ instanceId, hash: hashText(instanceId), left })
   for (const { router, amount } of [...urgent, ...patient]) {
     const taken = Math.min(amount, unleased)
-    if (taken > 0) take(router, taken, offers)
+    if (taken === 1) takeOne(router, offers)
+    else if (taken > 0) take(router, taken, offers)
     unleased -= taken
   }
 }
@@ -134,7 +161,7 @@ function give(router: Party, amount: number, free: Map<InstanceId, number>): voi
       const given = Math.min(left, limitOf(instanceId))
       if (given === 0) continue
       changeShare(router, instanceId, -given)
-      free.set(instanceId, free.get(instanceId)! + given)
+      free.set(instanceId, (free.get(instanceId) ?? 0) + given)
       left -= given
     }
   }
@@ -157,15 +184,10 @@ interface RankedOffer {
 /** Takes free slots, spread over as many instances as possible; first where it has fewest, then by preference. */
 function take(router: Party, amount: number, offers: readonly Offer[]): void {
   const hash = hashText(router.routerId)
-  const ranked = offers
+  const order = offers
     .filter(offer => offer.left > 0)
-    .map(offer => ({
-      offer,
-      share: router.shares.get(offer.instanceId) ?? 0,
-      preference: preferenceOf(hash, offer.hash),
-    }))
-  // Among many routers, most take a single slot. That needs no sorting.
-  const order = amount === 1 ? [ranked.reduce((a, b) => (compareOffers(a, b) < 0 ? a : b))] : ranked.sort(compareOffers)
+    .map(offer => rank(offer, router, hash))
+    .sort(compareOffers)
   let left = amount
   while (left > 0) {
     const open = order.filter(({ offer }) => offer.left > 0)
@@ -181,12 +203,31 @@ function take(router: Party, amount: number, offers: readonly Offer[]): void {
   router.total += amount
 }
 
+/** Among many routers, most take a single slot. That needs no sorting. */
+function takeOne(router: Party, offers: readonly Offer[]): void {
+  const hash = hashText(router.routerId)
+  let best: RankedOffer | undefined
+  for (const offer of offers) {
+    if (offer.left === 0 || (best?.share === 0 && preferenceOf(hash, offer.hash) < best.preference)) continue
+    const ranked = rank(offer, router, hash)
+    if (best === undefined || compareOffers(ranked, best) < 0) best = ranked
+  }
+  const { offer } = best!
+  changeShare(router, offer.instanceId, 1)
+  offer.left -= 1
+  router.total += 1
+}
+
+function rank(offer: Offer, { shares }: Party, routerHash: number): RankedOffer {
+  return { offer, share: shares.get(offer.instanceId) ?? 0, preference: preferenceOf(routerHash, offer.hash) }
+}
+
 function compareOffers(a: RankedOffer, b: RankedOffer): number {
   return a.share - b.share || b.preference - a.preference || (a.offer.instanceId < b.offer.instanceId ? -1 : 1)
 }
 
 function changeShare(router: Party, instanceId: InstanceId, difference: number): void {
-  router.ownShares ??= new Map(router.shares)
+  router.ownShares ??= copyOf(router.shares)
   const share = (router.shares.get(instanceId) ?? 0) + difference
   router.shares = router.ownShares
   if (share === 0) router.ownShares.delete(instanceId)

@@ -1,8 +1,7 @@
 import type { InstanceId, RouterId } from '@waiter/base'
-import type { Shares } from './distribute.ts'
+import type { AssignedInstance } from '../slot.ts'
 import type { RouterAssignment, RouterBelief } from './ledger-types.ts'
-
-const NOTHING: Shares = new Map()
+import { isEqual, leastOf, mostOf, NOTHING, positive, type Shares } from './shares.ts'
 
 interface SentShares {
   readonly version: number
@@ -40,7 +39,9 @@ export class RouterLease {
   waitsFor: readonly InstanceId[] | undefined
   inUse: Shares = NOTHING
   ackedVersion = 0
-  lastSent: RouterAssignment | undefined
+  /** The last assignment. Its instances are undefined if none was sent since the router joined. */
+  sentVersion = 0
+  sentInstances: readonly AssignedInstance[] | undefined
   #acked: Shares = NOTHING
   /** What it said it has, until it works from something newer. */
   #believed: Shares = NOTHING
@@ -58,6 +59,12 @@ export class RouterLease {
     if (demand === 0) this.#hasFared = true
     this.#peakDemand = Math.max(this.#peakDemand, demand)
     this.lastingDemand = Math.max(this.lastingDemand, demand)
+  }
+
+  /** A request is about to be reported. It counts until the end of the next turn. */
+  expectDemand(): void {
+    this.#peakDemand = Math.max(this.#peakDemand, 1)
+    this.lastingDemand = Math.max(this.lastingDemand, 1)
   }
 
   /** A turn is over: what was demanded before it counts half. */
@@ -100,12 +107,13 @@ export class RouterLease {
   applyBelief(belief: RouterBelief | undefined, isTrusted: boolean): void {
     this.isLeaving = false
     const believed = positive(belief?.slotsByInstance ?? NOTHING)
-    const given = isTrusted ? believed : most([this.#acked, ...this.#unacked.map(sent => sent.shares)])
+    const given = isTrusted ? believed : this.#given()
     this.#acked = isTrusted ? believed : leastOf(believed, given)
     this.#believed = isEqual(this.#acked, believed) ? NOTHING : believed
     this.#unacked = NONE_SENT
     this.ackedVersion = 0
-    this.lastSent = undefined
+    this.sentVersion = 0
+    this.sentInstances = undefined
     this.aim(this.#acked)
     this.inUse = positive(belief?.inUseByInstance ?? NOTHING)
     this.#settle()
@@ -119,10 +127,12 @@ export class RouterLease {
 
   /** @param known what the assignment gives, if the caller has that already */
   send(assignment: RouterAssignment, known?: Shares): void {
-    const shares = known ?? new Map(assignment.instances.map(instance => [instance.instanceId, instance.slots]))
-    this.lastSent = assignment
-    this.#unacked = [...this.#unacked, { version: assignment.version, shares }]
-    this.#settle()
+    const shares = known ?? sharesOf(assignment.instances)
+    this.sentVersion = assignment.version
+    this.sentInstances = assignment.instances
+    const sent = { version: assignment.version, shares }
+    this.#unacked = this.#unacked === NONE_SENT ? [sent] : [...this.#unacked, sent]
+    this.#held = mostOf(shares, this.#held)
   }
 
   /** False when this version was never sent, is older than one acknowledged before, or nothing is new. */
@@ -142,7 +152,7 @@ export class RouterLease {
 
   /** Requests in flight there, whatever version it works from. */
   noteUse(inUse: Shares): void {
-    this.inUse = inUse.size === 0 ? NOTHING : positive(inUse)
+    this.inUse = positive(inUse)
     this.#settle()
   }
 
@@ -151,36 +161,18 @@ export class RouterLease {
     return this.isLeaving && this.#held.size === 0 && this.#unacked.length === 0
   }
 
+  /** The most that the versions give from which it may be working. */
+  #given(): Shares {
+    let given = this.#acked
+    for (const { shares } of this.#unacked) given = mostOf(given, shares)
+    return given
+  }
+
   #settle(): void {
-    this.#held = most([this.#acked, this.#believed, this.inUse, ...this.#unacked.map(sent => sent.shares)])
+    this.#held = mostOf(mostOf(this.#given(), this.#believed), this.inUse)
   }
 }
 
-/** Of each instance, the most that any of these has. */
-function most(all: readonly Shares[]): Shares {
-  const some = all.filter(({ size }) => size > 0)
-  // Mostly there is one set only: then nothing has to be remembered twice.
-  if (some.length <= 1) return some[0] ?? NOTHING
-  const sum = new Map<InstanceId, number>()
-  for (const shares of some) {
-    for (const [instanceId, slots] of shares) {
-      if (slots > (sum.get(instanceId) ?? 0)) sum.set(instanceId, slots)
-    }
-  }
-  return sum
-}
-
-/** Of each instance, what both have. */
-function leastOf(a: Shares, b: Shares): Shares {
-  return positive(new Map([...a].map(([instanceId, slots]) => [instanceId, Math.min(slots, b.get(instanceId) ?? 0)])))
-}
-
-function positive(shares: Shares): Shares {
-  return shares.size === 0 ? NOTHING : new Map([...shares].filter(([, count]) => count > 0))
-}
-
-function isEqual(a: Shares, b: Shares): boolean {
-  if (a.size !== b.size) return false
-  for (const [instanceId, count] of a) if (b.get(instanceId) !== count) return false
-  return true
+function sharesOf(instances: readonly AssignedInstance[]): Shares {
+  return instances.length === 0 ? NOTHING : new Map(instances.map(({ instanceId, slots }) => [instanceId, slots]))
 }

@@ -1,10 +1,22 @@
-import { assert, type InstanceId, type RouterId } from '@waiter/base'
+import {
+  assert,
+  type InstanceId,
+  NO_ENTRIES,
+  NO_MEMBERS,
+  type RouterId,
+  withEntry,
+  withMember,
+  withoutEntry,
+  withoutMember,
+} from '@waiter/base'
 import { EVERYBODY_MAX } from './choose-homes.ts'
 import { dealOut } from './deal-out.ts'
-import { distribute, type Shares } from './distribute.ts'
+import { distribute, followDemand } from './distribute.ts'
 import { ExpectedRouters } from './expected-routers.ts'
 import type { LedgerInstance, LedgerRouterState, RouterAssignment, RouterBelief } from './ledger-types.ts'
 import { RouterLease } from './router-lease.ts'
+import { areSameInstances, isSameInstance } from './same-instances.ts'
+import { covers, NOTHING, type Shares } from './shares.ts'
 import type { AssignedInstance } from '../slot.ts'
 
 /** A router that begins nothing for so long, though it asks, cannot borrow: it gets a slot of its own. */
@@ -13,7 +25,8 @@ const TURNS_PER_ROUND = 10
 /** Among very many routers, of which some always have none left, shares move only every so many turns. */
 const CROWD_TURNS = 4
 
-const NOTHING: Shares = new Map()
+const NO_INSTANCES: readonly LedgerInstance[] = []
+const NONE_EXPECTED = new ExpectedRouters()
 const NOBODY: readonly RouterId[] = []
 const NO_ASSIGNMENTS: readonly RouterAssignment[] = []
 
@@ -37,20 +50,21 @@ const UNACKED_VERSIONS_MAX = 8
 export class SlotLedger {
   readonly #leases: Map<RouterId, RouterLease> = new Map()
   /** Slots of each instance that routers may believe they have, or use: the sum over all leases. */
-  readonly #held: Map<InstanceId, number> = new Map()
-  #instances: ReadonlyMap<InstanceId, LedgerInstance> = new Map()
+  #held: ReadonlyMap<InstanceId, number> = NO_ENTRIES
+  #instances: ReadonlyMap<InstanceId, LedgerInstance> = NO_ENTRIES
+  #slots = 0
   #version = 0
   #turn = 0
   #round = 0
   #isTargetStale = true
   /** Nothing but more instances: their slots go to those who lack most, and no other slots move. */
-  readonly #added: LedgerInstance[] = []
+  #added: readonly LedgerInstance[] = NO_INSTANCES
   /** Targets are what demand asks for: while that stays, another look would change nothing. */
   #isAtRest = false
   /** Routers with a pending assignment. Another router may have to release slots first. */
-  readonly #lacking: Set<RouterLease> = new Set()
+  #lacking: ReadonlySet<RouterLease> = NO_MEMBERS
   /** Instances with newly released slots, which other routers may get now. */
-  readonly #freed: Set<InstanceId> = new Set()
+  #freed: ReadonlySet<InstanceId> = NO_MEMBERS
   /** Routers that lack slots may get them now. */
   #isSendDue = true
   /** A further router has a pending assignment. */
@@ -63,30 +77,39 @@ export class SlotLedger {
   readonly #expected: ExpectedRouters
 
   /** @param expected routers that have not attached; absent: none of them can know this service */
-  constructor(expected: ExpectedRouters = new ExpectedRouters()) {
+  constructor(expected: ExpectedRouters = NONE_EXPECTED) {
     this.#expected = expected
   }
 
   /** Replaces the instances to share out: healthy and not draining. Others are taken away from all routers. */
   setInstances(instances: readonly LedgerInstance[]): void {
-    const before = this.#instances
-    this.#instances = new Map(instances.map(instance => [instance.instanceId, instance]))
+    const countBefore = this.#instances.size
+    this.#slots = instances.reduce((sum, { slots }) => sum + slots, 0)
     const added: LedgerInstance[] = []
     const others: LedgerInstance[] = []
     let addedSlots = 0
     for (const instance of instances) {
-      const former = before.get(instance.instanceId)
+      const former = this.#instances.get(instance.instanceId)
+      if (former === instance) continue
+      this.#instances = withEntry(this.#instances, instance.instanceId, instance)
       if (former === undefined) {
         added.push(instance)
         addedSlots += instance.slots
       } else if (!isSameInstance(former, instance)) others.push(instance)
     }
-    const isMoreOnly = others.length === 0 && before.size + added.length === instances.length
-    if (isMoreOnly && before.size > 0 && addedSlots <= DEALT_SLOTS_MAX) this.#added.push(...added)
+    const isAnyGone = this.#instances.size > instances.length
+    if (isAnyGone) this.#keepOnly(new Set(instances))
+    const isMoreOnly = others.length === 0 && !isAnyGone
+    if (isMoreOnly && countBefore > 0 && addedSlots <= DEALT_SLOTS_MAX) this.#added = this.#added.concat(added)
     else this.#isTargetStale = true
     if (others.length === 0) return
     for (const lease of this.#leases.values())
       if (others.some(({ instanceId }) => lease.target.has(instanceId))) this.#want(lease)
+  }
+
+  #keepOnly(kept: ReadonlySet<LedgerInstance>): void {
+    for (const instance of this.#instances.values())
+      if (!kept.has(instance)) this.#instances = withoutEntry(this.#instances, instance.instanceId)
   }
 
   /** An instance as it is shared out now: it costs nothing to give the same one again. */
@@ -102,6 +125,11 @@ export class SlotLedger {
     this.#leases.get(routerId)?.noteDemand(demand, begun)
   }
 
+  /** A router needs the service, and its load report may come later than the first instance. */
+  expectDemand(routerId: RouterId): void {
+    this.#leases.get(routerId)?.expectDemand()
+  }
+
   /**
    * A router takes part from now on, or attached again; `belief` is what it says it has. It gets a full assignment
    * next, even an empty one. A router that returns after it was declared dead keeps only the slots that no other has
@@ -112,7 +140,9 @@ export class SlotLedger {
     const lease = known ?? new RouterLease(routerId)
     const isTrusted = this.#expected.has(routerId)
     this.#leases.set(routerId, lease)
-    this.#settle(lease, () => lease.applyBelief(belief, isTrusted))
+    const { held } = lease
+    lease.applyBelief(belief, isTrusted)
+    this.#recount(held, lease.held)
     this.#want(lease)
     this.#sorted = undefined
     this.#holdersRevision += 1
@@ -194,10 +224,11 @@ export class SlotLedger {
     const lease = this.#leases.get(routerId)
     if (lease === undefined) return false
     const { held, unackedCount } = lease
-    if (!this.#settle(lease, () => lease.acknowledge(version, inUseByInstance))) return false
+    if (!lease.acknowledge(version, inUseByInstance)) return false
+    this.#recount(held, lease.held)
     if (unackedCount >= UNACKED_VERSIONS_MAX) this.#isSendDue = true
     // Others can have more only when this one has let go of something, and it itself when it had to catch up.
-    return this.#isSendDue || lease.isLeaving || (isLess(lease.held, held) && this.#isFreedWanted())
+    return this.#isSendDue || lease.isLeaving || (!covers(lease.held, held) && this.#isFreedWanted())
   }
 
   /** Does a router wait for the released slots, or is it an instance that may be stopped now? */
@@ -215,7 +246,9 @@ export class SlotLedger {
     if (inUseByInstance.size === 0 && !this.#leases.has(routerId)) return
     if (!this.#leases.has(routerId)) this.routerJoined(routerId)
     const lease = this.#leases.get(routerId)!
-    this.#settle(lease, () => lease.noteUse(inUseByInstance))
+    const { held } = lease
+    lease.noteUse(inUseByInstance)
+    this.#recount(held, lease.held)
     this.#isSendDue = true
   }
 
@@ -226,22 +259,29 @@ export class SlotLedger {
    * @returns the assignments that changed, to be sent in this order
    */
   rebalance(turn: number): readonly RouterAssignment[] {
-    if (turn !== this.#turn) this.#endTurn(turn)
+    const isAnyShort = turn !== this.#turn && this.#endTurn(turn)
     const { isWaiting } = this.#expected
     if (isWaiting !== this.#wasWaiting) this.#isSendDue = true
     this.#wasWaiting = isWaiting
-    if (this.#isTargetStale) this.#computeTargets()
+    if (this.#isTargetStale || isAnyShort) this.#computeTargets()
     else if (this.#added.length > 0) this.#dealOutAdded()
     if (!this.#isSendDue && !this.#isAnyNew && this.#freed.size === 0) return NO_ASSIGNMENTS
+    return this.#assignLacking()
+  }
+
+  #assignLacking(): readonly RouterAssignment[] {
     const changed: RouterAssignment[] = []
-    for (const lease of [...this.#lacking]) {
-      if (!this.#isSendDue && !lease.waitsForAnyOf(this.#freed)) continue
-      const assignment = this.#assign(lease)
+    const lacking = this.#lacking
+    this.#lacking = NO_MEMBERS
+    for (const lease of lacking) {
+      const isDue = lease.unackedCount < UNACKED_VERSIONS_MAX && (this.#isSendDue || lease.waitsForAnyOf(this.#freed))
+      const assignment = isDue ? this.#assign(lease) : undefined
       if (assignment !== undefined) changed.push(assignment)
+      if (!isDue || lease.waitsFor !== undefined) this.#lacking = withMember(this.#lacking, lease)
     }
     this.#isSendDue = false
     this.#isAnyNew = false
-    if (this.#freed.size > 0) this.#freed.clear()
+    this.#freed = NO_MEMBERS
     return changed
   }
 
@@ -266,13 +306,14 @@ export class SlotLedger {
   /** The possible lenders, sorted: routers that have slots or are about to. */
   get holderIds(): readonly RouterId[] {
     const holders: RouterId[] = []
-    for (const lease of this.#leases.values()) if (lease.isHolder) holders.push(lease.routerId)
-    return holders.sort()
+    for (const lease of this.#sortedLeases()) if (lease.isHolder) holders.push(lease.routerId)
+    return holders.slice()
   }
 
   /** What a router was sent last; undefined: nothing since it joined. */
   assignmentOf(routerId: RouterId): RouterAssignment | undefined {
-    return this.#leases.get(routerId)?.lastSent
+    const lease = this.#leases.get(routerId)
+    return lease?.sentInstances && { routerId, version: lease.sentVersion, instances: lease.sentInstances }
   }
 
   /** True when the instance is shared out no more and no live router can still send to it: it may be stopped. */
@@ -299,13 +340,17 @@ export class SlotLedger {
       isLeaving: lease.isLeaving,
       demand: lease.demand,
       ackedVersion: lease.ackedVersion,
-      sentVersion: lease.lastSent?.version ?? 0,
+      sentVersion: lease.sentVersion,
       held: Object.fromEntries(lease.held),
     }))
   }
 
-  /** Demand moves slots once a turn, and only when a router has none left (rule D5): in between, routers borrow. */
-  #endTurn(turn: number): void {
+  /**
+   * Demand moves slots once a turn, and only when a router has none left (rule D5): in between, routers borrow.
+   *
+   * @returns whether slots may move now
+   */
+  #endTurn(turn: number): boolean {
     this.#turn = turn
     const round = Math.floor(turn / TURNS_PER_ROUND)
     const isRoundOver = round !== this.#round
@@ -318,18 +363,29 @@ export class SlotLedger {
       // Those that starve take turns, whether or not anything else has changed.
       if (lease.isStarved || wasStarved || lease.lastingDemand !== lease.sharedByDemand) this.#isAtRest = false
     }
-    if (!isDue || this.#isAtRest || this.#isTargetStale) return
+    if (!isDue || this.#isAtRest) return false
     for (const lease of this.#leases.values())
-      if (!lease.isLeaving && lease.lastingDemand >= lease.targetTotal) {
-        this.#isTargetStale = true
-        return
-      }
+      if (!lease.isLeaving && lease.lastingDemand >= lease.targetTotal) return true
+    return false
   }
 
   #computeTargets(): void {
-    this.#isTargetStale = false
-    this.#added.length = 0
     const staying = this.#staying()
+    const isAllShared =
+      !this.#isTargetStale && staying.reduce((sum, lease) => sum + lease.targetTotal, 0) === this.#slots
+    const targets = isAllShared ? followDemand(staying, this.#round) : this.#distribute(staying)
+    this.#isTargetStale = false
+    this.#added = NO_INSTANCES
+    this.#isAtRest = true
+    let at = 0
+    for (const lease of this.#sortedLeases()) {
+      lease.sharedByDemand = lease.lastingDemand
+      this.#aim(lease, lease === staying[at] ? targets[at++]! : NOTHING)
+    }
+  }
+
+  #distribute(staying: readonly RouterLease[]): readonly Shares[] {
+    if (this.#instances.size === 0) return staying.map(() => NOTHING)
     const targets = distribute({
       instances: [...this.#instances.values()],
       routers: staying.map(({ routerId, lastingDemand, target, inUse, isStarved }) => ({
@@ -341,17 +397,19 @@ export class SlotLedger {
       })),
       turn: this.#round,
     })
-    this.#isAtRest = true
-    for (const lease of this.#leases.values()) {
-      lease.sharedByDemand = lease.lastingDemand
-      this.#aim(lease, targets.get(lease.routerId) ?? NOTHING)
-    }
+    return [...targets.values()]
+  }
+
+  #sortedLeases(): readonly RouterLease[] {
+    this.#sorted ??= [...this.#leases.values()].sort((a, b) => (a.routerId < b.routerId ? -1 : 1))
+    return this.#sorted
   }
 
   /** Those among whom slots are shared out. */
   #staying(): readonly RouterLease[] {
-    this.#sorted ??= [...this.#leases.values()].sort((a, b) => (a.routerId < b.routerId ? -1 : 1))
-    const present = this.#sorted.filter(lease => !lease.isLeaving)
+    const all = this.#sortedLeases()
+    if (!all.some(lease => lease.isLeaving || lease.isDraining)) return all
+    const present = all.filter(lease => !lease.isLeaving)
     const serving = present.filter(lease => !lease.isDraining)
     return serving.length > 0 ? serving : present
   }
@@ -359,7 +417,8 @@ export class SlotLedger {
   #dealOutAdded(): void {
     // A router that was too far from its share is checked in the next turn.
     this.#isAtRest = false
-    for (const [lease, target] of dealOut(this.#added.splice(0), this.#staying())) this.#aim(lease, target)
+    for (const [lease, target] of dealOut(this.#added, this.#staying())) this.#aim(lease, target)
+    this.#added = NO_INSTANCES
   }
 
   #aim(lease: RouterLease, target: Shares): void {
@@ -374,38 +433,32 @@ export class SlotLedger {
   /** The router is to be sent something, as far as it is to be had. */
   #want(lease: RouterLease): void {
     lease.waitsFor = undefined
-    this.#lacking.add(lease)
+    this.#lacking = withMember(this.#lacking, lease)
     this.#isAnyNew = true
   }
 
   #forget(routerId: RouterId): boolean {
     const lease = this.#leases.get(routerId)
     if (lease === undefined) return false
-    this.#lacking.delete(lease)
+    this.#lacking = withoutMember(this.#lacking, lease)
     this.#sorted = undefined
-    this.#countHeld(lease.held, -1)
-    for (const instanceId of lease.held.keys()) this.#freed.add(instanceId)
+    this.#recount(lease.held, NOTHING)
     this.#holdersRevision += 1
     return this.#leases.delete(routerId)
   }
 
-  /** Keeps count of what is held while a lease changes. */
-  #settle<T>(lease: RouterLease, change: () => T): T {
-    const before = lease.held
-    const result = change()
-    if (lease.held === before) return result
-    this.#countHeld(before, -1)
-    this.#countHeld(lease.held, 1)
-    for (const [instanceId, slots] of before) if ((lease.held.get(instanceId) ?? 0) < slots) this.#freed.add(instanceId)
-    return result
+  /** Keeps count of what is held when a lease has changed. */
+  #recount(before: Shares, after: Shares): void {
+    if (after === before) return
+    for (const [instanceId, slots] of after) this.#addHeld(instanceId, slots - (before.get(instanceId) ?? 0))
+    for (const [instanceId, slots] of before) if (!after.has(instanceId)) this.#addHeld(instanceId, -slots)
   }
 
-  #countHeld(held: Shares, sign: 1 | -1): void {
-    for (const [instanceId, slots] of held) {
-      const sum = (this.#held.get(instanceId) ?? 0) + sign * slots
-      if (sum === 0) this.#held.delete(instanceId)
-      else this.#held.set(instanceId, sum)
-    }
+  #addHeld(instanceId: InstanceId, slots: number): void {
+    if (slots === 0) return
+    const sum = this.heldSlots(instanceId) + slots
+    this.#held = sum === 0 ? withoutEntry(this.#held, instanceId) : withEntry(this.#held, instanceId, sum)
+    if (slots < 0) this.#freed = withMember(this.#freed, instanceId)
   }
 
   /**
@@ -419,8 +472,6 @@ export class SlotLedger {
 
   /** Sends the router its next assignment, if it differs from the last. */
   #assign(lease: RouterLease): RouterAssignment | undefined {
-    if (lease.unackedCount >= UNACKED_VERSIONS_MAX) return undefined
-    this.#lacking.delete(lease)
     const instances: AssignedInstance[] = []
     const missing: InstanceId[] = []
     for (const [instanceId, wanted] of lease.target) {
@@ -433,45 +484,15 @@ export class SlotLedger {
       if (slots > 0) instances.push(slots === instance.slots ? instance : { ...instance, slots })
       if (slots < wanted) missing.push(instanceId)
     }
-    if (missing.length > 0) {
-      lease.waitsFor = missing
-      this.#lacking.add(lease)
-    }
-    if (lease.lastSent !== undefined && isSame(lease.lastSent.instances, instances)) return undefined
-    // A copy has room for what it has, and no more: there are very many of these lists.
-    const assignment = { routerId: lease.routerId, version: ++this.#version, instances: instances.slice() }
-    const wasHolder = lease.isHolder
-    this.#settle(lease, () => lease.send(assignment, missing.length === 0 ? lease.target : undefined))
+    // A copy has no spare room, and there are very many of these lists.
+    lease.waitsFor = missing.length === 0 ? undefined : missing.slice()
+    if (lease.sentInstances !== undefined && areSameInstances(lease.sentInstances, instances)) return undefined
+    const { routerId, held, isHolder: wasHolder } = lease
+    const sent = instances.length === 0 ? NO_INSTANCES : instances.slice()
+    const assignment = { routerId, version: ++this.#version, instances: sent }
+    lease.send(assignment, missing.length === 0 ? lease.target : undefined)
+    this.#recount(held, lease.held)
     if (lease.isHolder !== wasHolder) this.#holdersRevision += 1
     return assignment
   }
-}
-
-/** Is there less of any instance than before? */
-function isLess(held: Shares, before: Shares): boolean {
-  if (held === before) return false
-  for (const [instanceId, slots] of before) if ((held.get(instanceId) ?? 0) < slots) return true
-  return false
-}
-
-function isSame(a: readonly AssignedInstance[], b: readonly AssignedInstance[]): boolean {
-  if (a.length !== b.length) return false
-  if (a.every((instance, at) => isSameInstance(instance, b[at]!))) return true
-  const before = new Map(a.map(instance => [instance.instanceId, instance]))
-  return b.every(instance => {
-    const other = before.get(instance.instanceId)
-    return other !== undefined && isSameInstance(other, instance)
-  })
-}
-
-function isSameInstance(a: AssignedInstance, b: AssignedInstance): boolean {
-  if (a === b) return true
-  return (
-    a.instanceId === b.instanceId &&
-    a.slots === b.slots &&
-    a.host === b.host &&
-    a.port === b.port &&
-    a.startedAtMs === b.startedAtMs &&
-    (a.expired === true) === (b.expired === true)
-  )
 }

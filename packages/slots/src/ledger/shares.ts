@@ -1,0 +1,43 @@
+import { type InstanceId, NO_ENTRIES } from '@waiter/base'
+
+/** How many slots of each instance a router has; without zeros. Shares never change, so several owners may keep one. */
+export type Shares = ReadonlyMap<InstanceId, number>
+
+export const NOTHING: Shares = NO_ENTRIES
+
+/** Whether `a` has at least as much of each instance as `b`. */
+export function covers(a: Shares, b: Shares): boolean {
+  if (a === b || b === NOTHING) return true
+  for (const [instanceId, slots] of b) if ((a.get(instanceId) ?? 0) < slots) return false
+  return true
+}
+
+export function isEqual(a: Shares, b: Shares): boolean {
+  return a.size === b.size && covers(a, b) && covers(b, a)
+}
+
+/** Of each instance, the larger share. */
+export function mostOf(a: Shares, b: Shares): Shares {
+  if (covers(a, b)) return a
+  if (covers(b, a)) return b
+  const most = copyOf(a)
+  for (const [instanceId, slots] of b) if (slots > (a.get(instanceId) ?? 0)) most.set(instanceId, slots)
+  return most
+}
+
+/** Of each instance, the smaller share. */
+export function leastOf(a: Shares, b: Shares): Shares {
+  return positive(new Map([...a].map(([instanceId, slots]) => [instanceId, Math.min(slots, b.get(instanceId) ?? 0)])))
+}
+
+/** A copy without zeros. */
+export function positive(shares: Shares): Shares {
+  return shares.size === 0 ? NOTHING : new Map([...shares].filter(([, count]) => count > 0))
+}
+
+/** For a few entries, this is faster than `new Map(shares)`. */
+export function copyOf(shares: Shares): Map<InstanceId, number> {
+  const copy = new Map<InstanceId, number>()
+  for (const [instanceId, slots] of shares) copy.set(instanceId, slots)
+  return copy
+}
