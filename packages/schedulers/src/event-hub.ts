@@ -2,7 +2,7 @@ import { schedulerError } from './errors.ts'
 import type { SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
 /** Events kept for one slow watcher before they are dropped in favour of a fresh listing, which costs more. */
-const WATCH_QUEUE_EVENTS_MAX = 8_192
+const WATCH_QUEUE_EVENTS_MAX = 32_768
 /** Watchers at once; a leak of watchers must not become a leak of memory. */
 const WATCHERS_MAX = 128
 
@@ -76,6 +76,8 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
   readonly #listing: () => readonly ServiceRecord[]
   readonly #remove: () => void
   #queue: SchedulerEvent[] = []
+  /** Older events, the next one last. `shift` would copy a long queue for each event. */
+  #reading: SchedulerEvent[] = []
   #needsListing = false
   #ended = false
   #waiting: ((result: IteratorResult<SchedulerEvent>) => void)[] = []
@@ -97,13 +99,14 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
       return
     }
     if (this.#needsListing) return // the listing to come includes it
-    if (this.#queue.length >= WATCH_QUEUE_EVENTS_MAX) this.relist()
+    if (this.#queue.length + this.#reading.length >= WATCH_QUEUE_EVENTS_MAX) this.relist()
     else this.#queue.push(event)
   }
 
   relist(): void {
     const waiter = this.#waiting.shift()
     this.#queue = []
+    this.#reading = []
     this.#needsListing = waiter === undefined
     waiter?.({ done: false, value: { kind: 'listing', services: this.#listing() } })
   }
@@ -114,7 +117,8 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
       this.#needsListing = false
       return Promise.resolve({ done: false, value: { kind: 'listing', services: this.#listing() } })
     }
-    const event = this.#queue.shift()
+    if (this.#reading.length === 0) this.#reading = this.#queue.splice(0).reverse()
+    const event = this.#reading.pop()
     if (event !== undefined) return Promise.resolve({ done: false, value: event })
     return new Promise(resolve => this.#waiting.push(resolve))
   }
@@ -128,6 +132,7 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
     if (this.#ended) return
     this.#ended = true
     this.#queue = []
+    this.#reading = []
     this.#remove()
     this.onEnd()
     for (const waiter of this.#waiting.splice(0)) waiter({ done: true, value: undefined })

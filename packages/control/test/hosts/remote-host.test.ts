@@ -205,7 +205,7 @@ t.test('a leader that reads slowly gets a listing instead of everything it misse
   test.teardown(() => abort.abort())
   const events = host.watch(abort.signal)[Symbol.asyncIterator]()
   test.equal((await events.next()).value?.kind, 'listing')
-  for (let count = 1; count <= 10_000; count++)
+  for (let count = 1; count <= 40_000; count++)
     hub.publish({ kind: 'service', definition: SERVICE, requested: count, startTrouble: null })
   const seen = new Set<string>()
   while (!seen.has('listing')) seen.add((await events.next()).value?.kind ?? 'end')

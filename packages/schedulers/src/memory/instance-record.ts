@@ -1,6 +1,9 @@
 import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 import type { InstanceRecord, InstanceState } from '../scheduler.ts'
 
+const NONE: readonly never[] = []
+const NO_EXTRA = {}
+
 /** An instance as a scheduler reports it when it has just been started. */
 export function createInstanceRecord(
   instanceId: InstanceId,
@@ -15,16 +18,16 @@ export function createInstanceRecord(
     state,
     host,
     port: 10_000,
-    extraPorts: [],
+    extraPorts: NONE,
     startedAtMs,
     healthyAtMs: state === 'healthy' ? startedAtMs : null,
     endedAtMs: null,
-    flags: [],
+    flags: NONE,
     exitCode: null,
     healthCheckStatus: null,
     message: null,
     stderrTail: '',
     logDirectory: null,
-    extra: {},
+    extra: NO_EXTRA,
   }
 }
