@@ -3,7 +3,7 @@
  * Nothing is fetched: the compiler and the plugin come from node_modules.
  */
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -15,6 +15,7 @@ try {
   run('node_modules/.bin/buf', ['lint'])
   run('node_modules/.bin/buf', ['generate', '--output', output])
   const fresh = join(output, TARGET)
+  skipStringConversion(join(fresh, 'waiter/v1/coordinator.ts'))
   if (!isCheck) {
     rmSync(TARGET, { recursive: true, force: true })
     cpSync(fresh, TARGET, { recursive: true })
@@ -24,6 +25,11 @@ try {
   }
 } finally {
   rmSync(output, { recursive: true, force: true })
+}
+
+/** The generator turns each 64-bit field into a string and back. Load reports have 100,000 of them per second. */
+function skipStringConversion(file: string): void {
+  writeFileSync(file, readFileSync(file, 'utf8').replace('Number(int64.toString())', 'Number(int64)'))
 }
 
 function run(command: string, args: string[]): void {

@@ -10,6 +10,7 @@ export const CoordinatorServiceService: generated.CoordinatorServiceService = {
     requestSerialize: request => serialize(generated.AttachRequest, request),
     requestDeserialize: bytes => deserialize(generated.AttachRequest, bytes),
     responseSerialize: response => serialize(generated.AttachResponse, response),
+    responseDeserialize: bytes => deserialize(generated.AttachResponse, bytes),
   },
 }
 

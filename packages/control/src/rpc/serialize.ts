@@ -12,16 +12,28 @@ let spare: BinaryWriter | undefined
 
 /** Encodes a message for gRPC. The writer is reused: growing a new one takes a third of the time. */
 export function serialize<Message>(codec: Codec<Message>, message: Message): Buffer {
-  const writer = spare ?? new BinaryWriter()
+  const writer = spare ?? new CountWriter()
   spare = undefined // a writer that has thrown holds half a message
   const { buffer, byteOffset, length } = codec.encode(message, writer).finish()
   if (length <= KEPT_BYTES_MAX) spare = writer
   return Buffer.from(buffer, byteOffset, length)
 }
 
-const SMALL_NUMBERS = Array.from({ length: 128 }, (_, value) => String(value))
+/** The library would make a BigInt of each count and time. */
+class CountWriter extends BinaryWriter {
+  override uint64(value: string | number | bigint): this {
+    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) return super.uint64(value)
+    if (value < 2 ** 28) return this.uint32(value)
+    // The first four bytes of the varint have seven bits each, and the flag that more follow.
+    const low = (value & 0x7f) | ((value & 0x3f80) << 1) | ((value & 0x1fc000) << 2) | ((value & 0xfe00000) << 3)
+    return this.sfixed32(low | 0x80808080).uint32(Math.floor(value / 2 ** 28))
+  }
+}
 
-/** Most counts in a load report take one byte. The library would make a BigInt of each, and the generated code a string of that. */
+/** A varint of this many bytes always fits into a number. */
+const SAFE_BYTES = 7
+
+/** Reads counts and times as numbers. The generated code accepts these, and would convert a BigInt anyway. */
 class CountReader extends BinaryReader {
   readonly #bytes: Uint8Array
 
@@ -31,10 +43,16 @@ class CountReader extends BinaryReader {
   }
 
   override uint64(): bigint | string {
-    const first = this.#bytes[this.pos]
-    if (first === undefined || first >= SMALL_NUMBERS.length) return super.uint64()
-    this.pos += 1
-    return SMALL_NUMBERS[first]!
+    const end = Math.min(this.len, this.pos + SAFE_BYTES)
+    let value = 0
+    for (let at = this.pos, weight = 1; at < end; at++, weight *= 0x80) {
+      const byte = this.#bytes[at]!
+      value += (byte & 0x7f) * weight
+      if (byte >= 0x80) continue
+      this.pos = at + 1
+      return value as unknown as bigint
+    }
+    return super.uint64()
   }
 }
 
