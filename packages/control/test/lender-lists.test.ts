@@ -43,6 +43,6 @@ t.test('P12 very many holders are looked at once a second; who comes is told at 
   t.same(lists.observe(1_999), [], 'not yet')
   t.ok(lists.observe(2_000).includes('r00'))
   t.equal(lists.of('r00').includes(first!), false)
-  lists.drop('r00')
+  subscribers.remove('r00')
   t.same(lists.of('r00'), [])
 })

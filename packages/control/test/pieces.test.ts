@@ -8,6 +8,7 @@ import t from 'tap'
 import { joinAssignments, joinInstances } from '../src/agent/join-pieces.ts'
 import type { ServiceLeases } from '../src/agent/leader-link.ts'
 import type { Assignment, AttachResponse } from '../src/generated/waiter/v1/coordinator.ts'
+import { Subscriber } from '../src/services/subscriber.ts'
 import { RouterSession, type SessionSource } from '../src/state/router-session.ts'
 import { fillPiece, PIECE_SIZE } from '../src/rpc/pieces.ts'
 import { openSeat } from './support/host-world.ts'
@@ -65,7 +66,7 @@ function assign(joinsPieces: boolean): Assignment[] {
   const leasesFor = (id: string): ReturnType<SessionSource['leasesFor']> => {
     const definition = services.find(one => one.id === id)!
     const summary = { successions: [], sourceTokens: [] } as unknown as ServiceLeases['summary']
-    return { leases: { definition, leases: [], summary }, version: 1 }
+    return { leases: { definition, leases: [], summary }, version: 1, subscriber: new Subscriber('r1', 0) }
   }
   const session = new RouterSession({
     routerId: 'r1',

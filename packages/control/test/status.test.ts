@@ -1,7 +1,7 @@
 import { LATENCY_BUCKETS, latencyBucket } from '@waiter/services'
 import type { StatusChanges, StatusCursor } from '@waiter/services/status'
 import t, { type Test } from 'tap'
-import { EVENTS_MAX } from '../src/journal/service-journal.ts'
+import { EVENTS_MAX } from '../src/journal/event-log.ts'
 import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../src/status/status-feed.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 

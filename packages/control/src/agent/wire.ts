@@ -163,7 +163,7 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
 export function fromNeed(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): proto.ServiceNeeded {
   return {
     serviceId: definition.id,
-    definitionJson: JSON.stringify(definition),
+    definitionJson: renderOnce(definition),
     sourceTokensJson: JSON.stringify(sourceTokens),
   }
 }

@@ -4,18 +4,7 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { EventKind, ServiceHistory, StatusState } from '@waiter/services/status'
 import { ColdStarts } from './cold-starts.ts'
-
-/** Beyond this number, the oldest event of a service is dropped. */
-export const EVENTS_MAX = 100
-
-interface Entry {
-  readonly atMs: Millis
-  readonly kind: EventKind
-  readonly instanceId: InstanceId | null
-  readonly cause: string
-  /** By how much it changed the number of healthy instances. */
-  readonly gain: number
-}
+import { EventLog, type LoggedEvent } from './event-log.ts'
 
 /** Remembers what happened to one service, and why. Times are by the wall clock, because they are only shown. */
 export class ServiceJournal {
@@ -28,7 +17,7 @@ export class ServiceJournal {
   orderCause = 'The cause is unknown: the leader has changed since.'
   /** False if it ran before this leader did. */
   isComplete = false
-  readonly #entries: Entry[] = []
+  readonly #log = new EventLog()
   #state: StatusState | undefined
   #sinceMs: Millis | null = null
   /** The first failure since an instance last became healthy. */
@@ -108,9 +97,10 @@ export class ServiceJournal {
   /** @param instances the service's instances now */
   events(instances: Iterable<InstanceRecord>): ServiceHistory['events'] {
     const healthy = [...instances].filter(({ state }) => state === 'healthy').length
-    let count = this.#entries.reduce((left, { gain }) => left - gain, healthy)
-    return this.#entries
-      .toSorted((a, b) => a.atMs - b.atMs)
+    const entries = this.#log.list()
+    let count = entries.reduce((left, { gain }) => left - gain, healthy)
+    return entries
+      .sort((a, b) => a.atMs - b.atMs)
       .map(({ atMs, kind, instanceId, cause, gain }) => {
         count += gain
         return {
@@ -125,7 +115,7 @@ export class ServiceJournal {
 
   /** Schedulers may remember an ended instance for longer than the leader does. */
   #isListedAgain(record: InstanceRecord): boolean {
-    return record.endedAtMs !== null && this.#entries.some(({ instanceId }) => instanceId === record.instanceId)
+    return record.endedAtMs !== null && this.#log.mentions(record.instanceId)
   }
 
   #takeStartCause(): string {
@@ -134,10 +124,10 @@ export class ServiceJournal {
     return 'It replaces an instance that failed.'
   }
 
-  #add(entry: Entry): void {
+  #add(entry: LoggedEvent): void {
     const { kind, atMs } = entry
     this.revision += 1
-    if (this.#entries.push(entry) > EVENTS_MAX) this.#entries.shift()
+    this.#log.add(entry)
     // A listing brings instances in any order.
     if (kind === 'instance-failed' && atMs >= this.#lastHealthyMs)
       this.#firstFailureMs = Math.min(this.#firstFailureMs ?? atMs, atMs)
@@ -154,5 +144,6 @@ function describeEnd(record: InstanceRecord, definition: ServiceDefinition): str
 }
 
 export function asSentence(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith('.') ? '' : '.')
+  const initial = text.charAt(0).toUpperCase()
+  return (text.startsWith(initial) ? text : initial + text.slice(1)) + (text.endsWith('.') ? '' : '.')
 }

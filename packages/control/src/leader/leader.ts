@@ -130,20 +130,21 @@ export class Leader {
     // Not by the router's clock, which may be set back.
     const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
     if (isUsed) service.noteUse(nowMs)
+    if (row.outstanding > 0 && !before?.outstanding) session.catchUp(service.id)
     const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
     service.loads.set(session.routerId, row, received)
     service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
     if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
     if (row.outstanding > 0) service.revokeDeletion()
     if (service.loads.failingRevision !== failingRevision) this.#state.touch(service)
-    else this.#state.reviews.touchBy(service, this.#lifecycle.reviewer.loadReviewAtMs(service, nowMs), nowMs)
+    else this.#lifecycle.reviewer.noteLoad(service, nowMs)
   }
 
   acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {
     for (const row of rows) {
       const service = this.#state.services.get(row.serviceId)
       if (service === undefined) continue
-      const version = session.acknowledgedVersion(row.serviceId, streamVersion)
+      const version = service.subscribers.find(session.routerId)?.acknowledge(session.key, streamVersion)
       const inUse = useOf(row)
       if (inUse.size > 0) service.journal.coldStarts.noteUse(this.#state.clock)
       if (version !== undefined && service.ledger.has(session.routerId)) {

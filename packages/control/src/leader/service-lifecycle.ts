@@ -98,6 +98,7 @@ export class ServiceLifecycle implements ServiceCommands {
     const known = this.#state.services.get(definition.id)
     const service = known ?? this.#adopt(definition, { sourceTokens })
     this.#subscriptions.followIfAttached(service, session)
+    if (session !== undefined) service.ledger.expectDemand(session.routerId)
     this.autoscaler.expectRequest(service)
     if (known === undefined) {
       service.journal.begin('A request or a deployment asked for it.', this.#state.clock)
@@ -180,8 +181,10 @@ export class ServiceLifecycle implements ServiceCommands {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return
     const overrides = this.#overrides.find(serviceId)?.overrides
-    const { core } = service.definition
-    const effective = computeEffectiveDescription(core, this.#state.options.services, overrides)
+    const { core, effective: known } = service.definition
+    const isComputed = service.appliedOverrides === overrides
+    const effective = isComputed ? known : computeEffectiveDescription(core, this.#state.options.services, overrides)
+    service.appliedOverrides = overrides
     const isChanged = service.redefine(effective, this.#versions.statusPageOf(service))
     this.chooseScaling(service)
     if (!isChanged) return
@@ -224,7 +227,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state.reviews.forget(service)
     this.autoscaler.forget(service)
     this.#busy.forget(service.id)
-    for (const routerId of service.subscribers.ids()) this.#state.sessions.get(routerId)?.forget(service.id)
+    this.#state.publish(service)
     service.resolveGone()
     this.#versions.forget(service)
     if (service.isWantedAgain) this.#revive(service)
@@ -237,13 +240,18 @@ export class ServiceLifecycle implements ServiceCommands {
     if (service === undefined) return
     for (const routerId of former.subscribers.ids()) this.#subscriptions.follow(service, routerId)
     for (const [routerId, row] of former.loads.entries()) {
-      service.loads.set(routerId, { ...row, instances: [] }, this.#state.clock)
+      service.loads.set(
+        routerId,
+        { ...row, lastRequestMs: former.loads.lastRequestMs, instances: [] },
+        this.#state.clock,
+      )
       service.ledger.setDemand(routerId, row.outstanding)
     }
   }
 
   /** @returns when the next review is due */
   review(service: ManagedService, nowMs: Millis): Millis {
+    service.reviewsLoadAbove = -1
     this.#busy.review(service, nowMs)
     const nextMs = Math.min(this.#versions.review(service, nowMs), this.reviewer.review(service, nowMs))
     this.status.reviewed(service, nowMs)

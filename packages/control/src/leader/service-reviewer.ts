@@ -4,6 +4,7 @@ import type { Subscriptions } from '../routers/subscriptions.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Autoscaler } from '../scaling/autoscaler.ts'
+import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
@@ -77,8 +78,15 @@ export class ServiceReviewer {
     return Number.POSITIVE_INFINITY
   }
 
+  /** Queues a review for a load report. Most reports find one queued already. */
+  noteLoad(service: ManagedService, nowMs: number): void {
+    if (service.loads.outstanding <= service.reviewsLoadAbove) return
+    this.#state.reviews.touchBy(service, this.#loadReviewAtMs(service, nowMs), nowMs)
+    service.reviewsLoadAbove = service.lastDecision?.to ? calmLoadMaxOf(service) : 0
+  }
+
   /** When figures of its load that have just come matter: what they can change is, above all, the next decision. */
-  loadReviewAtMs(service: ManagedService, nowMs: number): number {
+  #loadReviewAtMs(service: ManagedService, nowMs: number): number {
     const { lastDecision, isCreated, isScaling, deletion, successions } = service
     if (deletion !== undefined || successions.size > 0) return nowMs
     // The end of that call is what to wait for.
@@ -129,11 +137,11 @@ export class ServiceReviewer {
   #publishSummary(service: ManagedService, nowMs: number): void {
     const { settings, sessions } = this.#state
     const urgency = service.reviewProblem(settings.deploymentError, sessions.size, nowMs)
-    if (urgency === 'now') {
-      this.#state.publish(service)
-      this.#logFailure(service)
-    } else if (urgency === 'soon')
-      for (const routerId of service.subscribers.ids()) sessions.get(routerId)?.markDirtyLazily(service.id)
+    if (urgency === 'none') return
+    if (urgency === 'now') this.#state.publish(service)
+    else if (urgency === 'if-used') this.#state.publishIfUsed(service, service.subscribers.ids())
+    else for (const routerId of service.subscribers.ids()) sessions.get(routerId)?.postpone(service.id, 'counts')
+    this.#logFailure(service)
   }
 
   /** Once for a row of failures; what instances wrote stays out of the log. */
@@ -161,9 +169,13 @@ export class ServiceReviewer {
     const { sessions } = this.#state
     service.shareInstances(expired)
     const changed = service.ledger.rebalance(turnOf(service, nowMs))
-    for (const { routerId } of changed) sessions.get(routerId)?.markDirty(service.id)
     const others = service.lenders.observe(nowMs)
-    if (sessions.size > 1) for (const routerId of others) sessions.get(routerId)?.markDirty(service.id)
+    for (const { routerId, instances } of changed) {
+      const isGreeting = instances.length === 0 && !service.subscribers.find(routerId)?.wasSentAnything
+      if (isGreeting && !service.lenders.isHolder(routerId)) this.#state.publishIfUsed(service, [routerId])
+      else sessions.get(routerId)?.markDirty(service.id)
+    }
+    if (sessions.size > 1 && others.length > 0) this.#state.publishIfUsed(service, others)
     return service.lenders.dueMs
   }
 

@@ -66,10 +66,18 @@ export class RouterLifecycle implements SessionSource {
 
   leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
     const service = this.#state.services.get(serviceId)
-    if (!service?.subscribers.has(routerId)) return undefined
     // The router has just joined. Without a review it would be told that it has no slots.
-    if (service.ledger.assignmentOf(routerId) === undefined) this.#state.reviews.reviewNow(service)
-    return { leases: leasesOf(service, routerId), version: service.ledger.assignmentOf(routerId)?.version ?? 0 }
+    if (service?.subscribers.has(routerId) && service.ledger.assignmentOf(routerId) === undefined)
+      this.#state.reviews.reviewNow(service)
+    const subscriber = service?.subscribers.find(routerId)
+    if (service === undefined || subscriber === undefined) return undefined
+    const assignment = service.ledger.assignmentOf(routerId)
+    const leases = leasesOf(service, subscriber, assignment?.instances ?? [])
+    return { leases, version: assignment?.version ?? 0, subscriber }
+  }
+
+  get isStrained(): boolean {
+    return this.#state.reviews.isStrained
   }
 
   /** Routers of an earlier leader may still use its assignments. They must attach or be declared dead first. */

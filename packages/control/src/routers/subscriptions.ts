@@ -72,7 +72,6 @@ export class Subscriptions {
       if (!service.ledger.has(routerId) && !service.subscribers.has(routerId)) continue
       service.ledger.routerDead(routerId)
       service.subscribers.remove(routerId)
-      service.lenders.drop(routerId)
       this.#state.touch(service)
     }
     this.#stopExpecting(routerId)
@@ -89,8 +88,9 @@ export class Subscriptions {
 
   /** Like `follow`, but ignores a session that has ended or was replaced. */
   followIfAttached(service: ManagedService, session: RouterSession | undefined): void {
-    if (session !== undefined && this.#state.sessions.get(session.routerId) === session)
-      this.follow(service, session.routerId)
+    if (session === undefined || this.#state.sessions.get(session.routerId) !== session) return
+    this.follow(service, session.routerId)
+    session.catchUp(service.id)
   }
 
   /** Lets those go that have lost interest. @returns when to look again */
@@ -104,8 +104,7 @@ export class Subscriptions {
     for (const routerId of ledger.takeUnsubscribed()) {
       subscribers.remove(routerId)
       loads.drop(routerId)
-      service.lenders.drop(routerId)
-      sessions.get(routerId)?.forget(service.id)
+      sessions.get(routerId)?.markDirty(service.id)
     }
     return subscribers.dueAtMs
   }

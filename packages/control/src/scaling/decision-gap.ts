@@ -14,6 +14,10 @@ export function decisionGapMs(service: ManagedService, settings: LeaderSettings)
   const { decisionFloorMs, decisionIntervalMs } = settings
   const calmMs = Math.min(decisionIntervalMs, service.subscribers.size * GAP_MS_PER_ROUTER)
   if (calmMs <= decisionFloorMs) return decisionFloorMs
-  const slots = service.requested * service.definition.effective['concurrency-level']
-  return service.loads.outstanding > slots * SURGE_LOAD ? decisionFloorMs : calmMs
+  return service.loads.outstanding > calmLoadMaxOf(service) ? decisionFloorMs : calmMs
+}
+
+/** More outstanding requests than these are a surge. */
+export function calmLoadMaxOf({ requested, definition }: ManagedService): number {
+  return Math.floor(requested * definition.effective['concurrency-level'] * SURGE_LOAD)
 }

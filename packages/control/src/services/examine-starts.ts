@@ -54,11 +54,19 @@ export const NOTHING_KNOWN: StartReview = {
 
 /** Looks at a service's instances for a reason why it does not start, or not further. */
 export function examineStarts(input: ExamineStartsInput): StartReview {
+  if (isUneventful(input)) return NOTHING_KNOWN
   const { definition, instances, nowMs } = input
   const failed = [...instances.values()].filter(record => record.state === 'failed' && record.healthyAtMs !== null)
   const { text: recentFailure, untilMs } = describeRecentFailure({ definition, failed, nowMs })
   const starts = input.healthy > 0 ? examineFurtherStarts(input) : examineFirstStarts(input)
   return { ...NOTHING_KNOWN, ...starts, recentFailure, nextMs: Math.min(starts.nextMs, untilMs) }
+}
+
+/** Nothing has failed, and no first instance is starting. */
+function isUneventful({ instances, staying, healthy, refusal, startError }: ExamineStartsInput): boolean {
+  if (refusal !== null || startError !== null || (healthy === 0 && staying.length > 0)) return false
+  for (const { state } of instances.values()) if (state === 'failed') return false
+  return true
 }
 
 type StartsReview = Partial<StartReview> & Pick<StartReview, 'nextMs'>

@@ -1,4 +1,4 @@
-import type { Clocks } from '@waiter/base'
+import { type Clocks, withEntry } from '@waiter/base'
 import type { ExternalMetricsRow } from '../agent/leader-link.ts'
 import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
@@ -20,7 +20,11 @@ export function applyExternalMetrics(service: ManagedService, row: ExternalMetri
   const known = isMisdated ? undefined : before
   if (known !== undefined && known.updatedAtMs >= row.updatedAtMs) return false
   const lastRequestMs = Math.max(row.lastRequestMs, known?.lastRequestMs ?? 0)
-  service.externalMetrics.set(row.instanceId, { ...row, lastRequestMs, receivedAtMs: wallMs })
+  service.externalMetrics = withEntry(service.externalMetrics, row.instanceId, {
+    ...row,
+    lastRequestMs,
+    receivedAtMs: wallMs,
+  })
   const isNews = row.activeRequests !== (known?.activeRequests ?? 0) || lastRequestMs !== known?.lastRequestMs
   if (isNews) service.noteUse(clocks.nowMs())
   return true

@@ -2,7 +2,7 @@ import type { EffectiveDescription } from '@waiter/services'
 
 /** The order of the parameters does not matter. */
 export function isSameDescription(a: EffectiveDescription, b: EffectiveDescription): boolean {
-  return isPartOf(a, b) && isPartOf(b, a)
+  return a === b || (isPartOf(a, b) && isPartOf(b, a))
 }
 
 function isPartOf(part: EffectiveDescription, whole: EffectiveDescription): boolean {

@@ -10,7 +10,7 @@ const NOBODY: readonly RouterId[] = []
 export class LenderLists {
   readonly #ledger: SlotLedger
   readonly #subscribers: Subscribers
-  readonly #lists = new Map<RouterId, readonly RouterId[]>()
+  #arrivals = 0
   /** Routers that have slots, or are about to; as of when. */
   #holders: readonly RouterId[] = []
   #holdersRevision = -1
@@ -22,12 +22,11 @@ export class LenderLists {
   }
 
   of(routerId: RouterId): readonly RouterId[] {
-    return this.#lists.get(routerId) ?? NOBODY
+    return this.#subscribers.find(routerId)?.lenderIds ?? NOBODY
   }
 
-  /** The router follows the service no more. */
-  drop(routerId: RouterId): void {
-    this.#lists.delete(routerId)
+  isHolder(routerId: RouterId): boolean {
+    return this.#holders.includes(routerId)
   }
 
   /** When it is time to look who has slots; `Infinity`: nothing has changed. */
@@ -44,7 +43,9 @@ export class LenderLists {
    */
   observe(nowMs: Millis): readonly RouterId[] {
     const isDue = nowMs >= this.dueMs
-    if (!isDue && this.#lists.size === this.#subscribers.size) return NOBODY
+    const isAnyNew = this.#arrivals !== this.#subscribers.arrivals
+    if (!isDue && !isAnyNew) return NOBODY
+    this.#arrivals = this.#subscribers.arrivals
     const holders = isDue ? this.#ledger.holderIds : this.#holders
     const isSame = isSameList(holders, this.#holders)
     if (isDue) {
@@ -52,14 +53,18 @@ export class LenderLists {
       this.#holdersAtMs = nowMs
       this.#holders = holders
     }
+    return isSame && !isAnyNew ? NOBODY : this.#choose(holders, isSame)
+  }
+
+  #choose(holders: readonly RouterId[], isSame: boolean): readonly RouterId[] {
     const changed: RouterId[] = []
     const known = new Set(holders)
-    for (const routerId of this.#subscribers.ids()) {
-      const before = this.#lists.get(routerId)
+    for (const subscriber of this.#subscribers.all()) {
+      const { routerId, lenderIds: before } = subscriber
       if (isSame && before !== undefined) continue
       const lenders = chooseLenders(holders, routerId, before, known)
       if (lenders === before) continue
-      this.#lists.set(routerId, lenders)
+      subscriber.lenderIds = lenders.length === 0 ? NOBODY : lenders
       if (before !== undefined || lenders.length > 0) changed.push(routerId)
     }
     return changed

@@ -1,10 +1,22 @@
-import type { Clocks, InstanceId, Millis, ServiceId } from '@waiter/base'
+import {
+  type Clocks,
+  type InstanceId,
+  type Millis,
+  NO_ENTRIES,
+  NO_MEMBERS,
+  type ServiceId,
+  withEntry,
+  withMember,
+  withoutEntry,
+  withoutMember,
+} from '@waiter/base'
 import { type DeploymentErrorConfig, decideExpired, type ScaleSnapshot, statusLabel } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
   type ServiceDefinition,
+  type ServiceOverrides,
   type Staleness,
   type StatusPage,
 } from '@waiter/services'
@@ -31,7 +43,7 @@ import { Unanswering } from './unanswering.ts'
 const FAILED_MAX = 10
 const KILLED_MAX = 12
 
-const NONE_EXPIRED: ReadonlySet<InstanceId> = new Set()
+const NO_HOLD = { untilMs: 0, size: 0 }
 
 /** Instances that are to be replaced, and when the next one will be. */
 export interface Expired {
@@ -54,6 +66,11 @@ export class ManagedService {
   readonly id: ServiceId
   #definition: ServiceDefinition
   #isBypass: boolean
+  #queueLengthMax: number
+  /** The overrides with which this leader computed its definition. Null if it has not yet. */
+  appliedOverrides: ServiceOverrides | undefined | null = null
+  /** A review for load reports is queued. Only more outstanding requests than these can move it forward. */
+  reviewsLoadAbove = -1
   /** `hashText` of the id. */
   readonly hash: number
   readonly ledger: SlotLedger
@@ -62,12 +79,12 @@ export class ManagedService {
   /** The lenders that each router was given. */
   readonly lenders: LenderLists
   #instances = new Map<InstanceId, TrackedInstance>()
-  readonly #removals = new Map<InstanceId, Removal>()
+  #removals: ReadonlyMap<InstanceId, Removal> = NO_ENTRIES
   /** Started under this leader, and unknown to all before. */
-  readonly #fresh: Set<InstanceId> = new Set()
-  readonly #expireRequests = new Set<InstanceId>()
+  #fresh: ReadonlySet<InstanceId> = NO_MEMBERS
+  #expireRequests: ReadonlySet<InstanceId> = NO_MEMBERS
   /** What instances of a bypass service say of themselves. */
-  readonly externalMetrics: Map<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = new Map()
+  externalMetrics: ReadonlyMap<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = NO_ENTRIES
   readonly references: ServiceReferences = new ServiceReferences()
   readonly journal: ServiceJournal = new ServiceJournal()
   /** Set by the leader: nothing leads to it any more. */
@@ -79,9 +96,9 @@ export class ManagedService {
   isFailureLogged = false
   readonly traffic: TrafficTotals = new TrafficTotals()
   /** Versions that it takes over from, by their id. */
-  readonly successions: Map<ServiceId, Succession> = new Map()
+  successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
   /** So many instances stay until then, in case that everything comes back. */
-  hold: { readonly untilMs: Millis; readonly size: number } = { untilMs: 0, size: 0 }
+  hold: { readonly untilMs: Millis; readonly size: number } = NO_HOLD
   /** When its successor was looked for last. */
   succeededAtMs: Millis = 0
   #requested = 0
@@ -124,9 +141,7 @@ export class ManagedService {
   #isAnyEvacuating = false
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
   #ledgerKey: unknown
-  readonly #gone = Promise.withResolvers<void>()
-  /** Resolves when the service is deleted. */
-  readonly gone: Promise<void> = this.#gone.promise
+  #gone: PromiseWithResolvers<void> | undefined
 
   /** @param expected routers that may use it from before and have not attached; absent: it is new */
   constructor(definition: ServiceDefinition, nowMs: Millis, expected?: ExpectedRouters) {
@@ -137,6 +152,7 @@ export class ManagedService {
     this.scaler = new ServiceScaler(nowMs)
     this.#definition = definition
     this.#isBypass = isBypassService(definition.effective)
+    this.#queueLengthMax = definition.effective['max-queue-length']
     this.lastModifiedMs = nowMs
   }
 
@@ -151,6 +167,7 @@ export class ManagedService {
     if (isSame && statusPage === known.statusPage) return false
     this.#definition = { id, core, effective, ...(statusPage && { statusPage }) }
     this.#isBypass = isBypassService(effective)
+    this.#queueLengthMax = effective['max-queue-length']
     this.#change()
     return true
   }
@@ -221,18 +238,18 @@ export class ManagedService {
   beginRemoval(instanceId: InstanceId, removal: Removal): void {
     // Earlier failures of other instances must not count against a service that scales to zero.
     if (this.#instances.get(instanceId)?.state === 'healthy') this.#hadHealthyAtMs = removal.sinceMs
-    this.#removals.set(instanceId, removal)
+    this.#removals = withEntry(this.#removals, instanceId, removal)
     this.#change()
   }
 
   /** It stays after all, or there is nothing to stop. */
   endRemoval(instanceId: InstanceId): void {
-    this.#removals.delete(instanceId)
+    this.#removals = withoutEntry(this.#removals, instanceId)
     this.#change()
   }
 
   requestExpiry(instanceId: InstanceId): void {
-    this.#expireRequests.add(instanceId)
+    this.#expireRequests = withMember(this.#expireRequests, instanceId)
     this.#change()
   }
 
@@ -248,7 +265,14 @@ export class ManagedService {
     this.#stayingNow = undefined
   }
 
+  /** Resolves when the service is deleted. */
+  get gone(): Promise<void> {
+    this.#gone ??= Promise.withResolvers()
+    return this.#gone.promise
+  }
+
   resolveGone(): void {
+    this.#gone ??= Promise.withResolvers()
     this.#gone.resolve()
   }
 
@@ -282,7 +306,7 @@ export class ManagedService {
 
   /** Takes an instance's latest record. `isFresh`: it started under this leader, and no other leader knows it. */
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
-    if (isFresh) this.#fresh.add(record.instanceId)
+    if (isFresh) this.#fresh = withMember(this.#fresh, record.instanceId)
     const before = this.#instances.get(record.instanceId)
     const isReplaced = record.state === 'killed' && this.#expireRequests.has(record.instanceId)
     this.journal.observe(
@@ -305,23 +329,29 @@ export class ManagedService {
     if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
     this.#unanswering.observe(record)
     if (isEnded(record)) {
-      this.#removals.delete(record.instanceId)
-      this.#fresh.delete(record.instanceId)
-      this.#expireRequests.delete(record.instanceId)
-      this.externalMetrics.delete(record.instanceId)
+      this.#removals = withoutEntry(this.#removals, record.instanceId)
+      this.#fresh = withoutMember(this.#fresh, record.instanceId)
+      this.#expireRequests = withoutMember(this.#expireRequests, record.instanceId)
+      this.externalMetrics = withoutEntry(this.externalMetrics, record.instanceId)
       this.#forgetEnded(record.state, record.state === 'failed' ? FAILED_MAX : KILLED_MAX)
     }
   }
 
   /** Running instances that are not on their way out. */
   staying(): readonly TrackedInstance[] {
-    if (this.#stayingNow === undefined) {
-      const isStaying = (it: TrackedInstance): boolean => !isEnded(it) && !this.#removals.has(it.instanceId)
-      this.#stayingNow = [...this.#instances.values()].filter(isStaying)
-      this.#healthyNow = this.#stayingNow.filter(record => record.state === 'healthy').length
-      this.#isAnyAway = this.#stayingNow.some(isOutOfReach)
-      this.#isAnyEvacuating = this.#stayingNow.some(record => record.hostDrains)
+    if (this.#stayingNow !== undefined) return this.#stayingNow
+    const staying: TrackedInstance[] = []
+    this.#healthyNow = 0
+    this.#isAnyAway = false
+    this.#isAnyEvacuating = false
+    for (const record of this.#instances.values()) {
+      if (isEnded(record) || this.#removals.has(record.instanceId)) continue
+      staying.push(record)
+      if (record.state === 'healthy') this.#healthyNow += 1
+      this.#isAnyAway ||= isOutOfReach(record)
+      this.#isAnyEvacuating ||= record.hostDrains === true
     }
+    this.#stayingNow = staying.slice()
     return this.#stayingNow
   }
 
@@ -374,7 +404,7 @@ export class ManagedService {
    */
   observeWaiting(): boolean {
     const wasNearlyFull = this.#isQueueNearlyFull
-    this.#isQueueNearlyFull = this.loads.waiting * 2 >= this.definition.effective['max-queue-length']
+    this.#isQueueNearlyFull = this.loads.waiting * 2 >= this.#queueLengthMax
     return wasNearlyFull || this.#isQueueNearlyFull
   }
 
@@ -412,7 +442,7 @@ export class ManagedService {
     const due = expired.map(entry => entry.instanceId)
     for (const { instanceId, hostDrains } of this.reachable())
       if (hostDrains || this.#expireRequests.has(instanceId)) due.push(instanceId)
-    const ids = due.length === 0 ? NONE_EXPIRED : new Set(due)
+    const ids = due.length === 0 ? NO_MEMBERS : new Set(due)
     this.#expiredNow = { ids, nextMs: nextExpiryMs, revision, failingRevision }
     return this.#expiredNow
   }
@@ -447,7 +477,7 @@ export class ManagedService {
     if (this.#ledgerKey === key) return
     this.#ledgerKey = key
     const isShared = (record: TrackedInstance): boolean =>
-      record.state === 'healthy' && !this.#unanswering.has(record, this.loads.rows())
+      record.state === 'healthy' && !this.#unanswering.has(record, this.loads)
     const shared = this.deletion === undefined ? this.staying().filter(isShared) : []
     const slots = this.definition.effective['concurrency-level']
     const rowOf = (record: TrackedInstance): LedgerInstance =>
@@ -528,7 +558,7 @@ export class ManagedService {
       sourceTokens: this.references.sourceTokens,
       isOnTheFly: this.references.isOnTheFly,
       isStale: this.staleness !== undefined,
-      successions: [...this.successions.values()].map(succession => succession.describe()),
+      successions: this.successions.size === 0 ? [] : [...this.successions.values()].map(one => one.describe()),
       outstanding,
       total,
       lastRequestMs,
@@ -536,6 +566,7 @@ export class ManagedService {
   }
 
   #forgetEnded(state: InstanceRecord['state'], keep: number): void {
+    if (this.#instances.size <= keep) return
     const ended = [...this.instances.values()].filter(record => record.state === state)
     ended.sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
     for (const record of ended.slice(keep)) this.#instances.delete(record.instanceId)

@@ -1,13 +1,18 @@
-import type { InstanceId, RouterId } from '@waiter/base'
+import type { InstanceId } from '@waiter/base'
+import type { AssignedInstance } from '@waiter/slots'
 import type { InstanceLease, ServiceLeases } from '../agent/leader-link.ts'
 import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
+import type { Subscriber } from './subscriber.ts'
 
 const NO_INSTANCES: readonly InstanceId[] = []
 
 /** What one router is to work from. */
-export function leasesOf(service: ManagedService, routerId: RouterId): ServiceLeases {
-  const assigned = service.ledger.assignmentOf(routerId)?.instances ?? []
+export function leasesOf(
+  service: ManagedService,
+  { routerId, lenderIds = [] }: Subscriber,
+  assigned: readonly AssignedInstance[],
+): ServiceLeases {
   const leases: InstanceLease[] = []
   for (const { instanceId, host, port, slots, startedAtMs, expired = false } of assigned) {
     const record = service.instances.get(instanceId)
@@ -19,7 +24,6 @@ export function leasesOf(service: ManagedService, routerId: RouterId): ServiceLe
     ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
     : 0
   const closingInstanceIds = findClosing(service)
-  const lenderIds = service.lenders.of(routerId)
   const summary = service.summary()
   return { definition: service.definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
 }

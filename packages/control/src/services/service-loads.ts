@@ -1,5 +1,6 @@
 import type { Clocks, InstanceId, Millis, RouterId } from '@waiter/base'
 import type { ServiceLoadRow } from '../agent/leader-link.ts'
+import { type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 
 const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
@@ -9,7 +10,7 @@ const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
  * far more often than any row is looked at.
  */
 export class ServiceLoads {
-  readonly #rows = new Map<RouterId, Remembered>()
+  readonly #rows = new Map<RouterId, RouterLoad>()
   /** Routers with an instance that failed the last time. */
   #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
@@ -65,20 +66,20 @@ export class ServiceLoads {
     return longestMs === undefined ? undefined : Math.min(longestMs, seenMs)
   }
 
-  of(routerId: RouterId): Readonly<Remembered> | undefined {
+  of(routerId: RouterId): Readonly<RouterLoad> | undefined {
     return this.#rows.get(routerId)
   }
 
-  rows(): IterableIterator<ServiceLoadRow> {
+  rows(): IterableIterator<LoadFigures> {
     return this.#rows.values()
   }
 
-  entries(): IterableIterator<[RouterId, ServiceLoadRow]> {
+  entries(): IterableIterator<[RouterId, LoadFigures]> {
     return this.#rows.entries()
   }
 
   /** Takes a router's newest row. What `of` answered before changes: rows come by the ten thousand, and are not kept. */
-  set(routerId: RouterId, row: ServiceLoadRow, clocks: Clocks): void {
+  set(routerId: RouterId, row: Omit<ServiceLoadRow, 'serviceId'>, clocks: Clocks): void {
     const nowMs = clocks.nowMs()
     const known = this.#rows.get(routerId)
     this.#meter.advance(this, nowMs)
@@ -89,8 +90,9 @@ export class ServiceLoads {
     this.#total += row.total - (known?.total ?? 0)
     // A time in the future was reported before the clock was set back.
     this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
-    if (known === undefined) this.#rows.set(routerId, rememberRow(row, nowMs))
-    else updateRow(known, row, nowMs)
+    const load = known ?? new RouterLoad()
+    if (known === undefined) this.#rows.set(routerId, load)
+    load.update(row, nowMs)
     this.#noteFailing(routerId, isAnyFailing(row))
   }
 
@@ -145,66 +147,7 @@ export class ServiceLoads {
   }
 }
 
-type Remembered = { -readonly [Key in keyof ServiceLoadRow]-?: ServiceLoadRow[Key] } & { reportedAtMs: Millis }
-
-const EMPTY: readonly never[] = []
-
-/** A decoded list has room for 16 more items, and a copy has none. */
-function compact<Item>(list: readonly Item[]): readonly Item[] {
-  return list.length === 0 ? EMPTY : list.slice()
-}
-
-function rememberRow(row: ServiceLoadRow, reportedAtMs: Millis): Remembered {
-  return {
-    serviceId: row.serviceId,
-    outstanding: row.outstanding,
-    outstandingMs: row.outstandingMs ?? 0,
-    waiting: row.waiting,
-    total: row.total,
-    lastRequestMs: row.lastRequestMs,
-    instances: compact(row.instances),
-    finished: row.finished,
-    failed: row.failed,
-    refused: row.refused ?? 0,
-    latencyCounts: compact(row.latencyCounts),
-    slowestSuccessMs: row.slowestSuccessMs ?? 0,
-    reportedAtMs,
-  }
-}
-
-function updateRow(known: Remembered, row: ServiceLoadRow, reportedAtMs: Millis): void {
-  known.outstanding = row.outstanding
-  known.outstandingMs = row.outstandingMs ?? 0
-  known.waiting = row.waiting
-  known.total = row.total
-  known.lastRequestMs = row.lastRequestMs
-  if (!isSameUse(known.instances, row.instances)) known.instances = compact(row.instances)
-  known.finished = row.finished
-  known.failed = row.failed
-  known.refused = row.refused ?? 0
-  known.latencyCounts = compact(row.latencyCounts)
-  known.slowestSuccessMs = row.slowestSuccessMs ?? 0
-  known.reportedAtMs = reportedAtMs
-}
-
-/** A list that is replaced has usually become old garbage, which is expensive to collect. */
-function isSameUse(known: ServiceLoadRow['instances'], reported: ServiceLoadRow['instances']): boolean {
-  return (
-    known.length === reported.length &&
-    reported.every((one, at) => {
-      const other = known[at]!
-      return (
-        one.inUse === other.inUse &&
-        one.unansweredMs === other.unansweredMs &&
-        one.asyncMs === other.asyncMs &&
-        one.consecutiveFailures === other.consecutiveFailures &&
-        one.instanceId === other.instanceId
-      )
-    })
-  )
-}
-
-function isAnyFailing({ instances }: ServiceLoadRow): boolean {
+function isAnyFailing({ instances }: LoadFigures): boolean {
   for (const { consecutiveFailures } of instances) if (consecutiveFailures > 0) return true
   return false
 }

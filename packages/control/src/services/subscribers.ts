@@ -1,4 +1,5 @@
 import type { Millis, RouterId } from '@waiter/base'
+import { Subscriber } from './subscriber.ts'
 
 /** A router follows a service for about this long after its last request for it. */
 export const INTEREST_MS = 300_000
@@ -15,12 +16,14 @@ export function isRenewalDue(lastReportMs: Millis, nowMs: Millis): boolean {
  * only holds state; `Subscriptions` acts on it.
  */
 export class Subscribers {
+  /** Grows with each new subscriber. */
+  arrivals = 0
   #homes: readonly RouterId[] = []
-  readonly #interestedAtMs = new Map<RouterId, Millis>()
+  readonly #byRouter = new Map<RouterId, Subscriber>()
   #dueAtMs: Millis = Number.POSITIVE_INFINITY
 
   get size(): number {
-    return this.#interestedAtMs.size
+    return this.#byRouter.size
   }
 
   get homes(): readonly RouterId[] {
@@ -33,19 +36,29 @@ export class Subscribers {
   }
 
   has(routerId: RouterId): boolean {
-    return this.#interestedAtMs.has(routerId)
+    return this.#byRouter.has(routerId)
+  }
+
+  find(routerId: RouterId): Subscriber | undefined {
+    return this.#byRouter.get(routerId)
+  }
+
+  all(): IterableIterator<Subscriber> {
+    return this.#byRouter.values()
   }
 
   ids(): IterableIterator<RouterId> {
-    return this.#interestedAtMs.keys()
+    return this.#byRouter.keys()
   }
 
   /** The service is asked for at this router. @returns true when it did not follow it before */
   note(routerId: RouterId, nowMs: Millis): boolean {
-    const isNew = !this.#interestedAtMs.has(routerId)
-    this.#interestedAtMs.set(routerId, nowMs)
+    const known = this.#byRouter.get(routerId)
+    if (known === undefined) this.#byRouter.set(routerId, new Subscriber(routerId, nowMs))
+    else known.interestedAtMs = nowMs
     if (!this.#homes.includes(routerId)) this.#dueAtMs = Math.min(this.#dueAtMs, nowMs + INTEREST_MS)
-    return isNew
+    if (known === undefined) this.arrivals += 1
+    return known === undefined
   }
 
   /**
@@ -57,12 +70,12 @@ export class Subscribers {
   setHomes(homes: readonly RouterId[], isHere: (routerId: RouterId) => boolean, nowMs: Millis): readonly RouterId[] {
     const former = this.#homes
     this.#homes = homes
-    for (const routerId of former) if (this.#interestedAtMs.has(routerId)) this.note(routerId, nowMs)
+    for (const routerId of former) if (this.#byRouter.has(routerId)) this.note(routerId, nowMs)
     return homes.filter(routerId => isHere(routerId) && this.note(routerId, nowMs))
   }
 
   remove(routerId: RouterId): void {
-    this.#interestedAtMs.delete(routerId)
+    this.#byRouter.delete(routerId)
   }
 
   /**
@@ -75,7 +88,7 @@ export class Subscribers {
     this.#dueAtMs = Number.POSITIVE_INFINITY
     const lapsed: RouterId[] = []
     const homes = new Set(this.#homes)
-    for (const [routerId, interestedAtMs] of this.#interestedAtMs) {
+    for (const { routerId, interestedAtMs } of this.all()) {
       if (homes.has(routerId)) continue
       const untilMs = (isBusy(routerId) ? nowMs : interestedAtMs) + INTEREST_MS
       if (untilMs <= nowMs) lapsed.push(routerId)

@@ -6,13 +6,16 @@ import type { ServiceSummary } from '../agent/leader-link.ts'
 const INTERVAL_MS_MIN = 1_000
 const INTERVAL_MS_PER_SUBSCRIBER = 150
 
-/** `soon`: it may wait for other news to the same router. */
-export type Urgency = 'now' | 'soon' | 'none'
+/** `if-used`: routers with requests need it now. `soon`: it may wait for other news to the same router. */
+export type Urgency = 'now' | 'if-used' | 'soon' | 'none'
 
 /** Decides when routers get a service's summary: a new state at once, new counts of instances at a limited rate. */
 export class SummaryThrottle {
-  #state = ''
-  #counts = ''
+  #trouble = ''
+  #status = ''
+  #healthy = 0
+  #unhealthy = 0
+  #requested = 0
   #sentAtMs: Millis = 0
 
   /** A summary that is due counts as sent. */
@@ -21,17 +24,32 @@ export class SummaryThrottle {
     { routers, subscribers }: { readonly routers: number; readonly subscribers: number },
     nowMs: Millis,
   ): { readonly urgency: Urgency; readonly postponedUntilMs?: Millis } {
-    const { status, healthy, unhealthy, requested, problem } = summary
-    const texts = [summary.startTrouble, summary.startProgress, summary.startOutput, summary.recentFailure]
-    const state = JSON.stringify([status, healthy > 0, unhealthy > 0, requested > 0, problem, texts])
-    const counts = `${healthy} ${unhealthy} ${requested}`
-    if (state === this.#state && counts === this.#counts) return { urgency: 'none' }
-    const canWait = state === this.#state && routers > EVERYBODY_MAX
+    const { status, healthy, unhealthy, requested } = summary
+    const trouble = troubleOf(summary)
+    const isSameTrouble = trouble === this.#trouble
+    const isSameState =
+      isSameTrouble &&
+      status === this.#status &&
+      healthy > 0 === this.#healthy > 0 &&
+      unhealthy > 0 === this.#unhealthy > 0 &&
+      requested > 0 === this.#requested > 0
+    const isSameCount = healthy === this.#healthy && unhealthy === this.#unhealthy && requested === this.#requested
+    if (isSameState && isSameCount) return { urgency: 'none' }
+    const canWait = isSameState && routers > EVERYBODY_MAX
     const dueMs = this.#sentAtMs + Math.max(INTERVAL_MS_MIN, subscribers * INTERVAL_MS_PER_SUBSCRIBER)
     if (canWait && nowMs < dueMs) return { urgency: 'none', postponedUntilMs: dueMs }
-    this.#state = state
-    this.#counts = counts
+    this.#trouble = trouble
+    this.#status = status
+    this.#healthy = healthy
+    this.#unhealthy = unhealthy
+    this.#requested = requested
     this.#sentAtMs = nowMs
-    return { urgency: canWait ? 'soon' : 'now' }
+    if (canWait) return { urgency: 'soon' }
+    return { urgency: isSameTrouble ? 'if-used' : 'now' }
   }
+}
+
+function troubleOf({ problem, startTrouble, startProgress, startOutput, recentFailure }: ServiceSummary): string {
+  const parts = [problem, startTrouble, startProgress, startOutput, recentFailure]
+  return parts.some(Boolean) ? JSON.stringify(parts) : ''
 }

@@ -15,6 +15,7 @@ export interface TrackedInstance extends InstanceRecord {
 
 /** @param known the instance as it was followed before: what its record says now and did not say then has happened now */
 export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: TrackedInstance): TrackedInstance {
+  if (known?.reported === record) return known
   const { startedAtMs, healthyAtMs, endedAtMs } = record
   const moment = (reportedMs: Millis, key: keyof Times): Millis => {
     if (known === undefined) return momentOf(reportedMs, clocks)

@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { Traffic } from '@waiter/scaling'
-import type { ServiceLoadRow } from '../agent/leader-link.ts'
+import type { LoadFigures } from './router-load.ts'
 
 /** A report normally arrives within this time. Only that much of an overestimate is deducted from later traffic. */
 const REPORT_DELAY_MS = 100
@@ -37,11 +37,11 @@ export class TrafficMeter {
   }
 
   /** The totals of a first report are only a baseline, because they may include days under other leaders. */
-  addFirst(row: ServiceLoadRow, wallMs: Millis): void {
+  addFirst(row: LoadFigures & { readonly lastRequestMs: Millis }, wallMs: Millis): void {
     this.#arrivals += Math.max(row.outstanding, Math.abs(wallMs - row.lastRequestMs) < RECENT_MS ? 1 : 0)
   }
 
-  add(before: ServiceLoadRow, row: ServiceLoadRow, elapsedMs: number): void {
+  add(before: LoadFigures, row: LoadFigures, elapsedMs: number): void {
     // The totals start again if the router has forgotten the service in between.
     this.#arrivals += row.total < before.total ? row.total : row.total - before.total
     const countedMs = (row.outstandingMs ?? 0) - (before.outstandingMs ?? 0)

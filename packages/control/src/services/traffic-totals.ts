@@ -1,11 +1,13 @@
 import type { Millis } from '@waiter/base'
 import { estimateMedianMs, LATENCY_BUCKETS, type TrafficFigures } from '@waiter/services'
 import type { RecentTraffic } from '@waiter/services/status'
-import type { ServiceLoadRow } from '../agent/leader-link.ts'
+import type { LoadFigures } from './router-load.ts'
 
 /** Figures of a service are remembered this often, for as long: what "recently" means when versions are compared. */
 const SNAPSHOT_EVERY_MS = 5_000
 const SNAPSHOTS_MAX = 12
+/** Shared until the first latency is counted. */
+const NO_LATENCIES = new Array<number>(LATENCY_BUCKETS).fill(0)
 
 /** What came of a service's requests, summed over all routers; grows only. */
 export class TrafficTotals implements TrafficFigures {
@@ -15,8 +17,9 @@ export class TrafficTotals implements TrafficFigures {
   failingSinceMs: Millis = 0
   #isFailing = false
   #refused = 0
-  readonly latencyCounts: number[] = new Array<number>(LATENCY_BUCKETS).fill(0)
-  readonly #snapshots: { readonly atMs: Millis; readonly figures: TrafficFigures; readonly refused: number }[] = []
+  latencyCounts: number[] = NO_LATENCIES
+  #nextSnapshotMs: Millis = Number.NEGATIVE_INFINITY
+  #snapshots: readonly { readonly atMs: Millis; readonly figures: TrafficFigures; readonly refused: number }[] = []
 
   /** Requests that failed or got no instance. */
   get errors(): number {
@@ -24,21 +27,13 @@ export class TrafficTotals implements TrafficFigures {
   }
 
   /** Adds what a router's new row says beyond its former one. */
-  absorb(before: ServiceLoadRow | undefined, row: ServiceLoadRow, nowMs: Millis): void {
-    const last = this.#snapshots.at(-1)
-    if (last === undefined || nowMs >= last.atMs + SNAPSHOT_EVERY_MS) {
-      // Where nothing has ended since, nothing has changed.
-      const figures = last?.figures.finished === this.finished ? last.figures : this.copy()
-      if (last !== undefined && figures !== last.figures)
-        this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
-      if (!this.#isFailing) this.failingSinceMs = nowMs
-      this.#snapshots.push({ atMs: nowMs, figures, refused: this.#refused })
-      if (this.#snapshots.length > SNAPSHOTS_MAX) this.#snapshots.shift()
-    }
+  absorb(before: LoadFigures | undefined, row: LoadFigures, nowMs: Millis): void {
+    if (nowMs >= this.#nextSnapshotMs) this.#takeSnapshot(nowMs)
     this.finished += Math.max(0, row.finished - (before?.finished ?? 0))
     this.failed += Math.max(0, row.failed - (before?.failed ?? 0))
     this.#refused += Math.max(0, (row.refused ?? 0) - (before?.refused ?? 0))
     if (row.latencyCounts.length === 0) return
+    if (this.latencyCounts === NO_LATENCIES) this.latencyCounts = [...NO_LATENCIES]
     for (let bucket = 0; bucket < LATENCY_BUCKETS; bucket++)
       this.latencyCounts[bucket]! += Math.max(
         0,
@@ -46,8 +41,20 @@ export class TrafficTotals implements TrafficFigures {
       )
   }
 
+  #takeSnapshot(nowMs: Millis): void {
+    const last = this.#snapshots.at(-1)
+    // Where nothing has ended since, nothing has changed.
+    const figures = last?.figures.finished === this.finished ? last.figures : this.copy()
+    if (last !== undefined && figures !== last.figures)
+      this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
+    if (!this.#isFailing) this.failingSinceMs = nowMs
+    this.#snapshots = [...this.#snapshots, { atMs: nowMs, figures, refused: this.#refused }].slice(-SNAPSHOTS_MAX)
+    this.#nextSnapshotMs = nowMs + SNAPSHOT_EVERY_MS
+  }
+
   copy(): TrafficFigures {
-    return { finished: this.finished, failed: this.failed, latencyCounts: [...this.latencyCounts] }
+    const { finished, failed, latencyCounts } = this
+    return { finished, failed, latencyCounts: latencyCounts === NO_LATENCIES ? latencyCounts : [...latencyCounts] }
   }
 
   /** What has come since an earlier copy. */

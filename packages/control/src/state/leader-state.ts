@@ -1,6 +1,7 @@
 import type { Logger, Millis, RouterId, ServiceId } from '@waiter/base'
 import type { Fence, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import { EVERYBODY_MAX } from '@waiter/slots'
 import type { SourceToken } from '../agent/leader-link.ts'
 import type { LeaderClock } from '../clock.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -72,6 +73,16 @@ export class LeaderState {
     }
   }
 
+  /** Sends a change that only requests need. A strained leader of many routers postpones it for those without any. */
+  publishIfUsed(service: ManagedService, routerIds: Iterable<RouterId>): void {
+    const mayPostpone = this.sessions.size > EVERYBODY_MAX && service.successions.size === 0 && this.reviews.isStrained
+    for (const routerId of routerIds) {
+      const session = this.sessions.get(routerId)
+      if (mayPostpone && isIdleAt(service, routerId)) session?.postpone(service.id, 'routing')
+      else session?.markDirty(service.id)
+    }
+  }
+
   /** Sends the length of the queues, if routers need it to enforce `max-queue-length`. */
   publishWaiting(service: ManagedService, reporter?: RouterSession): void {
     if (service.observeWaiting()) this.publish(service, reporter)
@@ -89,4 +100,10 @@ export class LeaderState {
     this.reviews.stop()
     this.watchers.close()
   }
+}
+
+/** A subscriber without a report has just asked for the service, unless it is a home. */
+function isIdleAt({ loads, subscribers }: ManagedService, routerId: RouterId): boolean {
+  const load = loads.of(routerId)
+  return load === undefined ? subscribers.homes.includes(routerId) : load.outstanding === 0
 }

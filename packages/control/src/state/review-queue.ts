@@ -8,6 +8,8 @@ const TURN = { reviews: 128, ms: 4 }
 const LONG_TURN = { reviews: 2_048, ms: 200 }
 /** A shorter backlog is only a burst. Long turns would delay the assignments of new instances. */
 const OVERLOAD_AFTER_MS = 1_000
+/** After a backlog of this age, the leader counts as strained for this long. */
+const STRAIN = { afterMs: 100, forMs: 1_000 }
 /** The order in which the queues take turns. Each has a share, so that none starves. */
 const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
 
@@ -27,6 +29,7 @@ export class ReviewQueue<Service> {
   #lastTurnEndMs: Millis = 0
   /** Since when each turn has left reviews undone. */
   #behindSinceMs: Millis = Number.POSITIVE_INFINITY
+  #strainedUntilMs: Millis = Number.NEGATIVE_INFINITY
   #rotaAt = 0
   #isReviewDue = false
   #isStopped = false
@@ -35,6 +38,11 @@ export class ReviewQueue<Service> {
   constructor(clock: LeaderClock, review: (service: Service, nowMs: Millis) => Millis) {
     this.#clock = clock
     this.#review = review
+  }
+
+  /** Reviews have had to wait lately, so work that can wait should. */
+  get isStrained(): boolean {
+    return this.#clock.nowMs() < this.#strainedUntilMs
   }
 
   /** Something about the service has changed. */
@@ -95,6 +103,7 @@ export class ReviewQueue<Service> {
     if (this.#isStopped) return
     const startMs = this.#clock.nowMs()
     for (const service of this.#due.takeDue(startMs)) this.#overdue.add(service)
+    if (startMs >= this.#behindSinceMs + STRAIN.afterMs) this.#strainedUntilMs = startMs + STRAIN.forMs
     const isOverloaded = startMs >= this.#behindSinceMs + OVERLOAD_AFTER_MS
     const owedMs = isOverloaded ? Math.min(LONG_TURN.ms, startMs - this.#lastTurnEndMs) : 0
     const endMs = startMs + Math.max(TURN.ms, owedMs)

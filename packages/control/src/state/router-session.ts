@@ -1,6 +1,6 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
 import type { PlatformStatus } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import { hashText } from '@waiter/slots'
 import type { ServiceLeases } from '../agent/leader-link.ts'
 import { fromServiceLeases } from '../agent/wire.ts'
 import type { Turns } from '../clock.ts'
@@ -12,6 +12,8 @@ import type {
   ServiceAssignment,
 } from '../generated/waiter/v1/coordinator.ts'
 import { fillPiece, PIECE_SIZE, WHOLE_SIZE } from '../rpc/pieces.ts'
+import type { Subscriber } from '../services/subscriber.ts'
+import { PendingServices, type PostponedChange } from './pending-services.ts'
 
 /** The sending half of a router's stream. */
 export interface SessionStream {
@@ -27,25 +29,13 @@ export interface SessionSource {
   leasesFor(
     serviceId: ServiceId,
     routerId: RouterId,
-  ): { readonly leases: ServiceLeases; readonly version: number } | undefined
+  ): { readonly leases: ServiceLeases; readonly version: number; readonly subscriber: Subscriber } | undefined
+  /** The leader is behind with its work. */
+  readonly isStrained: boolean
   /** Other routers that lend slots. */
   peersOf(routerId: RouterId): readonly PeerRouter[]
   /** Routers that have not attached, and may be serving. */
   readonly awaitedRouterIds: readonly RouterId[]
-}
-
-/** What was sent about a service on this stream. */
-interface SentService {
-  definition: ServiceDefinition
-  /** The oldest assignment version that it may work from, with the stream version that carried it. */
-  oldest: SentVersion
-  /** Later ones, oldest first; undefined: none. */
-  later: readonly SentVersion[] | undefined
-}
-
-interface SentVersion {
-  readonly streamVersion: number
-  readonly version: number
 }
 
 /** About what an instance takes, and the rest of an assignment. */
@@ -60,8 +50,12 @@ function sizeOf(service: ServiceAssignment | undefined): number {
   return REST_SIZE + jsonSize + instances.length * INSTANCE_SIZE
 }
 
-/** News that can wait are collected for this long. A message costs as much as several services in it. */
-const LAZY_MS = 500
+/** Postponed changes are collected for one to two times this long, so that the sessions do not all send at once. */
+const POSTPONE_MS = 250
+/** A strained leader waits this many times as long. Further changes of the same services cost nothing meanwhile. */
+const STRAINED_PERIODS = 8
+/** The postponed services in a message of their own, and in one that is sent anyway. More would delay assignments. */
+const POSTPONED_MAX = { alone: 64, added: 8 }
 
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
 
@@ -70,6 +64,8 @@ const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds
  * that reads slowly gets the newest state, not a backlog.
  */
 export class RouterSession {
+  /** Tells it from other sessions of the same router. */
+  readonly key: symbol = Symbol('session')
   readonly routerId: RouterId
   readonly nodeId: string
   readonly worker: number
@@ -85,8 +81,7 @@ export class RouterSession {
   readonly #term: Term
   readonly #joinsPieces: boolean
   readonly #turns: Turns
-  readonly #dirty = new Set<ServiceId>()
-  readonly #sent = new Map<ServiceId, SentService>()
+  readonly #pending = new PendingServices()
   /** Peers and deaths that are still to be sent, and the stream version that carried each death. */
   readonly #freshPeers = new Set<RouterId>()
   readonly #deadPeers = new Set<RouterId>()
@@ -94,7 +89,7 @@ export class RouterSession {
   #streamVersion = 0
   #isFull = true
   #isFlushDue = false
-  #isLazyFlushDue = false
+  #isReleaseDue = false
   #isBlocked = false
   #isAllowed = false
   #isClosed = false
@@ -131,18 +126,30 @@ export class RouterSession {
 
   /** Queues the service for the next assignment. */
   markDirty(serviceId: ServiceId): void {
-    this.#dirty.add(serviceId)
+    this.#pending.add(serviceId)
     this.#scheduleFlush()
   }
 
   /** Like `markDirty`, but the service may wait for an assignment that is sent anyway. */
-  markDirtyLazily(serviceId: ServiceId): void {
-    this.#dirty.add(serviceId)
-    if (this.#isLazyFlushDue) return
-    this.#isLazyFlushDue = true
-    this.#turns.schedule(LAZY_MS, () => {
-      this.#isLazyFlushDue = false
-      this.#scheduleFlush()
+  postpone(serviceId: ServiceId, change: PostponedChange): void {
+    this.#pending.postpone(serviceId, change)
+    if (!this.#isReleaseDue) this.#releaseLater(1)
+  }
+
+  /** The router has a request for the service, and needs what was postponed. */
+  catchUp(serviceId: ServiceId): void {
+    if (this.#pending.isRoutingPostponed(serviceId)) this.markDirty(serviceId)
+  }
+
+  #releaseLater(period: number): void {
+    this.#isReleaseDue = this.#pending.hasPostponed && !this.#isClosed
+    if (!this.#isReleaseDue) return
+    this.#turns.schedule(POSTPONE_MS + (hashText(this.routerId) % POSTPONE_MS), () => {
+      if (!this.#source.isStrained || period % STRAINED_PERIODS === 0) {
+        this.#pending.release(POSTPONED_MAX.alone)
+        this.#scheduleFlush()
+      }
+      this.#releaseLater(period + 1)
     })
   }
 
@@ -180,12 +187,6 @@ export class RouterSession {
     return acknowledged.map(({ routerId }) => routerId)
   }
 
-  /** The service is gone: a new one of the same id counts its assignment versions anew. */
-  forget(serviceId: ServiceId): void {
-    this.#sent.delete(serviceId)
-    this.markDirty(serviceId)
-  }
-
   begin(leaderId: string): void {
     const value = { term: this.#term, leaderId, takesNeedBatches: true }
     this.#stream.write({ message: { $case: 'welcome', value } })
@@ -195,20 +196,6 @@ export class RouterSession {
   allow(): void {
     this.#isAllowed = true
     this.#scheduleFlush()
-  }
-
-  /**
-   * Which assignment version of a service the router works from, given the stream version that it acknowledged.
-   * Undefined: none was sent.
-   */
-  acknowledgedVersion(serviceId: ServiceId, streamVersion: number): number | undefined {
-    const sent = this.#sent.get(serviceId)
-    if (sent === undefined) return undefined
-    while (sent.later !== undefined && sent.later[0]!.streamVersion <= streamVersion) {
-      sent.oldest = sent.later[0]!
-      sent.later = sent.later.length === 1 ? undefined : sent.later.slice(1)
-    }
-    return sent.oldest.streamVersion <= streamVersion ? sent.oldest.version : undefined
   }
 
   get isClosed(): boolean {
@@ -239,16 +226,17 @@ export class RouterSession {
   }
 
   get #hasNews(): boolean {
-    return this.#isFull || this.#dirty.size + this.#freshPeers.size + this.#deadPeers.size > 0
+    return this.#isFull || this.#pending.due.size + this.#freshPeers.size + this.#deadPeers.size > 0
   }
 
   #flush(): void {
     if (this.#isClosed || !this.#hasNews) return
+    if (!this.#source.isStrained) this.#pending.release(POSTPONED_MAX.added)
     this.#streamVersion += 1
     const services = this.#takeServices()
     // Pieces are applied with the last one, which says what they are. A router that cannot join pieces applies each by
     // itself.
-    const moreFollows = this.#joinsPieces && this.#dirty.size > 0
+    const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
     const value = { term: this.#term, version: this.#streamVersion, ...services, ...routers, moreFollows }
     if (this.#stream.write({ message: { $case: 'assignment', value } })) {
@@ -267,25 +255,17 @@ export class RouterSession {
     const removals: ServiceId[] = []
     const take = (serviceId: ServiceId): ServiceAssignment | undefined => {
       const found = this.#source.leasesFor(serviceId, this.routerId)
-      this.#dirty.delete(serviceId)
+      this.#pending.noteSent(serviceId)
       if (found === undefined) {
         removals.push(serviceId)
-        this.#sent.delete(serviceId)
         return undefined
       }
-      const { leases, version } = found
-      const sent = this.#sent.get(serviceId)
-      if (sent === undefined) {
-        const oldest = { streamVersion: this.#streamVersion, version }
-        this.#sent.set(serviceId, { definition: leases.definition, oldest, later: undefined })
-        return fromServiceLeases(leases, false)
-      }
-      const isKnown = sent.definition === leases.definition
-      sent.definition = leases.definition
-      this.#noteVersion(sent, version)
+      const { leases, version, subscriber } = found
+      const isKnown = subscriber.knows(this.key, leases.definition)
+      subscriber.noteSent(this.key, leases.definition, { streamVersion: this.#streamVersion, version })
       return fromServiceLeases(leases, isKnown)
     }
-    const taken = fillPiece(this.#dirty, take, sizeOf, this.#joinsPieces ? PIECE_SIZE : WHOLE_SIZE)
+    const taken = fillPiece(this.#pending.due, take, sizeOf, this.#joinsPieces ? PIECE_SIZE : WHOLE_SIZE)
     return { upserts: [...taken].filter(service => service !== undefined), removals }
   }
 
@@ -309,11 +289,5 @@ export class RouterSession {
       awaitedRouterIds: isFull && !isAlone ? [...this.#source.awaitedRouterIds] : [],
       namesAllRouters: isFull,
     }
-  }
-
-  /** Of one assignment version, the first stream version that carried it is enough to know. */
-  #noteVersion(sent: SentService, version: number): void {
-    if ((sent.later?.at(-1) ?? sent.oldest).version === version) return
-    sent.later = [...(sent.later ?? []), { streamVersion: this.#streamVersion, version }]
   }
 }

@@ -1,4 +1,4 @@
-import { type Millis, momentOf } from '@waiter/base'
+import { type Millis, momentOf, withEntry, withoutEntry } from '@waiter/base'
 import type { Withdrawal, WithdrawalCode } from '@waiter/services'
 import type { SuccessionRequest } from '../agent/leader-link.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -42,9 +42,9 @@ export class SuccessionController {
     }
     const succession = new Succession(request, successor, predecessor, nowMs)
     const wanted = succession.computeWanted()
-    successor.successions.set(predecessor.id, succession)
+    successor.successions = withEntry(successor.successions, predecessor.id, succession)
     if (successor.successions.size > SUCCESSIONS_MAX)
-      successor.successions.delete(successor.successions.keys().next().value ?? '')
+      successor.successions = withoutEntry(successor.successions, successor.successions.keys().next().value ?? '')
     const { token } = request
     log.info({ serviceId: successor.id, predecessorId: predecessor.id, token, wanted }, 'a new version is to take over')
     this.#state.touch(successor)
@@ -68,7 +68,7 @@ export class SuccessionController {
     succession.tookOverAtMs = atMs
     succession.resume(momentOf(atMs, clock), startedAtMs + settings.settleMs)
     if (succession.isOver(settings.succession, clock.nowMs())) return
-    successor.successions.set(predecessor.id, succession)
+    successor.successions = withEntry(successor.successions, predecessor.id, succession)
     // A router's report may have replaced the record meanwhile.
     this.#archive.save(successor)
     this.#state.publish(successor)
@@ -82,7 +82,7 @@ export class SuccessionController {
     for (const [predecessorId, succession] of service.successions) {
       const isMoot = service.staleness !== undefined && !succession.isWithdrawn
       if (isMoot || succession.isOver(settings, nowMs)) {
-        service.successions.delete(predecessorId)
+        service.successions = withoutEntry(service.successions, predecessorId)
         this.#state.publish(service)
         continue
       }

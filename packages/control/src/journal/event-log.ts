@@ -1,0 +1,42 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import type { EventKind } from '@waiter/services/status'
+
+/** Beyond this number, the oldest event of a service is dropped. */
+export const EVENTS_MAX = 100
+
+export interface LoggedEvent {
+  readonly atMs: Millis
+  readonly kind: EventKind
+  readonly instanceId: InstanceId | null
+  readonly cause: string
+  /** By how much it changed the number of healthy instances. */
+  readonly gain: number
+}
+
+type Details = [kind: EventKind, instanceId: InstanceId | null, cause: string, gain: number]
+const DETAILS: Details['length'] = 4
+
+/** The recent events of one service. Two flat lists save the garbage collector two objects per event. */
+export class EventLog {
+  readonly #times: Millis[] = []
+  readonly #details: Details[number][] = []
+
+  add({ atMs, kind, instanceId, cause, gain }: LoggedEvent): void {
+    this.#details.push(kind, instanceId, cause, gain)
+    if (this.#times.push(atMs) <= EVENTS_MAX) return
+    this.#times.shift()
+    this.#details.splice(0, DETAILS)
+  }
+
+  mentions(instanceId: InstanceId): boolean {
+    return this.#details.includes(instanceId)
+  }
+
+  /** In the order in which they were added. */
+  list(): LoggedEvent[] {
+    return this.#times.map((atMs, at) => {
+      const [kind, instanceId, cause, gain] = this.#details.slice(at * DETAILS, (at + 1) * DETAILS) as Details
+      return { atMs, kind, instanceId, cause, gain }
+    })
+  }
+}

@@ -1,0 +1,66 @@
+import type { Millis, RouterId } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+
+interface SentVersion {
+  readonly streamVersion: number
+  readonly version: number
+}
+
+/** One router that follows one service, and what it was sent. A large cluster has 100,000 of these, so they are flat. */
+export class Subscriber {
+  readonly routerId: RouterId
+  interestedAtMs: Millis
+  /** Undefined until they have been chosen. */
+  lenderIds: readonly RouterId[] | undefined
+  /** The session to which the following fields refer. */
+  #session: symbol | undefined
+  #definition: ServiceDefinition | undefined
+  /** The oldest assignment version that it may work from, and the stream version that carried it. */
+  #version = 0
+  #streamVersion = 0
+  /** Later ones, oldest first. */
+  #later: SentVersion[] | undefined
+
+  constructor(routerId: RouterId, nowMs: Millis) {
+    this.routerId = routerId
+    this.interestedAtMs = nowMs
+  }
+
+  get wasSentAnything(): boolean {
+    return this.#session !== undefined
+  }
+
+  /** A definition is sent only once per session. */
+  knows(session: symbol, definition: ServiceDefinition): boolean {
+    return this.#session === session && this.#definition === definition
+  }
+
+  noteSent(session: symbol, definition: ServiceDefinition, sent: SentVersion): void {
+    this.#definition = definition
+    if (this.#session !== session) {
+      this.#session = session
+      this.#later = undefined
+      this.#setOldest(sent)
+      return
+    }
+    // Of one assignment version, the first stream version that carried it is enough to know.
+    if ((this.#later?.at(-1)?.version ?? this.#version) === sent.version) return
+    if (this.#later === undefined) this.#later = [sent]
+    else this.#later.push(sent)
+  }
+
+  /** The assignment version that the router works from, given the stream version that it acknowledged. */
+  acknowledge(session: symbol, streamVersion: number): number | undefined {
+    if (this.#session !== session) return undefined
+    while (this.#later !== undefined && this.#later[0]!.streamVersion <= streamVersion) {
+      this.#setOldest(this.#later.shift()!)
+      if (this.#later.length === 0) this.#later = undefined
+    }
+    return this.#streamVersion <= streamVersion ? this.#version : undefined
+  }
+
+  #setOldest({ streamVersion, version }: SentVersion): void {
+    this.#streamVersion = streamVersion
+    this.#version = version
+  }
+}

@@ -1,0 +1,54 @@
+import {
+  NO_ENTRIES,
+  NO_MEMBERS,
+  type ServiceId,
+  withEntry,
+  withMember,
+  withoutEntry,
+  withoutMember,
+} from '@waiter/base'
+
+/** `counts`: only the numbers of instances have changed. `routing`: a request would need the change. */
+export type PostponedChange = 'counts' | 'routing'
+
+/** The services whose changes one router has not got yet. Each is either due or postponed. */
+export class PendingServices {
+  #due: ReadonlySet<ServiceId> = NO_MEMBERS
+  /** The oldest first. */
+  #postponed: ReadonlyMap<ServiceId, PostponedChange> = NO_ENTRIES
+
+  get due(): ReadonlySet<ServiceId> {
+    return this.#due
+  }
+
+  get hasPostponed(): boolean {
+    return this.#postponed.size > 0
+  }
+
+  add(serviceId: ServiceId): void {
+    this.#due = withMember(this.#due, serviceId)
+    this.#postponed = withoutEntry(this.#postponed, serviceId)
+  }
+
+  postpone(serviceId: ServiceId, change: PostponedChange): void {
+    if (!this.#due.has(serviceId) && !this.isRoutingPostponed(serviceId))
+      this.#postponed = withEntry(this.#postponed, serviceId, change)
+  }
+
+  isRoutingPostponed(serviceId: ServiceId): boolean {
+    return this.#postponed.get(serviceId) === 'routing'
+  }
+
+  /** Makes the oldest postponed services due. */
+  release(count: number): void {
+    let left = count
+    for (const serviceId of this.#postponed.keys()) {
+      if (left-- === 0) return
+      this.add(serviceId)
+    }
+  }
+
+  noteSent(serviceId: ServiceId): void {
+    this.#due = withoutMember(this.#due, serviceId)
+  }
+}
