@@ -49,6 +49,7 @@ export { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES } from './ledger/c
 export { chooseLenders } from './borrowing/choose-lenders.ts'
 export { type DealRouter, dealOut } from './ledger/deal-out.ts'
 export { type DistributeInput, type DistributeRouter, distribute } from './ledger/distribute.ts'
+export { LARGE_CROWD, SMALL_LACK_TURNS } from './ledger/is-move-due.ts'
 export type { Shares } from './ledger/shares.ts'
 export { ExpectedRouters } from './ledger/expected-routers.ts'
 export type { EjectionKind } from './reservation/instance-entry.ts'

@@ -30,6 +30,13 @@ export function leastOf(a: Shares, b: Shares): Shares {
   return positive(new Map([...a].map(([instanceId, slots]) => [instanceId, Math.min(slots, b.get(instanceId) ?? 0)])))
 }
 
+/** The shares of some instances; `shares` itself if it has no others. */
+export function only(shares: Shares, isKept: (instanceId: InstanceId) => boolean): Shares {
+  for (const instanceId of shares.keys())
+    if (!isKept(instanceId)) return positive(new Map([...shares].filter(([id]) => isKept(id))))
+  return shares
+}
+
 /** A copy without zeros. */
 export function positive(shares: Shares): Shares {
   return shares.size === 0 ? NOTHING : new Map([...shares].filter(([, count]) => count > 0))

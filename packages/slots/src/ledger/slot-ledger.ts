@@ -13,17 +13,16 @@ import { EVERYBODY_MAX } from './choose-homes.ts'
 import { dealOut } from './deal-out.ts'
 import { distribute, followDemand } from './distribute.ts'
 import { ExpectedRouters } from './expected-routers.ts'
+import { HeldSlots } from './held-slots.ts'
+import { isMoveDue, LARGE_CROWD } from './is-move-due.ts'
 import type { LedgerInstance, LedgerRouterState, RouterAssignment, RouterBelief } from './ledger-types.ts'
 import { RouterLease } from './router-lease.ts'
 import { areSameInstances, isSameInstance } from './same-instances.ts'
-import { covers, NOTHING, type Shares } from './shares.ts'
+import { covers, NOTHING, only, type Shares } from './shares.ts'
 import type { AssignedInstance } from '../slot.ts'
 
 /** A router that begins nothing for so long, though it asks, cannot borrow: it gets a slot of its own. */
 const TURNS_PER_ROUND = 10
-
-/** Among very many routers, of which some always have none left, shares move only every so many turns. */
-const CROWD_TURNS = 4
 
 const NO_INSTANCES: readonly LedgerInstance[] = []
 const NONE_EXPECTED = new ExpectedRouters()
@@ -32,6 +31,8 @@ const NO_ASSIGNMENTS: readonly RouterAssignment[] = []
 
 /** So many new slots are dealt out one by one; more, and those of the first instances, are shared out as a whole. */
 const DEALT_SLOTS_MAX = 64
+/** In a large crowd, this share of the instances may go without a new distribution. */
+const FEW_GONE_SHARE = 0.1
 
 /** Versions a router may be behind; then it gets the next one only after an acknowledgement. */
 const UNACKED_VERSIONS_MAX = 8
@@ -49,8 +50,7 @@ const UNACKED_VERSIONS_MAX = 8
  */
 export class SlotLedger {
   readonly #leases: Map<RouterId, RouterLease> = new Map()
-  /** Slots of each instance that routers may believe they have, or use: the sum over all leases. */
-  #held: ReadonlyMap<InstanceId, number> = NO_ENTRIES
+  readonly #held = new HeldSlots()
   #instances: ReadonlyMap<InstanceId, LedgerInstance> = NO_ENTRIES
   #slots = 0
   #version = 0
@@ -63,8 +63,6 @@ export class SlotLedger {
   #isAtRest = false
   /** Routers with a pending assignment. Another router may have to release slots first. */
   #lacking: ReadonlySet<RouterLease> = NO_MEMBERS
-  /** Instances with newly released slots, which other routers may get now. */
-  #freed: ReadonlySet<InstanceId> = NO_MEMBERS
   /** Routers that lack slots may get them now. */
   #isSendDue = true
   /** A further router has a pending assignment. */
@@ -97,19 +95,29 @@ export class SlotLedger {
         addedSlots += instance.slots
       } else if (!isSameInstance(former, instance)) others.push(instance)
     }
-    const isAnyGone = this.#instances.size > instances.length
-    if (isAnyGone) this.#keepOnly(new Set(instances))
-    const isMoreOnly = others.length === 0 && !isAnyGone
-    if (isMoreOnly && countBefore > 0 && addedSlots <= DEALT_SLOTS_MAX) this.#added = this.#added.concat(added)
+    const gone = this.#instances.size > instances.length ? this.#keepOnly(new Set(instances)) : []
+    const isFewGone =
+      gone.length === 0 || (this.#leases.size > LARGE_CROWD && gone.length <= countBefore * FEW_GONE_SHARE)
+    if (others.length === 0 && isFewGone && countBefore > 0 && addedSlots <= DEALT_SLOTS_MAX) this.#adjust(added, gone)
     else this.#isTargetStale = true
     if (others.length === 0) return
     for (const lease of this.#leases.values())
       if (others.some(({ instanceId }) => lease.target.has(instanceId))) this.#want(lease)
   }
 
-  #keepOnly(kept: ReadonlySet<LedgerInstance>): void {
-    for (const instance of this.#instances.values())
-      if (!kept.has(instance)) this.#instances = withoutEntry(this.#instances, instance.instanceId)
+  /** @returns the instances that were dropped */
+  #keepOnly(kept: ReadonlySet<LedgerInstance>): readonly InstanceId[] {
+    const gone = [...this.#instances.values()].filter(one => !kept.has(one)).map(({ instanceId }) => instanceId)
+    for (const instanceId of gone) this.#instances = withoutEntry(this.#instances, instanceId)
+    return gone
+  }
+
+  /** A few instances have come or gone, and no other slots move (rules D8 and D9). */
+  #adjust(added: readonly LedgerInstance[], gone: readonly InstanceId[]): void {
+    this.#added = this.#added.filter(({ instanceId }) => this.#instances.has(instanceId)).concat(added)
+    if (gone.length === 0) return
+    const isKept = (instanceId: InstanceId): boolean => this.#instances.has(instanceId)
+    for (const lease of this.#sortedLeases()) this.#aim(lease, only(lease.target, isKept))
   }
 
   /** An instance as it is shared out now: it costs nothing to give the same one again. */
@@ -142,7 +150,7 @@ export class SlotLedger {
     this.#leases.set(routerId, lease)
     const { held } = lease
     lease.applyBelief(belief, isTrusted)
-    this.#recount(held, lease.held)
+    this.#held.recount(held, lease.held)
     this.#want(lease)
     this.#sorted = undefined
     this.#holdersRevision += 1
@@ -225,7 +233,7 @@ export class SlotLedger {
     if (lease === undefined) return false
     const { held, unackedCount } = lease
     if (!lease.acknowledge(version, inUseByInstance)) return false
-    this.#recount(held, lease.held)
+    this.#held.recount(held, lease.held)
     if (unackedCount >= UNACKED_VERSIONS_MAX) this.#isSendDue = true
     // Others can have more only when this one has let go of something, and it itself when it had to catch up.
     return this.#isSendDue || lease.isLeaving || (!covers(lease.held, held) && this.#isFreedWanted())
@@ -234,7 +242,7 @@ export class SlotLedger {
   /** Does a router wait for the released slots, or is it an instance that may be stopped now? */
   #isFreedWanted(): boolean {
     if (this.#lacking.size > 0) return true
-    for (const instanceId of this.#freed) if (!this.#instances.has(instanceId)) return true
+    for (const instanceId of this.#held.freed) if (!this.#instances.has(instanceId)) return true
     return false
   }
 
@@ -248,7 +256,7 @@ export class SlotLedger {
     const lease = this.#leases.get(routerId)!
     const { held } = lease
     lease.noteUse(inUseByInstance)
-    this.#recount(held, lease.held)
+    this.#held.recount(held, lease.held)
     this.#isSendDue = true
   }
 
@@ -265,7 +273,7 @@ export class SlotLedger {
     this.#wasWaiting = isWaiting
     if (this.#isTargetStale || isAnyShort) this.#computeTargets()
     else if (this.#added.length > 0) this.#dealOutAdded()
-    if (!this.#isSendDue && !this.#isAnyNew && this.#freed.size === 0) return NO_ASSIGNMENTS
+    if (!this.#isSendDue && !this.#isAnyNew && this.#held.freed.size === 0) return NO_ASSIGNMENTS
     return this.#assignLacking()
   }
 
@@ -274,14 +282,15 @@ export class SlotLedger {
     const lacking = this.#lacking
     this.#lacking = NO_MEMBERS
     for (const lease of lacking) {
-      const isDue = lease.unackedCount < UNACKED_VERSIONS_MAX && (this.#isSendDue || lease.waitsForAnyOf(this.#freed))
+      const isDue =
+        lease.unackedCount < UNACKED_VERSIONS_MAX && (this.#isSendDue || lease.waitsForAnyOf(this.#held.freed))
       const assignment = isDue ? this.#assign(lease) : undefined
       if (assignment !== undefined) changed.push(assignment)
       if (!isDue || lease.waitsFor !== undefined) this.#lacking = withMember(this.#lacking, lease)
     }
     this.#isSendDue = false
     this.#isAnyNew = false
-    this.#freed = NO_MEMBERS
+    this.#held.clearFreed()
     return changed
   }
 
@@ -323,7 +332,7 @@ export class SlotLedger {
 
   /** Slots of an instance that live routers may believe they have, or use. */
   heldSlots(instanceId: InstanceId): number {
-    return this.#held.get(instanceId) ?? 0
+    return this.#held.of(instanceId)
   }
 
   /** Requests in flight on an instance, as routers reported them last. */
@@ -345,28 +354,20 @@ export class SlotLedger {
     }))
   }
 
-  /**
-   * Demand moves slots once a turn, and only when a router has none left (rule D5): in between, routers borrow.
-   *
-   * @returns whether slots may move now
-   */
+  /** @returns whether demand may move slots now */
   #endTurn(turn: number): boolean {
     this.#turn = turn
     const round = Math.floor(turn / TURNS_PER_ROUND)
     const isRoundOver = round !== this.#round
     this.#round = round
-    const isDue = this.#leases.size <= EVERYBODY_MAX || turn % CROWD_TURNS === 0
-    for (const lease of this.#leases.values()) {
+    for (const lease of this.#sortedLeases()) {
       const wasStarved = lease.isStarved
       lease.endTurn()
       if (isRoundOver) lease.endRound()
       // Those that starve take turns, whether or not anything else has changed.
       if (lease.isStarved || wasStarved || lease.lastingDemand !== lease.sharedByDemand) this.#isAtRest = false
     }
-    if (!isDue || this.#isAtRest) return false
-    for (const lease of this.#leases.values())
-      if (!lease.isLeaving && lease.lastingDemand >= lease.targetTotal) return true
-    return false
+    return !this.#isAtRest && isMoveDue(this.#sortedLeases(), turn)
   }
 
   #computeTargets(): void {
@@ -442,23 +443,9 @@ export class SlotLedger {
     if (lease === undefined) return false
     this.#lacking = withoutMember(this.#lacking, lease)
     this.#sorted = undefined
-    this.#recount(lease.held, NOTHING)
+    this.#held.recount(lease.held, NOTHING)
     this.#holdersRevision += 1
     return this.#leases.delete(routerId)
-  }
-
-  /** Keeps count of what is held when a lease has changed. */
-  #recount(before: Shares, after: Shares): void {
-    if (after === before) return
-    for (const [instanceId, slots] of after) this.#addHeld(instanceId, slots - (before.get(instanceId) ?? 0))
-    for (const [instanceId, slots] of before) if (!after.has(instanceId)) this.#addHeld(instanceId, -slots)
-  }
-
-  #addHeld(instanceId: InstanceId, slots: number): void {
-    if (slots === 0) return
-    const sum = this.heldSlots(instanceId) + slots
-    this.#held = sum === 0 ? withoutEntry(this.#held, instanceId) : withEntry(this.#held, instanceId, sum)
-    if (slots < 0) this.#freed = withMember(this.#freed, instanceId)
   }
 
   /**
@@ -491,7 +478,7 @@ export class SlotLedger {
     const sent = instances.length === 0 ? NO_INSTANCES : instances.slice()
     const assignment = { routerId, version: ++this.#version, instances: sent }
     lease.send(assignment, missing.length === 0 ? lease.target : undefined)
-    this.#recount(held, lease.held)
+    this.#held.recount(held, lease.held)
     if (lease.isHolder !== wasHolder) this.#holdersRevision += 1
     return assignment
   }

@@ -1,0 +1,21 @@
+import { EVERYBODY_MAX } from './choose-homes.ts'
+import type { RouterLease } from './router-lease.ts'
+
+/** With more routers than these, a service's figures change all the time. Small changes are then handled less often. */
+export const LARGE_CROWD = 32
+
+/** Among many routers, some always have no slot left. So shares move only every so many turns. */
+const CROWD_TURNS = 4
+/** In a large crowd, a lack of so few slots is mostly noise. The router borrows them for up to this many turns. */
+const SMALL_LACK = 2
+export const SMALL_LACK_TURNS = 16
+
+/** Whether demand may move slots in this turn (rules D5 and D9). In between, routers borrow. */
+export function isMoveDue(leases: readonly RouterLease[], turn: number): boolean {
+  if (leases.length > EVERYBODY_MAX && turn % CROWD_TURNS !== 0) return false
+  const lackMin = leases.length > LARGE_CROWD && turn % SMALL_LACK_TURNS !== 0 ? SMALL_LACK + 1 : 0
+  return leases.some(
+    ({ isLeaving, isStarved, lastingDemand, targetTotal }) =>
+      !isLeaving && lastingDemand - targetTotal >= (isStarved ? 0 : lackMin),
+  )
+}
