@@ -137,3 +137,22 @@ t.test('a stream of slow, urgent reviews starves no other queue', async t => {
   }
   t.ok(reviewed.includes('timer') && reviewed.includes('news'))
 })
+
+t.test('a lasting backlog strains the leader, until a second after its end', async t => {
+  for (const [services, isStrained] of [
+    [50, false],
+    [200, true],
+  ]) {
+    let nowMs = 0
+    const tasks = []
+    const queue = new ReviewQueue({ nowMs: () => nowMs, soon: task => tasks.push(task) }, () => {
+      nowMs += 1
+      return Number.POSITIVE_INFINITY
+    })
+    for (let service = 0; service < services; service++) queue.touch(service)
+    for (const task of tasks) task()
+    t.equal(queue.isStrained, isStrained)
+    nowMs += 1_000
+    t.notOk(queue.isStrained)
+  }
+})

@@ -57,3 +57,24 @@ t.test('a full series of demand becomes coarser and keeps its sums', async t => 
     [8_000, 8, 4_000],
   ])
 })
+
+t.test('a report replaces all that the last one said about instances', async t => {
+  const loads = new ServiceLoads()
+  const clocks = { nowMs: () => 0, wallMs: () => 0 }
+  for (const ids of ['ab', 'b', '', 'cab', 'abcdefgh', 'h']) {
+    const instances = [...ids].map(instanceId => ({
+      instanceId,
+      inUse: 1,
+      consecutiveFailures: 1,
+      asyncMs: 1,
+      unansweredMs: 5,
+    }))
+    loads.set('r', { outstanding: 1, waiting: 0, total: 1, lastRequestMs: 0, latencyCounts: [], instances }, clocks)
+    const used = [...loads.inUseByInstance()].map(([id, inUse]) => id.repeat(inUse))
+    t.same(
+      [used, [...loads.suspects(1)], [...loads.asyncInstances(0)]].map(list => list.join('')),
+      [ids, ids, ids],
+    )
+    t.equal(loads.unansweredMs('a', 0), ids.includes('a') ? 5 : undefined)
+  }
+})

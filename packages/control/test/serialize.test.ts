@@ -25,3 +25,19 @@ t.test('numbers of any size are read back, and a cut message is refused', async 
     t.strictSame(deserialize(AttachResponse, serialize(AttachResponse, welcome('a', term))), welcome('a', term))
   t.throws(() => deserialize(AttachResponse, serialize(AttachResponse, welcome('a')).subarray(0, 3)))
 })
+
+t.test("numbers have the same bytes as in the library's encoding", async t => {
+  const terms = Array.from({ length: 53 }, (_, bits) => [
+    2 ** bits - 1,
+    2 ** bits,
+    Math.floor(2 ** bits * Math.SQRT2),
+  ]).flat()
+  const wrong = terms.filter(term => {
+    const bytes = AttachResponse.encode(welcome('a', term)).finish()
+    return (
+      !serialize(AttachResponse, welcome('a', term)).equals(bytes) ||
+      deserialize(AttachResponse, bytes).message.value.term !== term
+    )
+  })
+  t.same(wrong, [])
+})

@@ -7,12 +7,11 @@ const SEEDS = process.env.TEST_LONG ? 20 : 4
 const MUTANT_SEEDS = 8
 /** A bug that the first seeds do not show has seeds of its own. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  'hasty-leader': 7,
-  'returned-early': 2,
-  'no-borrowing': 3,
-  'any-term': 3,
-  'struck-off-is-believed': 6,
-  'wall-clock': 9,
+  'hasty-leader': 4,
+  'returned-early': 7,
+  'any-term': 6,
+  'struck-off-is-believed': 28,
+  'wall-clock': 12,
 }
 
 t.test('a whole cluster under faults keeps its promises (simulation/README.md)', async t => {

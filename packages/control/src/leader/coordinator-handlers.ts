@@ -35,6 +35,7 @@ import type {
 import { toServiceError } from '../rpc/call-unary.ts'
 import { fillPiece } from '../rpc/pieces.ts'
 import { TurnLimit } from '../rpc/turn-limit.ts'
+import { toSessionStream } from './session-stream.ts'
 import type { Leader } from './leader.ts'
 import type { RouterSession } from '../state/router-session.ts'
 
@@ -184,11 +185,7 @@ function serveRouter(
   const receive = ({ message }: AttachRequest): void => {
     if (message?.$case === 'hello') {
       leader = current()
-      session = leader.attach(message.value, {
-        write: response => call.write(response),
-        onDrain: callback => void call.once('drain', callback),
-        end: () => call.end(),
-      })
+      session = leader.attach(message.value, toSessionStream(call))
       return
     }
     // It has another session, or has ended: what is still on its way from it says nothing about the present.

@@ -1,4 +1,4 @@
-import type { Clocks, InstanceId, RouterId, ServiceId } from '@waiter/base'
+import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type {
@@ -22,8 +22,7 @@ import { InstanceCommands } from '../scheduler/instance-commands.ts'
 import { applyExternalMetrics } from '../services/external-metrics.ts'
 import type { InstanceWatcher } from '../state/instance-watchers.ts'
 import type { LeaderOptions } from '../state/leader-options.ts'
-import type { ManagedService } from '../services/managed-service.ts'
-import { isRenewalDue } from '../services/subscribers.ts'
+import { RouterReports } from './router-reports.ts'
 import { LeaderState } from '../state/leader-state.ts'
 import { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
@@ -51,6 +50,7 @@ export class Leader {
   readonly #subscriptions: Subscriptions
   readonly #routers: RouterLifecycle
   readonly #lifecycle: ServiceLifecycle
+  readonly #reports: RouterReports
   readonly #instances: InstanceCommands
   readonly #feed: SchedulerFeed
   readonly #stopped = new AbortController()
@@ -66,6 +66,7 @@ export class Leader {
     this.#subscriptions = new Subscriptions(state)
     this.#routers = new RouterLifecycle(state, this.#subscriptions, this.#questions)
     this.#lifecycle = new ServiceLifecycle(state, this.#subscriptions, this.#routers)
+    this.#reports = new RouterReports(this.#state, this.#subscriptions, this.#lifecycle.reviewer)
     this.#instances = new InstanceCommands(state)
     this.#feed = new SchedulerFeed(state, this.#lifecycle)
     this.listed = this.#lifecycle.listed
@@ -110,52 +111,11 @@ export class Leader {
   }
 
   report(session: RouterSession, rows: readonly ServiceLoadRow[]): void {
-    const { clock, services } = this.#state
-    const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()]
-    const received = { nowMs: () => nowMs, wallMs: () => wallMs }
-    for (const row of rows) {
-      const service = services.get(row.serviceId)
-      if (service !== undefined) this.#takeLoad(service, session, row, received)
-    }
-  }
-
-  #takeLoad(service: ManagedService, session: RouterSession, row: ServiceLoadRow, received: Clocks): void {
-    const nowMs = received.nowMs()
-    const { failingRevision } = service.loads
-    const before = service.loads.of(session.routerId)
-    if (before === undefined || isRenewalDue(before.reportedAtMs, nowMs))
-      this.#subscriptions.follow(service, session.routerId)
-    service.traffic.absorb(before, row, nowMs)
-    service.journal.updates += 1
-    // Not by the router's clock, which may be set back.
-    const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
-    if (isUsed) service.noteUse(nowMs)
-    if (row.outstanding > 0 && !before?.outstanding) session.catchUp(service.id)
-    const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
-    service.loads.set(session.routerId, row, received)
-    service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
-    if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
-    if (row.outstanding > 0) service.revokeDeletion()
-    if (service.loads.failingRevision !== failingRevision) this.#state.touch(service)
-    else this.#lifecycle.reviewer.noteLoad(service, nowMs)
+    this.#reports.takeLoads(session, rows)
   }
 
   acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {
-    for (const row of rows) {
-      const service = this.#state.services.get(row.serviceId)
-      if (service === undefined) continue
-      const version = service.subscribers.find(session.routerId)?.acknowledge(session.key, streamVersion)
-      const inUse = useOf(row)
-      if (inUse.size > 0) service.journal.coldStarts.noteUse(this.#state.clock)
-      if (version !== undefined && service.ledger.has(session.routerId)) {
-        if (service.ledger.ack(session.routerId, version, inUse)) this.#state.touch(service)
-      } else if (inUse.size > 0 || service.ledger.has(session.routerId)) {
-        // The router uses slots of a lender that is gone. They must stay counted when that lender is declared dead.
-        this.#subscriptions.follow(service, session.routerId)
-        service.ledger.noteUse(session.routerId, inUse)
-        this.#state.touch(service)
-      }
-    }
+    this.#reports.takeUse(session, streamVersion, rows)
     // After its rows: they tell what the router still runs on slots that the dead one lent.
     this.#routers.acknowledged(session, streamVersion)
   }
@@ -306,10 +266,4 @@ export class Leader {
   async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
     return await this.#instances.logs(serviceId, instanceId, path)
   }
-}
-
-const NO_USE: ReadonlyMap<InstanceId, number> = new Map()
-
-function useOf({ instances }: ServiceUseRow): ReadonlyMap<InstanceId, number> {
-  return instances.length === 0 ? NO_USE : new Map(instances.map(({ instanceId, inUse }) => [instanceId, inUse]))
 }

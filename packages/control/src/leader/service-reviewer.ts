@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { decideBroken, decideIdle } from '@waiter/scaling'
+import { SMALL_LACK_TURNS } from '@waiter/slots'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -302,7 +303,7 @@ export class ServiceReviewer {
 
 /** Seconds, for the ledger: other services' begin at other moments, so that not all are looked at in the same one. */
 function turnOf({ hash }: ManagedService, nowMs: number): number {
-  const TURNS_SPREAD_MS = 4_000
+  const TURNS_SPREAD_MS = SMALL_LACK_TURNS * MS_PER_SECOND
   return Math.floor((nowMs + (hash % TURNS_SPREAD_MS)) / MS_PER_SECOND)
 }
 

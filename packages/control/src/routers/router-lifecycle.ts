@@ -76,6 +76,10 @@ export class RouterLifecycle implements SessionSource {
     return { leases, version: assignment?.version ?? 0, subscriber }
   }
 
+  get routerCount(): number {
+    return this.#state.sessions.size
+  }
+
   get isStrained(): boolean {
     return this.#state.reviews.isStrained
   }

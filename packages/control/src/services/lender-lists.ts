@@ -47,7 +47,7 @@ export class LenderLists {
     if (!isDue && !isAnyNew) return NOBODY
     this.#arrivals = this.#subscribers.arrivals
     const holders = isDue ? this.#ledger.holderIds : this.#holders
-    const isSame = isSameList(holders, this.#holders)
+    const isSame = keepsLists(this.#holders, holders)
     if (isDue) {
       this.#holdersRevision = this.#ledger.holdersRevision
       this.#holdersAtMs = nowMs
@@ -71,6 +71,10 @@ export class LenderLists {
   }
 }
 
-function isSameList(a: readonly RouterId[], b: readonly RouterId[]): boolean {
-  return a === b || (a.length === b.length && a.every((id, at) => id === b[at]))
+/** Full lists stay as they are while no holder leaves. Both arguments are sorted. */
+function keepsLists(before: readonly RouterId[], now: readonly RouterId[]): boolean {
+  if (before.length <= LENDERS_MAX + 1 && now.length !== before.length) return false
+  let found = 0
+  for (const routerId of now) if (routerId === before[found]) found += 1
+  return found === before.length
 }

@@ -1,10 +1,12 @@
 import type { Millis } from '@waiter/base'
-import { EVERYBODY_MAX } from '@waiter/slots'
+import { EVERYBODY_MAX, LARGE_CROWD } from '@waiter/slots'
 import type { ServiceSummary } from '../agent/leader-link.ts'
 
 /** With many routers, changed counts are sent at most this often. Routers need exact counts only for their metrics. */
 const INTERVAL_MS_MIN = 1_000
 const INTERVAL_MS_PER_SUBSCRIBER = 150
+/** In a large crowd, a change by less than this share of the instances waits this many intervals. */
+const SMALL_CHANGE = { share: 0.1, intervals: 4 }
 
 /** `if-used`: routers with requests need it now. `soon`: it may wait for other news to the same router. */
 export type Urgency = 'now' | 'if-used' | 'soon' | 'none'
@@ -33,10 +35,14 @@ export class SummaryThrottle {
       healthy > 0 === this.#healthy > 0 &&
       unhealthy > 0 === this.#unhealthy > 0 &&
       requested > 0 === this.#requested > 0
-    const isSameCount = healthy === this.#healthy && unhealthy === this.#unhealthy && requested === this.#requested
-    if (isSameState && isSameCount) return { urgency: 'none' }
+    const change = Math.max(
+      Math.abs(healthy - this.#healthy),
+      Math.abs(unhealthy - this.#unhealthy),
+      Math.abs(requested - this.#requested),
+    )
+    if (isSameState && change === 0) return { urgency: 'none' }
     const canWait = isSameState && routers > EVERYBODY_MAX
-    const dueMs = this.#sentAtMs + Math.max(INTERVAL_MS_MIN, subscribers * INTERVAL_MS_PER_SUBSCRIBER)
+    const dueMs = this.#sentAtMs + intervalMs(subscribers, change / requested)
     if (canWait && nowMs < dueMs) return { urgency: 'none', postponedUntilMs: dueMs }
     this.#trouble = trouble
     this.#status = status
@@ -47,6 +53,11 @@ export class SummaryThrottle {
     if (canWait) return { urgency: 'soon' }
     return { urgency: isSameTrouble ? 'if-used' : 'now' }
   }
+}
+
+function intervalMs(subscribers: number, changedShare: number): number {
+  const intervals = subscribers > LARGE_CROWD && changedShare < SMALL_CHANGE.share ? SMALL_CHANGE.intervals : 1
+  return intervals * Math.max(INTERVAL_MS_MIN, subscribers * INTERVAL_MS_PER_SUBSCRIBER)
 }
 
 function troubleOf({ problem, startTrouble, startProgress, startOutput, recentFailure }: ServiceSummary): string {

@@ -32,6 +32,7 @@ export interface SessionSource {
   ): { readonly leases: ServiceLeases; readonly version: number; readonly subscriber: Subscriber } | undefined
   /** The leader is behind with its work. */
   readonly isStrained: boolean
+  readonly routerCount: number
   /** Other routers that lend slots. */
   peersOf(routerId: RouterId): readonly PeerRouter[]
   /** Routers that have not attached, and may be serving. */
@@ -54,8 +55,8 @@ function sizeOf(service: ServiceAssignment | undefined): number {
 const POSTPONE_MS = 250
 /** A strained leader waits this many times as long. Further changes of the same services cost nothing meanwhile. */
 const STRAINED_PERIODS = 8
-/** The postponed services in a message of their own, and in one that is sent anyway. More would delay assignments. */
-const POSTPONED_MAX = { alone: 64, added: 8 }
+/** All sessions together send this many postponed services per period. More would delay urgent assignments. */
+const POSTPONED_PER_PERIOD = 2_000
 
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
 
@@ -130,7 +131,7 @@ export class RouterSession {
     this.#scheduleFlush()
   }
 
-  /** Like `markDirty`, but the service may wait for an assignment that is sent anyway. */
+  /** Like `markDirty`, but the service may wait. */
   postpone(serviceId: ServiceId, change: PostponedChange): void {
     this.#pending.postpone(serviceId, change)
     if (!this.#isReleaseDue) this.#releaseLater(1)
@@ -146,7 +147,7 @@ export class RouterSession {
     if (!this.#isReleaseDue) return
     this.#turns.schedule(POSTPONE_MS + (hashText(this.routerId) % POSTPONE_MS), () => {
       if (!this.#source.isStrained || period % STRAINED_PERIODS === 0) {
-        this.#pending.release(POSTPONED_MAX.alone)
+        this.#pending.release(Math.ceil(POSTPONED_PER_PERIOD / Math.max(1, this.#source.routerCount)))
         this.#scheduleFlush()
       }
       this.#releaseLater(period + 1)
@@ -231,7 +232,6 @@ export class RouterSession {
 
   #flush(): void {
     if (this.#isClosed || !this.#hasNews) return
-    if (!this.#source.isStrained) this.#pending.release(POSTPONED_MAX.added)
     this.#streamVersion += 1
     const services = this.#takeServices()
     // Pieces are applied with the last one, which says what they are. A router that cannot join pieces applies each by

@@ -75,8 +75,9 @@ export class ServerEnd extends Emitter {
     this.#stream = stream
   }
 
-  write(message: unknown): boolean {
+  write(message: unknown, onSent?: () => void): boolean {
     this.#stream.toClient(message)
+    if (onSent !== undefined) this.#stream.server.clock.schedule(1, onSent)
     return true
   }
 
