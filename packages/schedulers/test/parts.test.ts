@@ -91,12 +91,12 @@ t.test('watchers: a slow one gets a fresh listing instead of a long queue', asyn
   const publish = (count: number): void => {
     for (let i = 0; i < count; i++) hub.publish({ kind: 'service-removed', serviceId: `s${++version}` })
   }
-  publish(8192)
+  publish(32_768)
   t.match(await next(), { kind: 'service-removed', serviceId: 's1' }, 'a full queue is delivered in order')
   publish(2)
-  t.match(await next(), { kind: 'listing', services: [{ requested: 8194 }] }, 'an overfull one is replaced')
+  t.match(await next(), { kind: 'listing', services: [{ requested: 32_770 }] }, 'an overfull one is replaced')
   publish(1)
-  t.match(await next(), { kind: 'service-removed', serviceId: 's8195' }, 'and events follow on')
+  t.match(await next(), { kind: 'service-removed', serviceId: 's32771' }, 'and events follow on')
   hub.close()
   t.equal((await watcher.next()).done, true)
   t.equal((await hub.watch(new AbortController().signal)[Symbol.asyncIterator]().next()).done, true)
