@@ -10,6 +10,7 @@ import { FairShares } from './fair-shares.ts'
 import { carryOut } from './scale-actions.ts'
 import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
 import { ScalingHistory } from './scaling-history.ts'
+import { snapshotOf } from './snapshot-of.ts'
 
 /** An announced request, such as that of a browser on the interstitial page, may come this long after the start. */
 const EXPECT_REQUEST_MS = 30_000
@@ -74,7 +75,7 @@ export class Autoscaler {
     if (scaler.policyName !== 'waiter') this.#prepareMemory(service, floor, nowMs)
     scaler.isTakingOver = floor > 0
     const traffic = this.#measure(service, nowMs)
-    const snapshot = service.snapshot(expired)
+    const snapshot = snapshotOf(service, expired)
     // Before the bounds themselves, so that no change falls between the two.
     const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
     const spec = scaleSpecFor(service, floor, clock)

@@ -10,7 +10,7 @@ import {
   withoutEntry,
   withoutMember,
 } from '@waiter/base'
-import { type DeploymentErrorConfig, decideExpired, type ScaleSnapshot, statusLabel } from '@waiter/scaling'
+import { type DeploymentErrorConfig, decideExpired, statusLabel } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -22,7 +22,8 @@ import {
 } from '@waiter/services'
 import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import type { ExternalMetricsRow, ServiceProblem, ServiceSummary } from '../agent/leader-link.ts'
-import { type TrackedInstance, trackInstance, isEnded, isOutOfReach } from './tracked-instance.ts'
+import { type TrackedInstance, trackInstance, isEnded } from './tracked-instance.ts'
+import { findStaying, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import { LenderLists } from './lender-lists.ts'
 import { ServiceReferences } from './service-references.ts'
@@ -134,11 +135,7 @@ export class ManagedService {
   #revision = 0
   #reviewedRevision = -1
   #nextPublishMs: Millis = Number.POSITIVE_INFINITY
-  #stayingNow: readonly TrackedInstance[] | undefined
-  #healthyNow = 0
-  /** The host of some instance does not answer. */
-  #isAnyAway = false
-  #isAnyEvacuating = false
+  #stayingNow: Staying | undefined
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
   #ledgerKey: unknown
   #gone: PromiseWithResolvers<void> | undefined
@@ -337,39 +334,25 @@ export class ManagedService {
     }
   }
 
-  /** Running instances that are not on their way out. */
-  staying(): readonly TrackedInstance[] {
-    if (this.#stayingNow !== undefined) return this.#stayingNow
-    const staying: TrackedInstance[] = []
-    this.#healthyNow = 0
-    this.#isAnyAway = false
-    this.#isAnyEvacuating = false
-    for (const record of this.#instances.values()) {
-      if (isEnded(record) || this.#removals.has(record.instanceId)) continue
-      staying.push(record)
-      if (record.state === 'healthy') this.#healthyNow += 1
-      this.#isAnyAway ||= isOutOfReach(record)
-      this.#isAnyEvacuating ||= record.hostDrains === true
-    }
-    this.#stayingNow = staying.slice()
+  get #staying(): Staying {
+    this.#stayingNow ??= findStaying(this.#instances, this.#removals)
     return this.#stayingNow
   }
 
-  /** Those whose host answers: only they can be stopped. */
-  reachable(): readonly TrackedInstance[] {
-    const staying = this.staying()
-    return this.#isAnyAway ? staying.filter(record => !isOutOfReach(record)) : staying
+  staying(): readonly TrackedInstance[] {
+    return this.#staying.all
   }
 
-  /** Some instance's host is about to stop. */
+  reachable(): readonly TrackedInstance[] {
+    return this.#staying.reachable
+  }
+
   get isAnyEvacuating(): boolean {
-    this.staying()
-    return this.#isAnyEvacuating
+    return this.#staying.isAnyEvacuating
   }
 
   get healthyCount(): number {
-    this.staying()
-    return this.#healthyNow
+    return this.#staying.healthy
   }
 
   /** Removals that have not lowered the scheduler's requested count yet. */
@@ -445,22 +428,6 @@ export class ManagedService {
     const ids = due.length === 0 ? NO_MEMBERS : new Set(due)
     this.#expiredNow = { ids, nextMs: nextExpiryMs, revision, failingRevision }
     return this.#expiredNow
-  }
-
-  snapshot(expired: ReadonlySet<InstanceId>): ScaleSnapshot {
-    const all = this.staying()
-    const staying = this.#isAnyAway ? all.filter(record => record.hostContact !== 'given-up') : all
-    const isHealthy = (it: InstanceRecord): boolean => it.state === 'healthy'
-    const isExpiredHealthy = (it: InstanceRecord): boolean => isHealthy(it) && expired.has(it.instanceId)
-    const expiredHealthy = expired.size === 0 ? 0 : staying.filter(isExpiredHealthy).length
-    return {
-      outstanding: this.usage().outstanding,
-      healthy: this.#isAnyAway ? staying.filter(isHealthy).length : this.healthyCount,
-      requested: this.requested - this.pendingRemovals,
-      scheduled: staying.length,
-      expiredHealthy,
-      expiredUnhealthy: expired.size - expiredHealthy,
-    }
   }
 
   /** What the scheduler says of the number of instances. */

@@ -1,0 +1,22 @@
+import type { InstanceId } from '@waiter/base'
+import type { ScaleSnapshot } from '@waiter/scaling'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ManagedService } from '../services/managed-service.ts'
+
+/** The service as its policy sees it. Instances on a host that was given up do not count. */
+export function snapshotOf(service: ManagedService, expired: ReadonlySet<InstanceId>): ScaleSnapshot {
+  const all = service.staying()
+  const isAnyAway = service.reachable().length < all.length
+  const staying = isAnyAway ? all.filter(record => record.hostContact !== 'given-up') : all
+  const isHealthy = (it: InstanceRecord): boolean => it.state === 'healthy'
+  const isExpiredHealthy = (it: InstanceRecord): boolean => isHealthy(it) && expired.has(it.instanceId)
+  const expiredHealthy = expired.size === 0 ? 0 : staying.filter(isExpiredHealthy).length
+  return {
+    outstanding: service.usage().outstanding,
+    healthy: isAnyAway ? staying.filter(isHealthy).length : service.healthyCount,
+    requested: service.requested - service.pendingRemovals,
+    scheduled: staying.length,
+    expiredHealthy,
+    expiredUnhealthy: expired.size - expiredHealthy,
+  }
+}
