@@ -1,9 +1,9 @@
-// `npm test [-- --jobs=N --timeout=SECONDS files or folders]`: installs what is missing, runs the tests on the pinned
+// `npm test [-- --jobs=N --timeout=SECONDS --sources files or folders]`: installs what is missing, runs the tests on the pinned
 // Node, prints one line a file and, of a failing file, its whole report. The last line is `N passed, N failed`.
 //
 // A test file is a program that prints TAP, and is run as one. The `tap` command would load its records of what reads
 // which file into every Node that a test starts, Waiter's own processes included: that is for coverage (`npm run
-// coverage`), costs a third of the processor's time, and makes what is tested something else than what users run.
+// coverage`), and costs a third of the processor's time.
 import { readdirSync, statSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, relative } from 'node:path'
@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { fillCompileCache } from './lib/fill-compile-cache.mjs'
 import { ensureInstalled, ROOT } from './lib/install.mjs'
-import { bundleTestLibrary, runTestFile, takeCpuSeconds } from './lib/run-test-file.mjs'
+import { buildTestBundles, runTestFile, takeCpuSeconds } from './lib/run-test-file.mjs'
 
 /** More than there are cores here (2): many tests wait for other processes, or for time to pass. */
 const JOBS = 5
@@ -21,12 +21,14 @@ const IDLE_CORES_MIN = 0.3
 const IDLE_CHECK_MS = 100
 /** Their tests start processes and wait for them, as the end-to-end tests do. */
 const SLOW_PACKAGES = ['cli', 'schedulers']
+/** These files start Waiter's programs from their sources, as users do. The others start bundles of them. */
+const FROM_SOURCES = ['test/documents.test.ts', 'test/reload.test.ts', 'test/package.test.ts']
 /** This catches a file that hangs. On two slow cores, an end-to-end test can take three minutes beside the other jobs. */
 const TIMEOUT_SECS = 240
 
 const { options, wanted } = readArguments()
 ensureInstalled({ dev: true })
-bundleTestLibrary()
+const bundles = buildTestBundles()
 takeCpuSeconds() // the installation is not part of the first test
 fillCompileCache()
 const waiting = wanted.length === 0 ? listTests() : wanted.flatMap(findTests)
@@ -69,7 +71,8 @@ async function useIdleCores() {
 }
 
 async function runAndReport(file) {
-  const run = runTestFile(file, { timeoutMs: options.timeout * 1000 })
+  const usesSources = options.sources || FROM_SOURCES.includes(file)
+  const run = runTestFile(file, { timeoutMs: options.timeout * 1000, bundles: usesSources ? undefined : bundles })
   running.add(run)
   const { counts, report, problem, seconds, cpuSeconds } = await run.ended
   running.delete(run)
@@ -85,15 +88,15 @@ async function runAndReport(file) {
 function readArguments() {
   try {
     const { values, positionals } = parseArgs({
-      options: { jobs: { type: 'string' }, timeout: { type: 'string' } },
+      options: { jobs: { type: 'string' }, timeout: { type: 'string' }, sources: { type: 'boolean' } },
       allowPositionals: true,
     })
     return {
-      options: { jobs: readCount(values.jobs), timeout: readCount(values.timeout, TIMEOUT_SECS) },
+      options: { ...values, jobs: readCount(values.jobs), timeout: readCount(values.timeout, TIMEOUT_SECS) },
       wanted: positionals,
     }
   } catch (error) {
-    console.error(`npm test: ${error.message}\nIt takes --jobs=N, --timeout=SECONDS, files and folders.`)
+    console.error(`npm test: ${error.message}\nIt takes --jobs=N, --timeout=SECONDS, --sources, files and folders.`)
     process.exit(2)
   }
 }

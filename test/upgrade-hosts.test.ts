@@ -9,7 +9,8 @@ import { createHosts, type Member, membersOf, untilVoters } from './support/seve
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
 
 const NEXT_RELEASE = {
-  environment: { NODE_OPTIONS: `--import=${new URL('support/next-release.mjs', import.meta.url)}` },
+  // The hook changes source files as they are loaded.
+  environment: { TEST_BUNDLES: '{}', NODE_OPTIONS: `--import=${new URL('support/next-release.mjs', import.meta.url)}` },
 }
 
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>

@@ -14,10 +14,13 @@ const EMPTY_MODULE = { url: 'data:text/javascript,', format: 'module', shortCirc
  */
 const IMPORTS_PER_FLUSH = 20
 let imports = 0
+/** `npm test` starts the programs from bundles. This maps the URL of a source to that of its bundle. */
+const bundles = new Map(Object.entries(JSON.parse(process.env.TEST_BUNDLES ?? '{}')))
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
     if (++imports % IMPORTS_PER_FLUSH === 0) flushCompileCache()
+    if (bundles.has(specifier)) return { url: bundles.get(specifier), format: 'module', shortCircuit: true }
     // `require` has other rules, and a cache of its own.
     if (!context.conditions.includes('import')) return nextResolve(specifier, context)
     if (RELATIVE_FILE.test(specifier)) {

@@ -10,22 +10,23 @@ const LAST_WORDS_MS = 10_000
 const TICKS_PER_SECOND = 100
 const TEST_IMPORTS = new URL('test-imports.mjs', import.meta.url).href
 
-/** Call this once before `runTestFile`. */
-export function bundleTestLibrary() {
-  execFileSync(pinnedNode(), ['scripts/lib/bundle-test-library.mjs'], { cwd: ROOT, env: toolEnvironment() })
+/** Call this once before `runTestFile`. @returns its option `bundles` */
+export function buildTestBundles() {
+  const options = { cwd: ROOT, env: toolEnvironment(), encoding: 'utf8' }
+  return execFileSync(pinnedNode(), ['scripts/lib/build-test-bundles.mjs'], options).trim()
 }
 
 /**
  * Runs one test file and reads the TAP that it prints.
  *
  * @param {string} file from the root
- * @param {{ timeoutMs: number }} options a file may set another one for itself (`t.setTimeout`)
+ * @param {{ timeoutMs: number, bundles?: string }} options a file may set another timeout for itself (`t.setTimeout`)
  */
-export function runTestFile(file, { timeoutMs }) {
+export function runTestFile(file, { timeoutMs, bundles }) {
   const startedMs = performance.now()
   const child = spawn(pinnedNode(), [...NODE_FLAGS, `--import=${TEST_IMPORTS}`, file], {
     cwd: ROOT,
-    env: { ...testEnvironment(), TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
+    env: { ...testEnvironment(), TEST_BUNDLES: bundles, TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
   })
   let cpuSeconds = 0

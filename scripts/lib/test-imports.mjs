@@ -1,4 +1,4 @@
-// Loaded with `--import` before a test file: `import t from 'tap'` gets the output of `bundle-test-library.mjs`.
+// Loaded with `--import` before a test file: `import t from 'tap'` gets the output of `build-test-bundles.mjs`.
 import { registerHooks } from 'node:module'
 
 /** tap leaves files below `node_modules/@tapjs` out of the stack of a failure. */
