@@ -1,4 +1,4 @@
-import type { Clocks, InstanceId, Millis } from '@waiter/base'
+import type { Clocks, Millis } from '@waiter/base'
 import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
