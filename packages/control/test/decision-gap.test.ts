@@ -1,5 +1,5 @@
 import t from 'tap'
-import { decisionGapMs } from '../src/scaling/decision-gap.ts'
+import { decisionGapMs, nextDecisionAtMs } from '../src/scaling/decision-gap.ts'
 
 t.test('a service with many routers is decided less often, except in a surge', async t => {
   for (const [routers, outstanding, gapMs] of [
@@ -12,5 +12,19 @@ t.test('a service with many routers is decided less often, except in a surge', a
     const definition = { effective: { 'concurrency-level': 10 } }
     const service = { subscribers: { size: routers }, requested: 10, definition, loads: { outstanding } }
     t.equal(decisionGapMs(service, { decisionFloorMs: 100, decisionIntervalMs: 1_000 }), gapMs)
+  }
+})
+
+t.test('services with many routers are decided at their own moments', async t => {
+  for (const [routers, hash, lastMs, nextMs] of [
+    [3, 300, 5_000, 5_100],
+    [100, 300, 5_000, 5_700],
+    [100, 800, 5_000, 5_200],
+    [100, 800, 5_230, 6_200],
+    [100, 800, 5_190, 5_290],
+  ]) {
+    const definition = { effective: { 'concurrency-level': 1 } }
+    const service = { hash, subscribers: { size: routers }, requested: 1, definition, loads: { outstanding: 1 } }
+    t.equal(nextDecisionAtMs(service, lastMs, { decisionFloorMs: 100, decisionIntervalMs: 1_000 }), nextMs)
   }
 })

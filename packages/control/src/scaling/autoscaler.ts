@@ -4,7 +4,7 @@ import { isBypassService } from '@waiter/services'
 import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { decisionGapMs } from './decision-gap.ts'
+import { nextDecisionAtMs } from './decision-gap.ts'
 import { DemandRecorder } from './demand-recorder.ts'
 import { FairShares } from './fair-shares.ts'
 import { carryOut } from './scale-actions.ts'
@@ -59,7 +59,7 @@ export class Autoscaler {
   /** Decisions keep a distance, except that a cold start never waits. */
   earliestDecisionMs(service: ManagedService, last: LoggedDecision, nowMs: Millis): Millis {
     const isColdStart = last.to === 0 && service.shortage === null && isAskedFor(service, nowMs)
-    return isColdStart ? nowMs : last.atMs + decisionGapMs(service, this.#state.settings)
+    return isColdStart ? nowMs : nextDecisionAtMs(service, last.atMs, this.#state.settings)
   }
 
   /**
