@@ -45,6 +45,13 @@ t.test('D9 in a large crowd, only a small lack waits longer', async t => {
   }
 })
 
+t.test('D9 a check is made up for if its turn had no review', async t => {
+  const { ledger, settle, slotsOf } = crowd(40)
+  ledger.setDemand('r00', 4)
+  settle(SMALL_LACK_TURNS + 1)
+  t.ok(slotsOf('r00') >= 4)
+})
+
 t.test('D9 an instance that goes changes only the share of its holder, but many change all', async t => {
   const { ledger, settle, slotsOf } = crowd(40)
   ledger.setDemand('r00', 9)

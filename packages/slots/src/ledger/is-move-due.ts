@@ -11,9 +11,11 @@ const SMALL_LACK = 2
 export const SMALL_LACK_TURNS = 16
 
 /** Whether demand may move slots in this turn (rules D5 and D9). In between, routers borrow. */
-export function isMoveDue(leases: readonly RouterLease[], turn: number): boolean {
-  if (leases.length > EVERYBODY_MAX && turn % CROWD_TURNS !== 0) return false
-  const lackMin = leases.length > LARGE_CROWD && turn % SMALL_LACK_TURNS !== 0 ? SMALL_LACK + 1 : 0
+export function isMoveDue(leases: readonly RouterLease[], lastTurn: number, turn: number): boolean {
+  // A service is not reviewed in every turn.
+  const isNewPeriod = (turns: number): boolean => Math.floor(turn / turns) !== Math.floor(lastTurn / turns)
+  if (leases.length > EVERYBODY_MAX && !isNewPeriod(CROWD_TURNS)) return false
+  const lackMin = leases.length > LARGE_CROWD && !isNewPeriod(SMALL_LACK_TURNS) ? SMALL_LACK + 1 : 0
   return leases.some(
     ({ isLeaving, isStarved, lastingDemand, targetTotal }) =>
       !isLeaving && lastingDemand - targetTotal >= (isStarved ? 0 : lackMin),

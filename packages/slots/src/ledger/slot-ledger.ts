@@ -356,6 +356,7 @@ export class SlotLedger {
 
   /** @returns whether demand may move slots now */
   #endTurn(turn: number): boolean {
+    const lastTurn = this.#turn
     this.#turn = turn
     const round = Math.floor(turn / TURNS_PER_ROUND)
     const isRoundOver = round !== this.#round
@@ -367,7 +368,7 @@ export class SlotLedger {
       // Those that starve take turns, whether or not anything else has changed.
       if (lease.isStarved || wasStarved || lease.lastingDemand !== lease.sharedByDemand) this.#isAtRest = false
     }
-    return !this.#isAtRest && isMoveDue(this.#sortedLeases(), turn)
+    return !this.#isAtRest && isMoveDue(this.#sortedLeases(), lastTurn, turn)
   }
 
   #computeTargets(): void {
