@@ -1,5 +1,6 @@
 import t from 'tap'
 import { toSessionStream } from '../src/leader/session-stream.ts'
+import { Subscriber } from '../src/services/subscriber.ts'
 import { SummaryThrottle } from '../src/services/summary-throttle.ts'
 import { ReviewQueue } from '../src/state/review-queue.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
@@ -35,6 +36,36 @@ t.test('a router that gets a request catches up at once', async t => {
   t.equal(borrowers().length, 19)
 })
 
+t.test('routers without requests learn at once that a service has no healthy instance, or one again', async t => {
+  const { w, definition, borrowers } = await strained(t, 20)
+  await w.pass(4_100)
+  const [home] = borrowers()
+  const received = t.capture(home.inbox, 'push', Array.prototype.push)
+  const [instance] = w.scheduler.running(definition.id)
+  for (const [state, healthy] of [
+    ['unhealthy', 0],
+    ['healthy', 1],
+  ]) {
+    w.scheduler.machine.become(instance, state)
+    await w.quiesce()
+    t.equal(received().at(-1)?.args[0].message.value.upserts[0].summary.healthy, healthy)
+  }
+})
+
+t.test('a lost session does not send what it had postponed', async t => {
+  const { w, definition, asking } = await strained(t, 20)
+  await w.pass(4_100)
+  asking.session.postpone(definition.id, 'counts')
+  const lost = asking.session.key
+  asking.disconnect()
+  asking.attach()
+  const sent = t.capture(Subscriber.prototype, 'noteSent', Subscriber.prototype.noteSent)
+  await w.pass(4_100)
+  const sessions = sent().map(({ args }) => args[0])
+  t.ok(sessions.includes(asking.session.key))
+  t.notOk(sessions.includes(lost), "it would hide the new session's acknowledgements")
+})
+
 t.test('with few routers, nothing is postponed', async t => {
   t.equal((await strained(t, 8)).borrowers().length, 7)
 })
@@ -44,8 +75,8 @@ t.test('how urgent a new summary is', async t => {
   for (const [change, subscribers, expected] of [
     [{}, 100, { urgency: 'none' }],
     [{ recentFailure: 'An instance has failed.' }, 100, { urgency: 'now' }],
-    [{ status: 'Starting', healthy: 0 }, 100, { urgency: 'if-used' }],
-    [{ healthy: 99 }, 8, { urgency: 'if-used' }],
+    [{ status: 'Starting', healthy: 0 }, 100, { urgency: 'now' }],
+    [{ healthy: 99 }, 8, { urgency: 'now' }],
     [{ healthy: 99 }, 32, { urgency: 'none', postponedUntilMs: 4_800 }],
     [{ healthy: 91 }, 100, { urgency: 'none', postponedUntilMs: 60_000 }],
     [{ healthy: 90 }, 100, { urgency: 'none', postponedUntilMs: 15_000 }],

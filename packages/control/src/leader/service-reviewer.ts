@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { type RouterId, WaiterError } from '@waiter/base'
 import { decideBroken, decideIdle } from '@waiter/scaling'
 import { SMALL_LACK_TURNS } from '@waiter/slots'
 import type { Subscriptions } from '../routers/subscriptions.ts'
@@ -139,10 +139,22 @@ export class ServiceReviewer {
     const { settings, sessions } = this.#state
     const urgency = service.reviewProblem(settings.deploymentError, sessions.size, nowMs)
     if (urgency === 'none') return
-    if (urgency === 'now') this.#state.publish(service)
-    else if (urgency === 'if-used') this.#state.publishIfUsed(service, service.subscribers.ids())
+    if (urgency === 'now') this.#publishState(service)
     else for (const routerId of service.subscribers.ids()) sessions.get(routerId)?.postpone(service.id, 'counts')
     this.#logFailure(service)
+  }
+
+  /** Pings and the choice between versions need the state even at routers without requests. */
+  #publishState(service: ManagedService): void {
+    // The last instances are about to stop, and then another state follows.
+    const isPassing = service.requested > 0 && service.requested === service.pendingRemovals
+    const others: RouterId[] = []
+    for (const { routerId, wasSentAnything } of service.subscribers.all()) {
+      // A router that does not know the service asks for it when it needs to.
+      if (isPassing || !wasSentAnything) others.push(routerId)
+      else this.#state.sessions.get(routerId)?.markDirty(service.id)
+    }
+    this.#state.publishIfUsed(service, others)
   }
 
   /** Once for a row of failures; what instances wrote stays out of the log. */

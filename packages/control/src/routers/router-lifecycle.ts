@@ -153,6 +153,7 @@ export class RouterLifecycle implements SessionSource {
   }
 
   detach(session: RouterSession): void {
+    session.abandon()
     this.#questions.left(session)
     const { routerId } = session
     if (this.#state.sessions.get(routerId) !== session || this.#state.isStopped) return

@@ -8,8 +8,8 @@ const INTERVAL_MS_PER_SUBSCRIBER = 150
 /** In a large crowd, a change by less than this share of the instances waits this many intervals. */
 const SMALL_CHANGE = { share: 0.1, intervals: 4 }
 
-/** `if-used`: routers with requests need it now. `soon`: it may wait for other news to the same router. */
-export type Urgency = 'now' | 'if-used' | 'soon' | 'none'
+/** `soon`: it may wait for other news to the same router. */
+export type Urgency = 'now' | 'soon' | 'none'
 
 /** Decides when routers get a service's summary: a new state at once, new counts of instances at a limited rate. */
 export class SummaryThrottle {
@@ -28,9 +28,8 @@ export class SummaryThrottle {
   ): { readonly urgency: Urgency; readonly postponedUntilMs?: Millis } {
     const { status, healthy, unhealthy, requested } = summary
     const trouble = troubleOf(summary)
-    const isSameTrouble = trouble === this.#trouble
     const isSameState =
-      isSameTrouble &&
+      trouble === this.#trouble &&
       status === this.#status &&
       healthy > 0 === this.#healthy > 0 &&
       unhealthy > 0 === this.#unhealthy > 0 &&
@@ -50,8 +49,7 @@ export class SummaryThrottle {
     this.#unhealthy = unhealthy
     this.#requested = requested
     this.#sentAtMs = nowMs
-    if (canWait) return { urgency: 'soon' }
-    return { urgency: isSameTrouble ? 'if-used' : 'now' }
+    return { urgency: canWait ? 'soon' : 'now' }
   }
 }
 

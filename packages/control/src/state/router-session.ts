@@ -212,6 +212,11 @@ export class RouterSession {
     this.#stream.write({ message: { $case: 'platforms', value: { platformsJson: JSON.stringify(platforms) } } })
   }
 
+  /** Its stream has ended. A later flush would overwrite what subscribers remember of the router's next session. */
+  abandon(): void {
+    this.#isClosed = true
+  }
+
   close(): void {
     this.#isClosed = true
     this.#stream.end()
