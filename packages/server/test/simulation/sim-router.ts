@@ -43,6 +43,8 @@ export class SimRouter {
   readonly directory: ControlDirectory
   readonly #world: World
   readonly requests = new Set<SimRequest>()
+  /** Requests that have arrived while the process is paused. */
+  unread = 0
   /**
    * Falsely declared dead. It may use the slots of other routers until that leader or a later one sends it an
    * assignment.
@@ -110,7 +112,9 @@ export class SimRouter {
   }
 
   request(definition: ServiceDefinition, tookMs: number): void {
+    this.unread += 1
     this.process.run(() => {
+      this.unread -= 1
       const request = new SimRequest(this.#world, this, this.table.open(definition), tookMs)
       this.requests.add(request)
       request.start()
