@@ -1,58 +1,10 @@
-import type { LeaderSettings } from '@waiter/control'
-import { LOAD_BALANCING, type ServiceDefinition, type TokenRecord, tokenEtag } from '@waiter/services'
-import t, { type Test } from 'tap'
-import { LeaderWorld, service } from './support/leader-world.ts'
-import { type ModelRouter, TOKEN_RECORD } from './support/model-router.ts'
+import { LOAD_BALANCING } from '@waiter/services'
+import t from 'tap'
+import { service } from './support/leader-world.ts'
+import { TOKEN_RECORD } from './support/model-router.ts'
+import { app, begin, cpus, NEW_TOKEN } from './support/scaling-world.ts'
 
 const MINUTE = 60_000
-const NEW_TOKEN: TokenRecord = { ...TOKEN_RECORD, deleted: false }
-const app = service('app')
-const cpus = (count: number) => ({ cpus: count, memMb: Number.POSITIVE_INFINITY, weight: 1 })
-
-/** One router, whose requests come through the token `app`. */
-class World extends LeaderWorld {
-  front!: ModelRouter
-
-  count({ id }: ServiceDefinition = app): number {
-    return this.scheduler.running(id).length
-  }
-
-  async send(count: number, definition = app): Promise<void> {
-    for (let sent = 0; sent < count; sent++) this.front.request(definition)
-    await this.quiesce()
-  }
-
-  /** Ends one request on each instance. */
-  async answer({ id }: ServiceDefinition = app): Promise<void> {
-    for (const { instanceId } of this.scheduler.running(id)) this.front.finish(id, instanceId)
-    await this.quiesce()
-  }
-
-  async serve(definition = app): Promise<void> {
-    await this.send(1, definition)
-    await this.pass(200)
-    await this.answer(definition)
-  }
-
-  async changeLeader(): Promise<void> {
-    await this.stop()
-    await this.start()
-    this.front.attachTo(this.leader)
-    await this.quiesce()
-  }
-}
-
-async function begin(t: Test, settings: Partial<LeaderSettings> = {}, token = NEW_TOKEN): Promise<World> {
-  const w = new World()
-  const record = { ...token, 'last-update-time': w.clock.wallMs() }
-  await w.store.compareAndSet('tokens/app', 0, JSON.stringify(record))
-  await w.start(settings)
-  t.teardown(() => w.stop())
-  w.front = w.router('r')
-  w.front.sourceTokens = [{ token: 'app', version: tokenEtag(record) }]
-  await w.pass(5_000, 5_000)
-  return w
-}
 
 t.test('a new token scales to zero, stays there under a new leader, and starts again without delay', async t => {
   const w = await begin(t)
@@ -202,6 +154,13 @@ for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
     await w.pass(15_000)
     t.same([w.count(flood), w.count(other)], [4, 0])
   })
+
+t.test('an idle instance stops in the review that decides it', async t => {
+  const w = await begin(t)
+  await w.serve()
+  for (let step = 0; step < 1_000 && w.view(app.id)?.scaling.scaleTo !== 0; step++) await w.pass(100)
+  t.equal(w.count(), 0)
+})
 
 t.test('priorities divide the share of a user', async t => {
   const w = await begin(t, { capacity: { capacity: cpus(8), quotas: new Map() } })

@@ -10,7 +10,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'hasty-leader': 4,
   'returned-early': 7,
   'any-term': 6,
-  'struck-off-is-believed': 28,
+  'struck-off-is-believed': 9,
   'wall-clock': 12,
 }
 

@@ -108,7 +108,7 @@ export class ServiceReviewer {
       const { floor, nextMs: nextSuccessionMs } = this.#successions.review(service, nowMs)
       const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs, floor)
       const nextGarbageMs = this.#considerGarbage(service, nowMs)
-      const nextHoldersMs = this.#share(service, expired, nowMs)
+      const nextHoldersMs = this.#share(service, nowMs)
       this.#stopReleased(service, nowMs)
       const needsTurn = sessions.size > 1 && service.loads.waiting > 0 && service.ledger.needsTurns
       const nextTurnMs = needsTurn ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
@@ -126,7 +126,7 @@ export class ServiceReviewer {
         nextHoldersMs,
       )
     }
-    this.#share(service, expired, nowMs)
+    this.#share(service, nowMs)
     this.#deleteWhenReleased(service, nowMs)
     // While the scheduler is busy with this service, the end of that call is what to wait for.
     const isWaiting = service.deletion.isStarted || service.isScaling
@@ -178,9 +178,10 @@ export class ServiceReviewer {
    *
    * @returns when to look again whom to ask for slots
    */
-  #share(service: ManagedService, expired: ReadonlySet<string>, nowMs: number): number {
-    const { sessions } = this.#state
-    service.shareInstances(expired)
+  #share(service: ManagedService, nowMs: number): number {
+    const { sessions, settings } = this.#state
+    // A decision in this review may have chosen instances to stop, so the expired ones are read again.
+    service.shareInstances(service.expired(nowMs, settings.suspectAfterFailures).ids)
     const changed = service.ledger.rebalance(turnOf(service, nowMs))
     const others = service.lenders.observe(nowMs)
     for (const { routerId, instances } of changed) {
