@@ -37,6 +37,8 @@ export type {
   LogEntry,
   LogPiece,
   LogRange,
+  NoRoom,
+  PlatformResource,
   PlatformStatus,
   Scheduler,
   SchedulerEvent,

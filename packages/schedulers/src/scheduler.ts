@@ -147,13 +147,7 @@ export type KillResult = { readonly kind: 'killed' } | { readonly kind: 'no-such
 export type SchedulerEvent =
   | { readonly kind: 'listing'; readonly services: readonly ServiceRecord[] }
   /** A service appeared, or its requested count or its trouble changed. `instances` is not repeated here. */
-  | {
-      readonly kind: 'service'
-      readonly definition: ServiceDefinition
-      readonly requested: number
-      readonly startTrouble?: string | null
-      readonly startError?: StartError | null
-    }
+  | ({ readonly kind: 'service' } & Omit<ServiceRecord, 'instances'>)
   | { readonly kind: 'service-removed'; readonly serviceId: ServiceId }
   /** An instance appeared or anything about it changed; ended ones (`failed`, `killed`) are reported once like this. */
   | { readonly kind: 'instance'; readonly instance: InstanceRecord }
@@ -166,6 +160,16 @@ export interface StartError {
   readonly advice: string
 }
 
+/** What a platform can run out of. `instances` is a limit on their number. */
+export type PlatformResource = 'cpus' | 'mem' | 'gpus' | 'ports' | 'instances'
+
+/** A platform does not start the missing instances of a service, because it has too little of these resources left. */
+export interface NoRoom {
+  /** Services with the same place compete with each other, for example for the quota of one namespace. */
+  readonly place: string
+  readonly resources: readonly PlatformResource[]
+}
+
 export interface ServiceRecord {
   readonly definition: ServiceDefinition
   /** How many instances the scheduler tries to keep running. */
@@ -174,6 +178,8 @@ export interface ServiceRecord {
   readonly startTrouble?: string | null
   /** Set if waiting will not help. While no instance runs, requests get this deployment error. */
   readonly startError?: StartError | null
+  /** Set if stopping other instances may help. The leader then shares the room. Hosts of release 0.1.0 never set it. */
+  readonly noRoom?: NoRoom | undefined
   /** Running ones and a bounded number of ended ones (newest 10 failed, newest 12 killed). */
   readonly instances: readonly InstanceRecord[]
 }

@@ -108,6 +108,7 @@ t.test('a service that cannot start says why', async t => {
   await scheduler.create(define({ cpus: 30 }), 1, FENCE)
   const trouble = await view.until('the reason', () => view.services.get('s')?.startTrouble ?? undefined)
   t.equal(trouble, 'Marathon finds no matching offer: InsufficientCpus')
+  t.same(view.services.get('s')?.noRoom, { place: 'agents', resources: ['cpus'] })
 })
 
 t.test('the apps of others are left alone', async t => {

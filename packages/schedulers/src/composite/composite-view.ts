@@ -131,8 +131,10 @@ export class CompositeView {
   }
 }
 
-function showService({ trouble }: PlatformLink, state: ServiceState): ServiceState {
-  return trouble === null ? state : { ...state, startTrouble: trouble }
+/** Nothing can be stopped during an outage, so no room can be made. */
+function showService({ platform, trouble }: PlatformLink, { noRoom, ...state }: ServiceState): ServiceState {
+  if (trouble !== null) return { ...state, startTrouble: trouble }
+  return noRoom === undefined ? state : { ...state, noRoom: { ...noRoom, place: `${platform.name}: ${noRoom.place}` } }
 }
 
 function showInstance({ platform, outage }: PlatformLink, instance: InstanceRecord): InstanceRecord {

@@ -1,7 +1,7 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { EventHub } from '../event-hub.ts'
-import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
+import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import type { HostFollower } from './host-follower.ts'
 
 /** All hosts as one: the view that watchers get. */
@@ -54,6 +54,7 @@ export class FleetView {
     let isKnown = this.#orphans.has(id) || this.#counts.has(id)
     let requested = 0
     let startTrouble: string | null = null
+    let noRoom: NoRoom | undefined
     const instances: InstanceRecord[] = []
     for (const follower of this.#followers.values()) {
       const part = follower.mirror.find(id)
@@ -64,9 +65,16 @@ export class FleetView {
       if (follower.contact === 'given-up') continue
       requested += part.requested
       startTrouble ??= part.startTrouble ?? null
+      noRoom ??= part.noRoom
     }
     if (!isKnown || definition === undefined) return undefined
-    return { definition, requested: this.#counts.get(id) ?? requested, startTrouble, instances }
+    return {
+      definition,
+      requested: this.#counts.get(id) ?? requested,
+      startTrouble,
+      ...(noRoom && { noRoom }),
+      instances,
+    }
   }
 
   /** Does something in the course of which the service's count must not be seen to change. */
@@ -95,8 +103,8 @@ export class FleetView {
       return
     }
     if (this.#isOnAHost(id)) this.#orphans.delete(id)
-    const { definition, requested, startTrouble = null } = service
-    this.#hub.publish({ kind: 'service', definition, requested, startTrouble })
+    const { instances: _, ...state } = service
+    this.#hub.publish({ kind: 'service', ...state })
   }
 
   publishInstance(follower: HostFollower, record: InstanceRecord): void {

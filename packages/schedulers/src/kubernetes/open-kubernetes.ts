@@ -73,7 +73,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   })
   const pods = new Pods(api, watch)
   const sets = new ReplicaSets({ ...common, cache, watch, specOptions: { ...options, ...policy } })
-  const upkeep = new Upkeep({ ...common, cache, watch, pods, confirmTerm })
+  const upkeep = new Upkeep({ ...common, cache, watch, pods, sets, confirmTerm })
   watch.start()
   void upkeep.run()
   return new KubernetesScheduler({ ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() })

@@ -1,8 +1,9 @@
 import { KeyedLock } from '../platform/keyed-lock.ts'
 import { readDefinition } from './app-spec.ts'
+import { readDeclineReasons } from './declined-offers.ts'
 import type { MarathonApi } from './marathon-api.ts'
 import { type AppContext, MarathonApp } from './marathon-app.ts'
-import type { App, QueueEntry } from './messages.ts'
+import type { App } from './messages.ts'
 
 export interface AppTableOptions extends AppContext {
   readonly api: MarathonApi
@@ -56,7 +57,7 @@ export class AppTable {
     const short = () => [...this.#apps.values()].filter(app => app.activeCount < app.requested)
     if (short().length === 0) return
     const queue = new Map((await this.#options.api.readQueue()).map(entry => [entry.app?.id, entry]))
-    for (const app of short()) app.setTrouble(describeDeclinedOffers(queue.get(app.id)))
+    for (const app of short()) app.setDeclineReasons(readDeclineReasons(queue.get(app.id)))
   }
 
   async #read(appId: string): Promise<MarathonApp | undefined> {
@@ -87,10 +88,4 @@ export class AppTable {
       if (!known.isDeleting) inventory.relist()
     }
   }
-}
-
-function describeDeclinedOffers(entry: QueueEntry | undefined): string | null {
-  const steps = entry?.processedOffersSummary?.rejectSummaryLastOffers ?? []
-  const reasons = steps.filter(({ declined }) => declined > 0).map(({ reason }) => reason)
-  return reasons.length === 0 ? null : `Marathon finds no matching offer: ${reasons.join(', ')}`
 }

@@ -6,6 +6,7 @@ import type { Inventory } from '../platform/inventory.ts'
 import type { RemoteInstance } from '../platform/remote-instance.ts'
 import type { Timers } from '../timers.ts'
 import { appIdOf, instanceIdOf } from './app-spec.ts'
+import { describeDeclines } from './declined-offers.ts'
 import { type App, hasEnded, type Task, type TaskEnd } from './messages.ts'
 
 export const TASK_ID_FIELD = 'marathon/task-id'
@@ -45,7 +46,7 @@ export class MarathonApp {
   readonly #ends = new Map<string, TaskEnd>()
   #definition: ServiceDefinition
   #requested = 0
-  #trouble: string | null = null
+  #declineReasons: readonly string[] = []
   #lastFailureId: string | undefined
 
   constructor(definition: ServiceDefinition, context: AppContext) {
@@ -77,9 +78,9 @@ export class MarathonApp {
     this.#publish()
   }
 
-  /** Says why tasks are not launched. */
-  setTrouble(trouble: string | null): void {
-    this.#trouble = trouble
+  /** Says why Marathon has declined its latest offers for this app. */
+  setDeclineReasons(reasons: readonly string[]): void {
+    this.#declineReasons = reasons
     this.#publish()
   }
 
@@ -91,7 +92,7 @@ export class MarathonApp {
   apply(app: App): void {
     const listed = new Map(app.tasks?.filter(task => !hasEnded(task.state)).map(task => [task.id, task]))
     this.#requested = app.instances
-    if (listed.size >= app.instances) this.#trouble = null
+    if (listed.size >= app.instances) this.#declineReasons = []
     this.#publish()
     this.#noteLastFailure(app)
     for (const task of listed.values()) this.#track(task)
@@ -164,7 +165,7 @@ export class MarathonApp {
     this.#context.inventory.setService({
       definition: this.#definition,
       requested: this.#requested,
-      startTrouble: this.#trouble,
+      ...describeDeclines(this.#declineReasons),
     })
   }
 }

@@ -8,6 +8,7 @@ import type {
   InstanceRef,
   InstanceState,
   KillRequest,
+  NoRoom,
   SchedulerEvent,
   ServiceRecord,
 } from '../scheduler.ts'
@@ -22,6 +23,8 @@ export interface MemoryProgram {
   started?(instance: InstanceRecord): void
   /** How long an instance takes to end after SIGTERM. Absent: no time. */
   stopMs?(service: ServiceDefinition, graceMs: number): number
+  /** Why another instance does not fit at present. Absent: there is always room. */
+  refuses?(service: ServiceDefinition): NoRoom | undefined
 }
 
 export interface MemoryMachineOptions {
@@ -55,6 +58,8 @@ export class MemoryMachine {
   readonly #host: string
   readonly #idPrefix: string
   readonly #restartMs: number
+  /** The services whose instances wait for room, the longest first. */
+  readonly #refused = new Map<ServiceId, NoRoom>()
   readonly #listeners = new Set<(event: SchedulerEvent) => void>()
   #started = 0
   #term: Term = 0
@@ -82,6 +87,7 @@ export class MemoryMachine {
     return [...this.services.values()].map(({ definition, requested, running, ended }) => ({
       definition,
       requested,
+      ...this.#refusalOf(definition.id),
       instances: [...running.values(), ...ended],
     }))
   }
@@ -134,6 +140,7 @@ export class MemoryMachine {
     const requested = Math.max(to, service.running.size)
     if (requested >= service.requested) return false
     service.requested = requested
+    if (requested === service.running.size) this.#refused.delete(id)
     this.#publishService(service)
     return true
   }
@@ -153,6 +160,7 @@ export class MemoryMachine {
     const service = this.services.get(id)
     if (service === undefined) return 0
     let tookMs = 0
+    this.#refused.delete(id)
     for (const instance of [...service.running.values()])
       tookMs = Math.max(tookMs, this.#stop(service, instance, graceMs, 'Service deleted'))
     this.services.delete(id)
@@ -202,6 +210,7 @@ export class MemoryMachine {
       service.ended = keepNewestEnded([...service.ended, instance])
     }
     this.publish({ kind: 'instance', instance })
+    if (instance.endedAtMs !== null) for (const id of [...this.#refused.keys()]) this.reconcile(id)
   }
 
   /** Starts what is missing. */
@@ -209,7 +218,21 @@ export class MemoryMachine {
     const service = this.services.get(id)
     if (service === undefined) return
     this.#publishService(service)
-    for (let missing = service.requested - service.running.size; missing > 0; missing--) this.#start(service)
+    for (let missing = service.requested - service.running.size; missing > 0; missing--) {
+      const noRoom = this.program.refuses?.(service.definition)
+      if (noRoom !== undefined) {
+        this.#refused.set(id, noRoom)
+        this.#publishService(service)
+        return
+      }
+      this.#start(service)
+    }
+    if (this.#refused.delete(id)) this.#publishService(service)
+  }
+
+  #refusalOf(id: ServiceId): Pick<ServiceRecord, 'noRoom'> | undefined {
+    const noRoom = this.#refused.get(id)
+    return noRoom && { noRoom }
   }
 
   #start({ definition: { id } }: MemoryService): void {
@@ -233,6 +256,6 @@ export class MemoryMachine {
   }
 
   #publishService({ definition, requested }: MemoryService): void {
-    this.publish({ kind: 'service', definition, requested })
+    this.publish({ kind: 'service', definition, requested, ...this.#refusalOf(definition.id) })
   }
 }

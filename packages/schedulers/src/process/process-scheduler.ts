@@ -42,6 +42,7 @@ import {
   countRunning,
   countStarting,
   createServiceState,
+  describeRequest,
   describeService,
   type ServiceState,
   staysDown,
@@ -264,7 +265,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   /** Why the last start of this service did not come about (no port, no space); null when it did. */
   startProblem(id: ServiceId): string | null {
-    return this.#services.get(id)?.problem ?? null
+    return this.#services.get(id)?.problem?.message ?? null
   }
 
   async stop(): Promise<void> {
@@ -388,8 +389,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   }
 
   #publishService(service: ServiceState): void {
-    const { definition, requested, problem: startTrouble } = service
-    this.#hub.publish({ kind: 'service', definition, requested, startTrouble })
+    this.#hub.publish({ kind: 'service', ...describeRequest(service) })
   }
 
   async #remove(service: ServiceState, reason: string, graceMs: number): Promise<void> {
@@ -493,8 +493,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   #onLaunchFailed(service: ServiceState, cause: unknown): void {
     const error = cause instanceof WaiterError ? cause : schedulerError('WTR_START_FAILED', String(cause), cause)
-    const isNews = service.problem === null
-    service.problem = error.message
+    const isNews = service.problem?.code !== error.code
+    service.problem = error
     if (this.#isClosed) return
     // Once per service and trouble: a thousand services without a port would fill the log every second.
     if (isNews) {

@@ -1,9 +1,9 @@
-import type { InstanceId, Millis } from '@waiter/base'
+import type { InstanceId, Millis, WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from '../ended-records.ts'
 import { REST_AFTER_MS } from '../health/resting.ts'
 import { computeBackoffMs, SUCCESS_HEALTHY_MS } from '../restart-backoff.ts'
-import type { InstanceRecord, ServiceRecord } from '../scheduler.ts'
+import type { InstanceRecord, NoRoom, ServiceRecord } from '../scheduler.ts'
 import type { Timer } from '../timers.ts'
 import type { Instance } from './instance.ts'
 
@@ -21,8 +21,8 @@ export interface ServiceState {
   /** No replacement before this. */
   startsFromMs: Millis
   retryTimer: Timer | undefined
-  /** Why the last start did not come about, for people; null when it did. */
-  problem: string | null
+  /** Why the last start did not come about; null when it did. */
+  problem: WaiterError | null
   /** When it was last used; at first, when it became known here. */
   usedAtMs: Millis
   /** Set while the service is being deleted. */
@@ -101,7 +101,15 @@ export function describeService(service: ServiceState): ServiceRecord {
   const running = [...service.running.values()].map(instance => instance.record)
   // An instance that has ended but whose remains are being stopped is among the ended ones already.
   const instances = [...running.filter(record => record.endedAtMs === null), ...service.ended]
-  return { definition: service.definition, requested: service.requested, startTrouble: service.problem, instances }
+  return { ...describeRequest(service), instances }
+}
+
+const NO_PORTS: NoRoom = { place: 'hosts', resources: ['ports'] }
+
+/** What is requested, and why it does not start. */
+export function describeRequest({ definition, requested, problem }: ServiceState): Omit<ServiceRecord, 'instances'> {
+  const startTrouble = problem?.message ?? null
+  return { definition, requested, startTrouble, ...(problem?.code === 'WTR_NO_FREE_PORT' && { noRoom: NO_PORTS }) }
 }
 
 /** Adds an ended record; returns those that fall out because there are too many. */

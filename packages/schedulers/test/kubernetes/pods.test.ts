@@ -2,7 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import type { ServiceDescription } from '@waiter/services'
 import t from 'tap'
 import { type AccessRule, findDenial } from '../../src/kubernetes/spec/access.ts'
-import { readEventTrouble, readPodTrouble } from '../../src/kubernetes/state/trouble.ts'
+import { findNoRoom } from '../../src/kubernetes/state/find-no-room.ts'
+import { describeFailedCreate, readEventTrouble, readPodTrouble } from '../../src/kubernetes/state/trouble.ts'
 import { assertRunnable } from '../../src/process/assert-runnable.ts'
 import { createExampleDefinition } from '../../src/contract.ts'
 import { createWorld, web, webOf } from './world.ts'
@@ -256,6 +257,42 @@ t.test('pods that cannot start cause an error with the message from Kubernetes',
     await view.untilHealthy(id, 1)
     t.has(view.services.get(id), { startError: null, startTrouble: null }, 'the error ends with its cause')
   }
+})
+
+t.test('the messages of Kubernetes tell which resources have run out, and where', async t => {
+  const set = { namespace: 'team', definition: web('s', { 'node-selector': { zone: 'b', disk: 'ssd' } }) }
+  const pending = (text: string) =>
+    readPodTrouble({
+      conditions: [{ type: 'PodScheduled', status: 'False', message: `0/3 nodes are available: ${text}` }],
+    })
+  const quota = (amounts: string) =>
+    describeFailedCreate(`pods "s-x" is forbidden: exceeded quota: cpu, requested: ${amounts}, limited: ${amounts}`)
+  const [nodes, namespace] = ['nodes disk=ssd zone=b', 'namespace team']
+  const cases = [
+    [pending('1 Insufficient cpu, 2 Insufficient memory. preemption: 0/3 nodes'), nodes, ['cpus', 'mem']],
+    [pending('1 Insufficient nvidia.com/gpu, 2 Too many pods.'), nodes, ['gpus', 'instances']],
+    [pending("3 node(s) didn't match Pod's node affinity/selector.")],
+    [pending('3 Insufficient ephemeral-storage.')],
+    [quota('limits.memory=1Gi,requests.cpu=1'), namespace, ['cpus', 'mem']],
+    [quota('count/pods=1,requests.nvidia.com/gpu=1'), namespace, ['gpus', 'instances']],
+    [quota('requests.ephemeral-storage=1Gi')],
+  ] as const
+  for (const [trouble, place, resources] of cases)
+    t.same(findNoRoom(trouble, set as never), place && { place, resources }, trouble?.message)
+})
+
+t.test('when a pod has gone, the controller is made to retry pods that a quota has refused', async t => {
+  const { admin, cluster, lead } = await createWorld(t)
+  await admin.call('POST', `${DEFAULT}/resourcequotas`, { metadata: { name: 'q' }, spec: { hard: { cpu: '4' } } })
+  const { scheduler, view, fence, start } = await lead({ times: { upkeepMs: 20 } })
+  await start(web('first'), 1)
+  // It never fits, so the controller cannot succeed before the retry.
+  await scheduler.create(web('second', { cpus: 8 }), 1, fence)
+  await view.until('the refusal', () => view.services.get('second')?.noRoom)
+  const retriedAt = () => cluster.replicaSets().find(({ metadata }) => metadata.annotations?.['waiter/retried-at'])
+  t.equal(retriedAt(), undefined)
+  await scheduler.delete('first', fence)
+  t.equal((await cluster.until(retriedAt, 'the retry')).metadata.name, 'second')
 })
 
 t.test('a crashing init container is an error, and an outdated warning is not', async t => {

@@ -26,6 +26,8 @@ export const ANNOTATIONS = {
   leader: 'waiter/leader',
   /** The `uid` of each pod for which the replica count was lowered. */
   removed: 'waiter/removed-pods',
+  /** When Waiter last made the controller retry pods that a quota had refused. */
+  retried: 'waiter/retried-at',
   /** The first passed health check of a pod's present instance. */
   healthy: 'waiter/healthy',
   /** Why a pod was chosen for removal. It is set and cleared together with the deletion cost. */

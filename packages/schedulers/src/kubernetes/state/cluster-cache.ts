@@ -3,6 +3,7 @@ import type { Timers } from '../../timers.ts'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
+import { findNoRoom } from './find-no-room.ts'
 import { countRequested, createService, findTrouble, type KubeService } from './kube-service.ts'
 import { readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
@@ -28,6 +29,8 @@ export class ClusterCache {
   readonly services: Map<ServiceId, KubeService> = new Map()
   /** The services that this leader is creating. Any other new ReplicaSet is unknown to the leader. */
   readonly creating: Set<ServiceId> = new Set()
+  /** When the latest pod went, and freed its part of a quota. */
+  podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
   readonly #options: ClusterCacheOptions
   readonly #serviceOfUid = new Map<string, KubeService>()
   /** When ReplicaSets were deleted, by `uid`. A late event or response must not bring one back. */
@@ -112,6 +115,7 @@ export class ClusterCache {
     if (service === undefined || entry === undefined) return
     this.#serviceOfUid.delete(uid)
     service.pods.delete(uid)
+    this.podGoneAtMs = this.#options.timers.nowMs()
     entry.instance?.end(describePodEnd(service, entry.facts))
     this.#forgetIfEmpty(service)
     this.report(service)
@@ -138,11 +142,13 @@ export class ClusterCache {
       const { trouble, isBlocked } = findTrouble(service)
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
+      const noRoom = findNoRoom(trouble, service.set)
       inventory.setService({
         definition,
         requested: countRequested(service),
         startTrouble: trouble?.message ?? null,
         startError: trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null,
+        ...(noRoom && { noRoom }),
       })
     }
     inventory.wake()

@@ -30,7 +30,7 @@ export interface SetChange {
   readonly annotations?: Readonly<Record<string, string>>
 }
 
-/** Writes ReplicaSets. Each write is a compare-and-set on the resource version, and records the leader's term. */
+/** Writes ReplicaSets. Each change is a compare-and-set on the resource version, and records the leader's term. */
 export class ReplicaSets {
   readonly #options: ReplicaSetsOptions
 
@@ -85,6 +85,14 @@ export class ReplicaSets {
   async redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
     const { metadata, spec } = createReplicaSetSpec(definition, this.#options.specOptions)
     await this.change(service, fence, () => ({ annotations: metadata.annotations, spec: { template: spec.template } }))
+  }
+
+  /** After a refused pod, the controller backs off for up to 16 minutes. Any change makes it try again at once. */
+  async retry({ set }: KubeService): Promise<void> {
+    if (set === undefined) return
+    const { api, timers } = this.#options
+    const operations = setFields('/metadata/annotations', { [ANNOTATIONS.retried]: String(timers.wallMs()) })
+    await unlessGone(api.patch(objectPath('replicasets', set), operations))
   }
 
   /** The garbage collector deletes the pods. */

@@ -12,18 +12,22 @@ import { renderHealthy } from '../state/read-pod.ts'
 import { readEventTrouble } from '../state/trouble.ts'
 import { BACKGROUND_DELAY_MS, type Times } from '../times.ts'
 import type { Pods } from './pods.ts'
+import type { ReplicaSets } from './replica-sets.ts'
 
 /** Leaves most connections free for calls that requests wait for. */
 const CALLS_AT_ONCE_MAX = 4
 /** The server scans all events of a namespace for each query, so a round asks about few pods. */
 const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
+/** Kubernetes updates the usage of a quota a little after a pod has gone, so refused pods are retried for some rounds. */
+const QUOTA_RETRY_ROUNDS = 3
 
 export interface UpkeepOptions {
   readonly api: ApiClient
   readonly cache: ClusterCache
   readonly watch: ClusterWatch
   readonly pods: Pods
+  readonly sets: ReplicaSets
   readonly times: Times
   readonly timers: Timers
   readonly signal: AbortSignal
@@ -38,6 +42,7 @@ type Task = () => Promise<void>
 export class Upkeep {
   readonly #options: UpkeepOptions
   #wake = new AbortController()
+  #retriedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: UpkeepOptions) {
     this.#options = options
@@ -66,7 +71,7 @@ export class Upkeep {
 
   #listTasks(): Task[] {
     const { cache, timers, times } = this.#options
-    const tasks: Task[] = []
+    const tasks = this.#listQuotaRetries()
     const slow: { service: KubeService; entry: PodEntry }[] = []
     const dueMs = timers.nowMs() - times.eventsMs
     for (const service of cache.services.values()) {
@@ -80,6 +85,16 @@ export class Upkeep {
     for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
       tasks.push(() => this.#readEvents(service, entry))
     return tasks
+  }
+
+  #listQuotaRetries(): Task[] {
+    const { cache, sets, timers, times } = this.#options
+    const nowMs = timers.nowMs()
+    const isQuotaFreed = this.#retriedAtMs < cache.podGoneAtMs + QUOTA_RETRY_ROUNDS * times.upkeepMs
+    if (!isQuotaFreed || nowMs < this.#retriedAtMs + times.upkeepMs) return []
+    this.#retriedAtMs = nowMs
+    const refused = [...cache.services.values()].filter(({ set }) => set?.trouble?.code === 'quota-exceeded')
+    return refused.map(service => () => sets.retry(service))
   }
 
   #findWrite(service: KubeService, { facts, instance }: PodEntry): Task | undefined {

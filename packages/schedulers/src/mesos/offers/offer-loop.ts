@@ -8,6 +8,7 @@ import { createStoredTask } from '../tasks/task-records.ts'
 import type { TaskTracker } from '../tasks/task-tracker.ts'
 import { isMaintenanceDue } from './maintenance.ts'
 import { type Demand, LAUNCHES_PER_ROUND_MAX, type Placement, placeTasks } from './place-tasks.ts'
+import { ResourcePool } from './resource-pool.ts'
 
 /** Other frameworks get what Waiter cannot use. New demand clears the filter, and freed resources pass it. */
 const FILTERS = { refuse_seconds: 30 }
@@ -82,9 +83,24 @@ export class OfferLoop {
 
     const used = new Set(placements.flatMap(placement => placement.offers))
     const offer_ids = offers.filter(offer => !used.has(offer)).map(({ id }) => id)
+    this.#noteLacks(
+      unserved,
+      usable.filter(offer => !used.has(offer)),
+    )
     if (offer_ids.length > 0)
       calls.push(this.#subscription.send({ type: 'DECLINE', decline: { offer_ids, filters: FILTERS } }))
     await Promise.all(calls)
+  }
+
+  #noteLacks(unserved: readonly Service[], declined: readonly Offer[]): void {
+    const pools =
+      unserved.length === 0 ? [] : declined.map(({ resources = [] }) => new ResourcePool(resources, Math.random))
+    for (const service of unserved) {
+      const lacks = [...new Set(pools.flatMap(pool => pool.lacks(service.definition.effective)))].sort()
+      if (lacks.length === 0 || lacks.join() === service.lacks?.join()) continue
+      service.lacks = lacks
+      this.#options.services.refresh(service)
+    }
   }
 
   /** An offer shows that an agent is back. Returns the services that had tasks there, which may need no replacement. */

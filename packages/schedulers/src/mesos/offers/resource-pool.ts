@@ -47,7 +47,13 @@ export class ResourcePool {
   }
 
   fits(needs: Needs): boolean {
-    return this.#left('ports') >= needs.ports && SCALARS.every(name => this.#left(name) >= toUnits(needs[name]))
+    return this.lacks(needs).length === 0
+  }
+
+  /** The resources of which too little is left. */
+  lacks(needs: Needs): readonly (keyof Needs)[] {
+    const scalars = SCALARS.filter(name => this.#left(name) < toUnits(needs[name]))
+    return this.#left('ports') < needs.ports ? [...scalars, 'ports'] : scalars
   }
 
   /** The needs must fit. */

@@ -2,7 +2,7 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Inventory } from '../../platform/inventory.ts'
 import type { RemoteInstance } from '../../platform/remote-instance.ts'
-import type { ServiceRecord } from '../../scheduler.ts'
+import type { PlatformResource, ServiceRecord } from '../../scheduler.ts'
 import type { Timer, Timers } from '../../timers.ts'
 import type { StoredService, StoredTask } from './framework-store.ts'
 
@@ -30,6 +30,8 @@ export interface Service {
   startsFromMs: Millis
   /** Why Mesos could not launch its latest task. */
   startError: NonNullable<ServiceRecord['startError']> | null
+  /** What the latest declined offers lacked for it. */
+  lacks?: readonly PlatformResource[]
 }
 
 /** Whether a task counts as one of the requested instances. */
@@ -95,8 +97,9 @@ export class ServiceTable {
         service,
         this.#timers.setTimer(dueInMs, () => this.refresh(service)),
       )
-    const startTrouble = isWaiting && dueInMs <= 0 ? describeShortage(definition) : (startError?.message ?? null)
-    this.#inventory.setService({ definition, requested, startTrouble, startError })
+    const trouble =
+      isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: startError?.message ?? null }
+    this.#inventory.setService({ definition, requested, ...trouble, startError })
     this.#onChange()
   }
 
@@ -112,7 +115,12 @@ export class ServiceTable {
   }
 }
 
-function describeShortage({ effective: { cpus, mem, gpus, ports } }: ServiceDefinition): string {
+/** A full agent is not offered at all. Without offers, it is unknown what has run out. */
+function describeShortage({ definition, lacks }: Service): Pick<ServiceRecord, 'startTrouble' | 'noRoom'> {
+  const { cpus, mem, gpus, ports } = definition.effective
   const needs = `cpus ${cpus}, mem ${mem}, ${gpus ? `gpus ${gpus}, ` : ''}ports ${ports}`
-  return `Mesos offers no agent with enough free resources (${needs}).`
+  return {
+    startTrouble: `Mesos offers no agent with enough free resources (${needs}).`,
+    noRoom: { place: 'agents', resources: lacks ?? (gpus ? ['gpus'] : ['cpus']) },
+  }
 }
