@@ -59,6 +59,7 @@ export {
   type FailureFacts,
 } from './deployment-error.ts'
 export { explainStart, type StartCause } from './explain-start.ts'
+export { type Contender, FULL_PLATFORM_TIMES, FullPlatform } from './full-platform.ts'
 export type { InstanceFacts } from './instance-facts.ts'
 export { tellingLineOf } from './last-output.ts'
 export { limitFailingStarts } from './limit-failing-starts.ts'

@@ -7,6 +7,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { DemandRecorder } from './demand-recorder.ts'
 import { FairShares } from './fair-shares.ts'
+import { PlatformShares } from './platform-shares.ts'
 import { carryOut } from './scale-actions.ts'
 import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
 import { ScalingHistory } from './scaling-history.ts'
@@ -21,6 +22,7 @@ export class Autoscaler {
   readonly #history: ScalingHistory
   readonly #state: LeaderState
   readonly #shares: FairShares | undefined
+  readonly #platformShares: PlatformShares
 
   constructor(state: LeaderState) {
     const { capacity } = state.settings
@@ -28,6 +30,7 @@ export class Autoscaler {
     this.demand = new DemandRecorder(state.clock)
     this.#history = new ScalingHistory(state)
     this.#shares = capacity && new FairShares(state, capacity)
+    this.#platformShares = new PlatformShares(state)
   }
 
   /** Sets and returns the number of instances with which a service is created. */
@@ -42,7 +45,7 @@ export class Autoscaler {
 
   /** The scheduler has listed the service. */
   adopt(service: ManagedService): void {
-    this.#shares?.grant(service, service.requested)
+    this.#report(service, this.#shares?.grant(service, service.requested).shortage ?? null)
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
@@ -54,6 +57,7 @@ export class Autoscaler {
 
   forget(service: ManagedService): void {
     this.#shares?.forget(service)
+    this.#platformShares.forget(service)
   }
 
   /** Decisions keep a distance, except that a cold start never waits. */
@@ -125,8 +129,18 @@ export class Autoscaler {
   }
 
   #withinShare(service: ManagedService, wish: ScaleDecision, isReplacing: boolean): ScaleDecision {
-    const granted = this.#shares?.grant(service, wish.scaleTo, isReplacing) ?? wish.scaleTo
-    return service.shortage === null ? wish : decisionOf(wish.scaleTo - wish.amount, granted, service.shortage)
+    const configured = this.#shares?.grant(service, wish.scaleTo, isReplacing)
+    const grant = this.#platformShares.limit(service, configured?.count ?? wish.scaleTo) ?? configured
+    this.#report(service, grant?.shortage ?? null)
+    return grant?.shortage ? decisionOf(wish.scaleTo - wish.amount, grant.count, grant.shortage) : wish
+  }
+
+  #report(service: ManagedService, shortage: string | null): void {
+    if (shortage === service.shortage) return
+    if (service.shortage === null)
+      this.#state.log.warn({ serviceId: service.id, reason: shortage }, 'a service gets fewer instances than it needs')
+    service.shortage = shortage
+    this.#state.touch(service)
   }
 }
 

@@ -1,13 +1,7 @@
 import { Budget, type CapacityConfig, type Claim, quotaOf, shareCapacity } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
-import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-
-/** During a shortage, shares are computed this often. With many services the pause grows, to limit the CPU time. */
-const REBALANCE_MS = 250
-const REBALANCE_MS_PER_SERVICE = 0.2
-/** A service without a request for this long gives way to all others. */
-const IDLE_AFTER_MS = 10_000
+import { countRunning, type Grant, isIdle, priorityOf, rebalanceMsFor } from './claim-facts.ts'
 
 type Account = { -readonly [Key in keyof Claim]: Claim[Key] } & {
   readonly quota: UserBudget
@@ -39,12 +33,11 @@ export class FairShares {
   }
 
   /**
-   * Reserves room, and sets `service.shortage`.
+   * Reserves room.
    *
    * @param isReplacing an expired instance needs a replacement; one may start beyond the share, or none ever could
-   * @returns how many of the wanted instances the service may have now
    */
-  grant(service: ManagedService, wanted: number, isReplacing = false): number {
+  grant(service: ManagedService, wanted: number, isReplacing = false): Grant {
     const account = this.#accounts.get(service) ?? this.#open(service)
     const { size, quota, share } = account
     account.wanted = wanted
@@ -57,8 +50,10 @@ export class FairShares {
     const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, service.requested + Math.max(0, room)))
     this.#hold(account, Math.max(account.held, granted))
     if (granted < wanted || room < 0) this.#rebalanceLater()
-    this.#report(service, granted < wanted ? describeShortage(account, granted, inQuota <= inCluster) : null)
-    return granted
+    return {
+      count: granted,
+      shortage: granted < wanted ? describeShortage(account, granted, inQuota <= inCluster) : null,
+    }
   }
 
   forget(service: ManagedService): void {
@@ -96,25 +91,17 @@ export class FairShares {
     account.held = count
   }
 
-  #report(service: ManagedService, shortage: string | null): void {
-    if (shortage === service.shortage) return
-    if (service.shortage === null)
-      this.#state.log.warn({ serviceId: service.id, reason: shortage }, 'a service gets fewer instances than it needs')
-    service.shortage = shortage
-    this.#state.touch(service)
-  }
-
   #rebalanceLater(): void {
     if (this.#isRebalanceDue) return
     this.#isRebalanceDue = true
-    this.#state.later(REBALANCE_MS + REBALANCE_MS_PER_SERVICE * this.#accounts.size, () => this.#rebalance())
+    this.#state.later(rebalanceMsFor(this.#accounts.size), () => this.#rebalance())
   }
 
   #rebalance(): void {
     this.#isRebalanceDue = false
     const nowMs = this.#state.clock.nowMs()
     for (const [service, account] of this.#accounts) {
-      account.priority = service.definition.effective['scaling-priority'] ?? 1
+      account.priority = priorityOf(service)
       account.isIdle = isIdle(service, nowMs)
       for (const removal of service.removals.values()) removal.isPatient = false
       if (service.deletion !== undefined) account.wanted = 0
@@ -127,18 +114,6 @@ export class FairShares {
       if (service.shortage !== null) this.#rebalanceLater()
     }
   }
-}
-
-function isIdle(service: ManagedService, nowMs: number): boolean {
-  if (service.scaler.isTakingOver || nowMs < service.scaler.expectsRequestUntilMs) return false
-  return service.usage().outstanding === 0 && service.lastModifiedMs < nowMs - IDLE_AFTER_MS
-}
-
-/** An instance takes room until it has ended. */
-function countRunning({ instances }: ManagedService): number {
-  let count = 0
-  for (const record of instances.values()) if (!isEnded(record) && record.hostContact !== 'given-up') count += 1
-  return count
 }
 
 function describeShortage({ user, wanted }: Account, granted: number, isQuota: boolean): string {

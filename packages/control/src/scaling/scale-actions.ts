@@ -25,6 +25,12 @@ export function carryOut(
   const { settings, clock, startedAtMs } = state
   const nowMs = clock.nowMs()
   if (decision.amount < 0 && nowMs < startedAtMs + settings.settleMs) return
+  const isAnyRefused = service.noRoom !== undefined && snapshot.requested > snapshot.scheduled
+  // The instances that wait for room go first. Otherwise they would take the room of those that stop.
+  if (decision.amount < 0 && service.shortage !== null && isAnyRefused) {
+    lowerRequest(state, service, Math.max(decision.scaleTo, snapshot.scheduled), decision.reason)
+    return
+  }
   const { effective } = service.definition
   const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
   const action = applyLimits({

@@ -11,7 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type DeploymentErrorConfig, decideExpired, statusLabel } from '@waiter/scaling'
-import type { InstanceRecord, ServiceRecord, StartError } from '@waiter/schedulers'
+import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
@@ -118,6 +118,9 @@ export class ManagedService {
   /** Why the scheduler cannot start instances at present, though it keeps trying. */
   #startTrouble: string | null = null
   #startError: StartError | null = null
+  /** What the platform lacks for the missing instances. */
+  noRoom: NoRoom | undefined
+  #isGettingRoom = false
   /** A call to the scheduler that changes the requested count is under way: the next decision waits for it. */
   isScaling = false
   /** Set from the decision to delete until the scheduler has done it. */
@@ -205,6 +208,16 @@ export class ManagedService {
   set shortage(shortage: string | null) {
     if (shortage !== this.#shortage) this.#changeFigures()
     this.#shortage = shortage
+  }
+
+  /** Other services are making room for it, so its requests should wait. */
+  get isGettingRoom(): boolean {
+    return this.#isGettingRoom
+  }
+
+  set isGettingRoom(isGettingRoom: boolean) {
+    this.#isGettingRoom = isGettingRoom
+    this.#changeFigures()
   }
 
   get refusal(): (ServiceProblem & { readonly sinceMs: Millis }) | null {
@@ -431,10 +444,11 @@ export class ManagedService {
   }
 
   /** What the scheduler says of the number of instances. */
-  setRequested({ requested, startTrouble, startError }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
+  setRequested({ requested, startTrouble, startError, noRoom }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     this.requested = requested
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
+    this.noRoom = noRoom
     this.#changeFigures()
   }
 
@@ -468,7 +482,7 @@ export class ManagedService {
       healthy: this.healthyCount,
       hadHealthyAtMs: this.#hadHealthyAtMs,
       refusal: this.refusal,
-      startError: this.#startError,
+      startError: this.#isGettingRoom ? null : this.#startError,
       config,
       nowMs,
     })

@@ -1,0 +1,73 @@
+/** The platform is full, and no capacity is configured. */
+import t, { type Test } from 'tap'
+import { service } from './support/leader-world.ts'
+import { begin, type World } from './support/scaling-world.ts'
+
+async function beginWithCpus(t: Test, cpusMax: number): Promise<World> {
+  const w = await begin(t)
+  w.scheduler.machine.program.refuses = ({ effective }) => {
+    let cpus = effective.cpus
+    for (const { definition, running } of w.scheduler.services.values())
+      cpus += definition.effective.cpus * running.size
+    return cpus > cpusMax ? { place: 'nodes', resources: ['cpus'] } : undefined
+  }
+  return w
+}
+
+for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
+  t.test(`with ${policy}, a flood gives room to another service, and gets it back`, async t => {
+    const w = await beginWithCpus(t, 6)
+    const flood = service('flood', { cpus: 1, 'scaling-policy': policy })
+    const other = service('other', { cpus: 2, 'max-instances': 1 })
+    await w.send(200, flood)
+    await w.pass(10_000)
+    t.equal(w.count(flood), 6)
+    t.ok(w.scheduler.services.get(flood.id)!.requested > 6, 'a platform that adds nodes sees the demand')
+    await w.send(1, other)
+    await w.pass(2_000)
+    t.same([w.count(flood), w.count(other)], [6, 0], 'running requests finish first')
+    t.match(w.front.startTroubles.get(flood.id), /^The platform has no more CPUs.* gets 4 of \d+ instances/)
+    await w.answer(flood)
+    await w.pass(2_000)
+    t.same([w.count(flood), w.count(other), w.scheduler.count('kill')], [4, 1, 2])
+    t.ok(w.scheduler.services.get(flood.id)!.requested > 4)
+    await w.answer(other)
+    await w.pass(15_000)
+    t.same([w.count(flood), w.count(other)], [6, 0])
+  })
+
+t.test('requests wait while room is made, and get the error of the platform if that does not help', async t => {
+  const w = await beginWithCpus(t, 2)
+  const [flood, other] = [service('flood', { cpus: 1 }), service('other', { cpus: 1 })]
+  const noRoom = { place: 'nodes', resources: ['cpus'] } as const
+  const { machine } = w.scheduler
+  const { refuses } = machine.program
+  machine.program.refuses = definition => (definition.id === other.id ? noRoom : refuses!(definition))
+  await w.send(200, flood)
+  await w.pass(5_000)
+  await w.send(1, other)
+  await w.pass(1_000)
+  await w.answer(flood)
+  await w.pass(1_000)
+  const startError = { code: 'unschedulable', message: 'Insufficient cpu', advice: 'Check cpus.' }
+  machine.publish({ kind: 'service', definition: other, requested: 1, noRoom, startError })
+  await w.pass(5_000)
+  t.same([w.count(flood), w.view(other.id)?.summary.problem], [1, null])
+  await w.pass(25_000)
+  t.equal(w.count(flood), 2)
+  t.match(w.view(other.id)?.summary.problem, { key: 'unschedulable' })
+})
+
+t.test('services in different places do not compete', async t => {
+  const w = await begin(t)
+  const [flood, other] = [service('flood'), service('other')]
+  w.scheduler.machine.program.refuses = ({ id }) =>
+    id === other.id || w.count(flood) === 4 ? { place: id, resources: ['instances'] } : undefined
+  await w.send(200, flood)
+  await w.pass(5_000)
+  await w.send(1, other)
+  await w.pass(2_000)
+  await w.answer(flood)
+  await w.pass(2_000)
+  t.same([w.count(flood), w.scheduler.count('kill')], [4, 0])
+})
