@@ -3,6 +3,7 @@ import {
   type KpaSettings,
   kpaPolicy,
   POLICIES,
+  type PolicyInput,
   type ScaleSpec,
   type ScalingPolicy,
 } from '@waiter/scaling'
@@ -210,7 +211,7 @@ void t.test('A9 an instance starts when the waiting has cost as much as a start'
 })
 
 /** 10 requests arrive each second, and for 20 s no instance becomes healthy. */
-function duringSlowStart(more: { readonly startSeconds?: number }) {
+function duringSlowStart(more: Pick<PolicyInput<unknown>, 'startSeconds' | 'restored'>) {
   const driver = new PolicyDriver(adaptivePolicy)
   for (let load = 1; load <= 200; load++) driver.step(0.1, load, { ...driver.inputAfter(0.1, load, 0), ...more })
   return driver
@@ -218,13 +219,23 @@ function duringSlowStart(more: { readonly startSeconds?: number }) {
 
 void t.test('A10 a backlog gets extra instances, but not one for each request', async t => {
   const { instances, last } = duringSlowStart({ startSeconds: 20 })
-  t.ok(instances > 2 * last!.memory.estimates.offered && instances < 150, `${instances} instances`)
+  t.ok(instances > 2 * last!.memory.estimates.offered && instances < 180, `${instances} instances`)
 })
 
-void t.test('A11 instances for a backlog stop soon after it', async t => {
-  const driver = duringSlowStart({ startSeconds: 20 })
+/** What a previous leader has stored after 100 answers. */
+const knowing = (startSeconds: number, serviceSeconds: number) => ({
+  restored: { learned: [startSeconds, 100 * serviceSeconds, 100], idleSeconds: 0 },
+})
+
+void t.test('A11 instances for a backlog stop when it is gone', async t => {
+  const driver = duringSlowStart(knowing(20, 2))
   const lasting = Math.ceil(1.5 * driver.last!.memory.estimates.offered) + 1
-  t.equal(driver.hold(1, 31).instances, lasting)
+  t.ok(driver.instances > 2 * lasting)
+  t.ok(Math.abs(driver.hold(0, 0).instances - lasting) <= 1, `${driver.instances} instances`)
+})
+
+void t.test('A11 instances that were started for a guessed service time get no credit', async t => {
+  t.equal(duringSlowStart({ startSeconds: 20 }).hold(0, 0).instances, 1)
 })
 
 void t.test('A12 until a start is measured, it takes at least as long as requests have waited', async t => {
@@ -246,8 +257,70 @@ void t.test('A14 a load just above the capacity of one instance keeps two', asyn
   t.equal(driver.hold(1, 60).instances, 1)
 })
 
+/** Reports `rate` arrivals per second and `load` outstanding requests, ten times a second. */
+function serve<Memory>(
+  driver: PolicyDriver<Memory>,
+  seconds: number,
+  rate: (seconds: number) => number,
+  load: (seconds: number) => number,
+) {
+  for (let tenth = 1; tenth <= 10 * seconds; tenth++) {
+    const [arrivals, outstanding] = [rate(tenth / 10) / 10, Math.round(load(tenth / 10))]
+    driver.step(0.1, outstanding, { traffic: { requestSeconds: driver.outstanding / 10, arrivals, answers: arrivals } })
+  }
+  return driver
+}
+
+/** A new leader finds `load` requests of `serviceSeconds` on `instances` instances. */
+function takeOver(instances: number, load: number, startSeconds: number, serviceSeconds: number) {
+  const driver = new PolicyDriver(adaptivePolicy, { maxInstances: 1_000 })
+  driver.instances = instances
+  const traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+  driver.step(0, load, { ...knowing(startSeconds, serviceSeconds), traffic })
+  return driver
+}
+
+void t.test('A15 instances start ahead of a steady rise', async t => {
+  const rising = (seconds: number) => 100 + 5 * seconds
+  const driver = serve(takeOver(100, 100, 20, 1), 60, rising, rising)
+  t.ok(driver.instances > rising(80) && driver.instances < rising(100), `${driver.instances} instances`)
+  t.match(driver.changes.at(-1)!.reason, /; the load is rising to 5\d\d\.\d, which needs 5\d\d instances: start \d\.$/)
+})
+
+void t.test('A15 a new leader does not take the load that it finds for a rise', async t => {
+  const steady = () => 100
+  t.same(serve(takeOver(100, 100, 20, 1), 60, steady, steady).changes, [])
+})
+
+void t.test('A16 spare instances stay for the peaks of a random load, but not for an even load', async t => {
+  const rate = () => 5
+  const varying = serve(takeOver(50, 25, 2, 5), 600, rate, seconds => 25 + 5 * Math.sin(seconds / 3))
+  t.equal(varying.instances, 34)
+  t.match(varying.last!.decision.reason, /instance 34 stays for the peaks of a load that is usually 2\d\.\d/)
+  t.equal(serve(varying, 600, rate, () => 25).instances, 25)
+})
+
+void t.test('A17 credit is given up in a pause that is expected to outlast it', async t => {
+  const driver = afterEqualPauses(2, 600).hold(5, 10, 1)
+  t.equal(driver.instances, 5)
+  t.equal(driver.hold(0, 1).instances, 0)
+  t.equal(afterOneRequest(2).hold(0, 0).hold(5, 10, 1).hold(0, 1).instances, 5, 'it is kept without data')
+  t.equal(afterEqualPauses(20, 300).hold(5, 60, 1).hold(0, 290).instances, 5, 'it is kept if it lasts')
+})
+
+void t.test('A18 the service time is right for short requests, also between large reports', async t => {
+  const driver = afterOneRequest(20)
+  for (let tenth = 1; tenth <= 600; tenth++) {
+    const answers = tenth % 3 === 0 ? 300 : 0
+    driver.step(0.1, 1, { traffic: { requestSeconds: 0.1, arrivals: answers, answers } })
+    if (tenth < 598) continue
+    const serviceSeconds = driver.last!.memory.estimates.demand.serviceSeconds
+    t.ok(Math.abs(serviceSeconds - 0.001) < 0.000_05, `${serviceSeconds} s`)
+  }
+})
+
 void t.test('P3 the reason for a stop in a pause names the instance', async t => {
-  const { changes } = afterOneRequest(2).hold(2, 1).hold(0, 30)
+  const { changes } = afterOneRequest(2).hold(0, 0).hold(2, 1).hold(0, 30)
   t.match(changes.at(-1)!.reason, /^Idle for 14 s; instance 2 is idle and has used up its credit; .*: stop 1\.$/)
 })
 

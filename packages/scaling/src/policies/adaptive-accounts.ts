@@ -47,18 +47,37 @@ export function settle(accounts: Accounts, load: number, seconds: number, slots:
     const balance = balanceOf(accounts, instance) + seconds * incomeOf(instance, load, slots, costs)
     next[instance - 2] = balance < BALANCE_TOLERANCE ? 0 : Math.min(costs.coldStart, balance)
   }
-  while (next.length > 0 && next[next.length - 1] === 0) next.pop()
+  trim(next)
   return next
 }
 
-/** The instances after the first `lasting` ones keep what they had `before`, but earn no more than a start. */
-export function limitEarnings(accounts: number[], before: Accounts, lasting: number, costs: Costs): void {
-  for (let instance = lasting + 1; instance - 2 < accounts.length; instance++)
-    accounts[instance - 2] = Math.min(accounts[instance - 2]!, Math.max(costs.start, balanceOf(before, instance)))
+function trim(accounts: number[]): void {
+  while (accounts.length > 0 && accounts[accounts.length - 1] === 0) accounts.pop()
 }
 
-/** Raises a balance to at least `balance`. */
-export function topUp(accounts: number[], instance: number, balance: number): void {
+/** The instances after the first `lasting` ones keep what they had `before`. They earn their start, and then nothing. */
+export function limitEarnings(
+  accounts: number[],
+  before: Accounts,
+  lasting: number,
+  started: number,
+  costs: Costs,
+): void {
+  for (let instance = lasting + 1; instance - 2 < accounts.length; instance++) {
+    const limit = Math.max(instance > started ? costs.start : 0, balanceOf(before, instance))
+    accounts[instance - 2] = Math.min(accounts[instance - 2]!, limit)
+  }
+}
+
+/** A lasting instance begins with credit for at least a start. Any other pays for its start. */
+export function bookStart(accounts: number[], instance: number, isLasting: boolean, costs: Costs): void {
   while (accounts.length < instance - 1) accounts.push(0)
-  accounts[instance - 2] = Math.max(accounts[instance - 2]!, balance)
+  const balance = Math.max(accounts[instance - 2]!, costs.start)
+  accounts[instance - 2] = isLasting ? balance : balance - costs.start
+}
+
+/** Empties the accounts that would not last for `seconds` without load. */
+export function forfeit(accounts: number[], seconds: number): void {
+  for (let index = 0; index < accounts.length; index++) if (accounts[index]! < seconds) accounts[index] = 0
+  trim(accounts)
 }

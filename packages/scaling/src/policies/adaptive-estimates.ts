@@ -1,6 +1,8 @@
 /** What the adaptive policy learns about a service: its start time, its service time, its load and its pauses. */
 import type { PolicyInput, Traffic } from '../scaling-policy.ts'
+import { type Demand, followDemand, steadyDemand } from './adaptive-demand.ts'
 import { PAUSE_BINS, type Pauses, recordPause } from './adaptive-pauses.ts'
+import { clamp } from './decision.ts'
 import { loadOf } from './traffic.ts'
 
 export interface Estimates {
@@ -15,6 +17,7 @@ export interface Estimates {
   readonly offered: number
   /** A moving average of the outstanding requests. */
   readonly meanLoad: number
+  readonly demand: Demand
   /** The age of the current pause. */
   readonly idleSeconds: number
   readonly pauses: Pauses
@@ -26,19 +29,27 @@ export interface Estimates {
 const ASSUMED_START_SECONDS = 2
 const START_SECONDS_MIN = 0.001
 const NEW_START_WEIGHT = 0.2
-const MEAN_LOAD_SECONDS = 10
-/** The service time is the average of about this many answers. */
-const ANSWERS_MAX = 100
+/** The mean load is an average over about this time. */
+const MEAN_SECONDS = 10
+/** The service time is the average of this many answers, or over that time if it has more. One report may bring thousands. */
+const ANSWERS_REMEMBERED = 100
 /** An arrival causes a decision within this time, so the arrivals since the last decision are no older. */
 const ARRIVAL_SECONDS = 0.1
 
-export function startSecondsOf(estimates: Estimates): number {
+type Times = Pick<Estimates, 'startSeconds' | 'coldSeconds' | 'busySeconds' | 'answers'>
+
+export function startSecondsOf(estimates: Times): number {
   return estimates.startSeconds || Math.max(ASSUMED_START_SECONDS, estimates.coldSeconds)
 }
 
-/** One imagined answer stands in for missing data. Services that start slowly tend to answer slowly. */
-export function serviceSecondsOf(estimates: Estimates): number {
-  return (estimates.busySeconds + Math.sqrt(Math.max(1, startSecondsOf(estimates)))) / (estimates.answers + 1)
+/**
+ * One imagined answer stands in for missing data: services that start slowly tend to answer slowly. It fades as real answers
+ * come, or it would outweigh a hundred short ones.
+ */
+export function serviceSecondsOf(estimates: Times): number {
+  const weight = 1 / (1 + estimates.answers)
+  const imaginedSeconds = Math.sqrt(Math.max(1, startSecondsOf(estimates)))
+  return (estimates.busySeconds + weight * imaginedSeconds) / (estimates.answers + weight)
 }
 
 export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: Traffic, seconds: number): Estimates {
@@ -46,7 +57,8 @@ export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: T
   const busySeconds = Math.min(traffic.requestSeconds, before.healthy * input.spec.concurrencyLevel * seconds)
   // Requests that end without an instance have given up. They say nothing about the service time.
   const answers = before.answers + (before.healthy + healthy > 0 ? traffic.answers : 0)
-  const kept = Math.min(1, ANSWERS_MAX / answers)
+  const meanKept = Math.exp(-seconds / MEAN_SECONDS)
+  const kept = clamp(meanKept, 1, ANSWERS_REMEMBERED / answers)
   const serviceSeconds = serviceSecondsOf(before)
   const arrivalAge = Math.min(seconds, ARRIVAL_SECONDS) / serviceSeconds
   const stillRunning = arrivalAge > 0 ? -Math.expm1(-arrivalAge) / arrivalAge : 1
@@ -59,7 +71,8 @@ export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: T
     busySeconds: (before.busySeconds + busySeconds) * kept,
     answers: answers * kept,
     offered: before.offered * Math.exp(-seconds / serviceSeconds) + traffic.arrivals * stillRunning,
-    meanLoad: load + (before.meanLoad - load) * Math.exp(-seconds / MEAN_LOAD_SECONDS),
+    meanLoad: load + (before.meanLoad - load) * meanKept,
+    demand: followDemand(before.demand, traffic.arrivals, load, seconds, serviceSeconds),
     idleSeconds: isUsed ? 0 : idleSeconds,
     pauses: isUsed && idleSeconds > 0 ? recordPause(before.pauses, idleSeconds) : before.pauses,
     outstanding,
@@ -78,9 +91,11 @@ export function saveEstimates({ startSeconds, busySeconds, answers, pauses }: Es
 }
 
 /** Starts without knowledge if nothing was saved, or if the numbers are damaged. */
-export function restoreEstimates({ restored, snapshot, traffic }: PolicyInput<unknown>): Estimates {
+export function restoreEstimates({ restored, snapshot, spec, traffic }: PolicyInput<unknown>): Estimates {
   const learned = restored?.learned.every(isAmount) ? restored.learned : []
   const [startSeconds = 0, busySeconds = 0, answers = 0, ...pauses] = learned
+  const times = { startSeconds, coldSeconds: 0, busySeconds, answers }
+  const served = Math.min(snapshot.outstanding, snapshot.healthy * spec.concurrencyLevel)
   return {
     startSeconds,
     coldSeconds: 0,
@@ -89,6 +104,8 @@ export function restoreEstimates({ restored, snapshot, traffic }: PolicyInput<un
     // Requests that came before the first report count as new.
     offered: traffic === undefined ? 0 : Math.max(0, snapshot.outstanding - traffic.arrivals),
     meanLoad: 0,
+    // Otherwise a new leader would take the load that it finds for a rise.
+    demand: steadyDemand(served, serviceSecondsOf(times)),
     idleSeconds: restored !== undefined && isAmount(restored.idleSeconds) ? restored.idleSeconds : 0,
     pauses: pauses.slice(0, PAUSE_BINS),
     outstanding: 0,

@@ -15,6 +15,10 @@ export interface LoadFacts {
   readonly startCost: number
   /** The account of the last wanted instance. */
   readonly balance: number
+  /** The forecast of a rising load, if it needs the last instance. */
+  readonly forecast: number | undefined
+  /** The usual load, if the last instance is kept for its peaks. */
+  readonly usualLoad: number | undefined
 }
 
 export function explainLoad(facts: LoadFacts, decision: ScaleDecision): string {
@@ -25,7 +29,9 @@ export function explainLoad(facts: LoadFacts, decision: ScaleDecision): string {
 }
 
 function describeAccounts(facts: LoadFacts): string {
-  const { wanted, wantedBefore, outstanding, meanLoad, slots, worth, startCost, balance } = facts
+  const { wanted, wantedBefore, outstanding, meanLoad, slots, worth, startCost, balance, forecast, usualLoad } = facts
+  if (forecast !== undefined && wanted >= wantedBefore)
+    return `the load is rising to ${forecast.toFixed(1)}, which needs ${countOf(wanted, 'instance')}`
   const comparison = `waiting worth ${worth.toFixed(1)} instance-seconds, and a start costs ${startCost.toFixed(1)}`
   if (wanted > wantedBefore)
     return wanted === 1 ? 'the first instance starts at once' : `instance ${wanted} saves ${comparison}`
@@ -35,6 +41,8 @@ function describeAccounts(facts: LoadFacts): string {
       ? `instance ${wanted + 1} would save ${comparison}`
       : `${countOf(wanted, 'instance')} can work off the queue`
   if (outstanding > (wanted - 1) * slots) return `the load needs ${countOf(wanted, 'instance')}`
+  if (usualLoad !== undefined)
+    return `instance ${wanted} stays for the peaks of a load that is usually ${usualLoad.toFixed(1)}`
   if (balance === 0) return `the average load of ${meanLoad.toFixed(3)} needs ${wanted} instances`
   return `instance ${wanted} is idle and has credit for ${describeSeconds(balance)}`
 }
@@ -48,13 +56,15 @@ function describeSurplus(kept: number, last: number): string {
 export interface PauseFacts {
   readonly wanted: number
   readonly wantedBefore: number
+  /** Further instances stop although they had credit. */
+  readonly hadCredit: boolean
   readonly idleSeconds: number
   readonly coldStartCost: number
   readonly warm: WarmPeriod
 }
 
 export function explainPause(facts: PauseFacts, decision: ScaleDecision): string {
-  const surplus = facts.wantedBefore > 1 ? `${describeSurplus(1, facts.wantedBefore)}; ` : ''
+  const surplus = facts.wantedBefore > 1 && !facts.hadCredit ? `${describeSurplus(1, facts.wantedBefore)}; ` : ''
   return conclude(
     `Idle for ${describeSeconds(facts.idleSeconds)}; ${surplus}${describePlan(facts)}`,
     facts.wanted,

@@ -1,5 +1,5 @@
 /**
- * Weighs waiting against running time (rules A1 to A14). The next instance starts when its account has earned the cost of a
+ * Weighs waiting against running time (rules A1 to A18). The next instance starts when its account has earned the cost of a
  * start, and the last one stops when its account is empty. Past pauses decide when a single idle instance runs.
  */
 import type { PolicyInput, PolicyOutcome, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
@@ -7,15 +7,17 @@ import {
   type Accounts,
   BALANCE_TOLERANCE,
   balanceOf,
+  bookStart,
   type Costs,
   costsOf,
+  forfeit,
   hasCredit,
   INSTANCES_MAX,
   incomeOf,
   limitEarnings,
   settle,
-  topUp,
 } from './adaptive-accounts.ts'
+import { computeReserve, forecastRise, usualLoadOf } from './adaptive-demand.ts'
 import {
   type Estimates,
   learn,
@@ -33,8 +35,14 @@ export const DEFAULT_PRICE = 15
 export const DEFAULT_WEAR = 10
 /** Instances beyond this multiple of the offered load only work off a backlog, and will not be needed after it. */
 const LASTING_LOAD_FACTOR = 1.5
-/** The ideal size for a backlog ignores that its instances idle afterwards, so only this share of it is started. */
-const BACKLOG_SHARE = 0.3
+/** The ideal size for a backlog ignores that late instances find it gone, so only this share of it is started. */
+const BACKLOG_SHARE = 0.5
+/** Some starts are slower than the mean, so a forecast looks this many start times ahead. */
+const FORECAST_START_TIMES = 1.5
+/** A step looks like a rise for a while, so a forecast is at most this multiple of the offered load. */
+const FORECAST_FACTOR_MAX = 2
+/** A forecast needs a service time from this many answers. */
+const FORECAST_ANSWERS_MIN = 10
 /** Estimates change with time alone. A decision that depends on them is repeated this often. */
 const REVIEW_SECONDS = 1
 /** An average load that is this close to the capacity fits into it. */
@@ -47,6 +55,17 @@ export interface AdaptiveMemory {
   readonly wanted: number
   readonly accounts: Accounts
   readonly estimates: Estimates
+}
+
+/** What a decision starts from. The accounts are settled, and the decision may change them. */
+interface Situation {
+  readonly before: AdaptiveMemory
+  readonly accounts: number[]
+  readonly estimates: Estimates
+  readonly costs: Costs
+  /** How many instances may still be needed when the queue is gone. */
+  readonly lasting: number
+  readonly hasArrivals: boolean
 }
 
 type Input = PolicyInput<AdaptiveMemory>
@@ -63,18 +82,22 @@ export const adaptivePolicy: ScalingPolicy<AdaptiveMemory> = {
     const load = loadOf(traffic, seconds)
     const slots = input.spec.concurrencyLevel
     const accounts = settle(before.accounts, load, seconds, slots, costs)
-    if (load > before.estimates.healthy * slots) {
-      const offered = Math.max(1, before.estimates.offered, estimates.offered)
-      limitEarnings(accounts, before.accounts, Math.ceil((LASTING_LOAD_FACTOR * offered) / slots) + 1, costs)
-    }
-    const isPause = input.snapshot.outstanding === 0 && !hasCredit(accounts, before.wanted)
-    return (isPause ? decidePause : decideLoad)(input, before.wanted, accounts, estimates, costs)
+    const lasting = countLasting(before.estimates, estimates, slots)
+    if (load > before.estimates.healthy * slots) limitEarnings(accounts, before.accounts, lasting, before.wanted, costs)
+    const situation = { before, accounts, estimates, costs, lasting, hasArrivals: traffic.arrivals > 0 }
+    return input.snapshot.outstanding === 0 ? decidePause(input, situation) : decideLoad(input, situation)
   },
   learned: (memory: AdaptiveMemory) => saveEstimates(memory.estimates),
 }
 
 function costsFor(spec: ScaleSpec, estimates: Estimates): Costs {
   return costsOf(spec.price ?? DEFAULT_PRICE, spec.wear ?? DEFAULT_WEAR, startSecondsOf(estimates))
+}
+
+/** Before the first answer, the offered load is a guess. */
+function countLasting(before: Estimates, estimates: Estimates, slots: number): number {
+  if (before.answers < 1) return 1
+  return Math.ceil((LASTING_LOAD_FACTOR * Math.max(1, before.offered, estimates.offered)) / slots) + 1
 }
 
 /** A new leader does not know what the running instances have earned, so it gives them full accounts. */
@@ -85,13 +108,9 @@ function firstMemory(input: Input): AdaptiveMemory {
   return { wanted, accounts: Array.from({ length: Math.max(0, wanted - 1) }, () => coldStart), estimates }
 }
 
-function decideLoad(
-  { spec, snapshot }: Input,
-  wantedBefore: number,
-  accounts: number[],
-  estimates: Estimates,
-  costs: Costs,
-): Outcome {
+function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
+  const { before, accounts, estimates, costs, lasting, hasArrivals } = situation
+  const wantedBefore = before.wanted
   const { outstanding, healthy } = snapshot
   const slots = spec.concurrencyLevel
   const needed = Math.max(1, Math.ceil(outstanding / slots))
@@ -104,27 +123,60 @@ function decideLoad(
     if (pays || wanted === wantedBefore) worth = next
     if (!pays) break
     wanted += 1
-    topUp(accounts, wanted, costs.start)
+    bookStart(accounts, wanted, wanted <= lasting, costs)
   }
+  const forecast = forecastLoad(situation)
+  const coming = Math.min(INSTANCES_MAX, Math.ceil(forecast / slots))
+  const isAhead = hasArrivals && wanted < coming
+  while (isAhead && wanted < coming) bookStart(accounts, ++wanted, true, costs)
   // If the needed instances are full and the average load is higher still, a queue would grow without one more.
   const { meanLoad } = estimates
-  const fewest = outstanding === needed * slots && meanLoad > outstanding + LOAD_TOLERANCE ? needed + 1 : needed
+  const forMean = outstanding === needed * slots && meanLoad > outstanding + LOAD_TOLERANCE ? needed + 1 : needed
+  const mayStop = wanted > forMean && balanceOf(accounts, wanted) === 0
+  const reserve = mayStop && outstanding > 0 ? computeReserve(estimates.demand, slots, costs) : 0
+  const fewest = Math.max(forMean, coming, reserve)
   while (wanted > fewest && balanceOf(accounts, wanted) === 0) wanted -= 1
 
   const balance = balanceOf(accounts, wanted)
-  let nextSeconds = Number.POSITIVE_INFINITY
-  if (wanted > needed) nextSeconds = balance || REVIEW_SECONDS
-  else if (wanted < needed) {
-    const income = incomeOf(wanted + 1, outstanding, slots, costs)
-    const missing = costs.start - balanceOf(accounts, wanted + 1)
-    nextSeconds = Math.min(REVIEW_SECONDS, wanted < most && income > 0 ? missing / income : nextSeconds)
+  const facts = {
+    wanted,
+    wantedBefore,
+    outstanding,
+    meanLoad,
+    healthy,
+    slots,
+    worth,
+    startCost: costs.start,
+    balance,
+    forecast: isAhead || (wanted === coming && wanted > needed) ? forecast : undefined,
+    usualLoad: wanted <= reserve ? usualLoadOf(estimates.demand) : undefined,
   }
-  const facts = { wanted, wantedBefore, outstanding, meanLoad, healthy, slots, worth, startCost: costs.start, balance }
   return {
     decision: decideWithinBounds(spec, snapshot, facts, explainLoad),
     memory: { wanted, accounts, estimates },
-    nextSeconds,
+    nextSeconds: wanted > needed ? balance || REVIEW_SECONDS : untilNextStart(situation, wanted, most, slots),
   }
+}
+
+function untilNextStart(
+  { accounts, estimates, costs }: Situation,
+  wanted: number,
+  most: number,
+  slots: number,
+): number {
+  if (estimates.outstanding <= wanted * slots) return Number.POSITIVE_INFINITY
+  const income = incomeOf(wanted + 1, estimates.outstanding, slots, costs)
+  if (wanted >= most || income <= 0) return REVIEW_SECONDS
+  return Math.min(REVIEW_SECONDS, (costs.start - balanceOf(accounts, wanted + 1)) / income)
+}
+
+/** The load at the end of a slow start, if it is rising. Otherwise 0. */
+function forecastLoad({ before, estimates }: Situation): number {
+  if (estimates.outstanding === 0 || before.estimates.answers < FORECAST_ANSWERS_MIN) return 0
+  const { demand, offered } = estimates
+  const seconds = FORECAST_START_TIMES * startSecondsOf(estimates)
+  // Long requests take long to pile up: the load grows at most by the arrivals.
+  return Math.min(forecastRise(demand, seconds), FORECAST_FACTOR_MAX * offered, offered + demand.recent * seconds)
 }
 
 /**
@@ -148,23 +200,28 @@ function foreseeWaiting(estimates: Estimates, capacity: number): number {
   return (late * late * answersPerSecond) / 2
 }
 
-function decidePause(
-  { spec, snapshot }: Input,
-  wantedBefore: number,
-  accounts: Accounts,
-  estimates: Estimates,
-  costs: Costs,
-): Outcome {
+function decidePause(input: Input, situation: Situation): Outcome {
+  const { spec, snapshot } = input
+  const { before, accounts, estimates, costs } = situation
+  const wantedBefore = before.wanted
   const { idleSeconds } = estimates
   const age = idleSeconds + TIME_TOLERANCE
   const warm = planWarmPeriod(estimates.pauses, costs, age)
   const startAge = warm.from - startSecondsOf(estimates)
   // A running instance is not stopped for a gap that costs less than starting it again.
   const wanted = age >= startAge - (wantedBefore > 0 ? costs.start : 0) ? 1 : 0
-  const facts = { wanted, wantedBefore, idleSeconds, coldStartCost: costs.coldStart, warm }
+  const planSeconds = (wanted > 0 ? warm.to : startAge) - idleSeconds
+  const hadCredit = hasCredit(accounts, wantedBefore)
+  // Credit that ends before the next request is expected would only pay for idling.
+  if (wanted === 0) forfeit(accounts, warm.from - idleSeconds)
+  if (hasCredit(accounts, wantedBefore)) {
+    const { decision, memory, nextSeconds } = decideLoad(input, situation)
+    return { decision, memory, nextSeconds: Math.min(nextSeconds, planSeconds) }
+  }
+  const facts = { wanted, wantedBefore, hadCredit, idleSeconds, coldStartCost: costs.coldStart, warm }
   return {
     decision: decideWithinBounds(spec, snapshot, facts, explainPause),
     memory: { wanted, accounts, estimates },
-    nextSeconds: spec.minInstances > 0 ? Number.POSITIVE_INFINITY : (wanted > 0 ? warm.to : startAge) - idleSeconds,
+    nextSeconds: spec.minInstances > 0 ? Number.POSITIVE_INFINITY : planSeconds,
   }
 }
