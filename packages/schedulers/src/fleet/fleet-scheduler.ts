@@ -27,6 +27,8 @@ import { Placement } from './placement.ts'
 const FIRST_WORD_MS_MAX = 1_000
 /** A service that failed so often in a row on a host, and never came up there, is moved to another one. */
 const FAILURES_BEFORE_MOVE = 2
+/** A full host tries a start once a second. After that time, the next host gets the missing instances. */
+const PASS_ON_MS = 1_000
 
 export interface FleetSchedulerOptions {
   /** Default `fleet`. */
@@ -72,6 +74,8 @@ export class FleetScheduler implements Scheduler {
   readonly #turns = new Map<ServiceId, Promise<void>>()
   /** Services deleted while a host that ran them was away: to be deleted there when it is back. */
   readonly #forgotten = new Map<string, Set<ServiceId>>()
+  /** The services whose missing instances are about to be passed on to other hosts. */
+  readonly #passing = new Map<ServiceId, Timer>()
   readonly #ready = Promise.withResolvers<void>()
   #isReady = false
   #draining: ReadonlySet<string> = new Set()
@@ -236,6 +240,7 @@ export class FleetScheduler implements Scheduler {
   stop(): void {
     this.#isStopped = true
     this.#firstWordTimer?.cancel()
+    for (const timer of this.#passing.values()) timer.cancel()
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
     this.#view.close()
@@ -274,6 +279,7 @@ export class FleetScheduler implements Scheduler {
         break
       case 'service':
         this.#view.publishService(event.definition.id)
+        if (event.noRoom !== undefined) this.#passOnLater(event.definition.id)
         break
       case 'service-removed':
         this.#view.publishService(event.serviceId)
@@ -296,6 +302,7 @@ export class FleetScheduler implements Scheduler {
         this.#settle(follower, 'delete', async fence => await host.scheduler.delete(id, fence))
         continue
       }
+      if (mirror.find(id)?.noRoom !== undefined) this.#passOnLater(id)
       const newest = this.#view.definedAs(id)
       if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(mirror.find(id)?.definition))
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
@@ -381,6 +388,47 @@ export class FleetScheduler implements Scheduler {
     } catch (error) {
       this.#log.warn({ err: error, serviceId: id, hostId: from.host.hostId }, 'a service could not be moved')
     }
+  }
+
+  #passOnLater(id: ServiceId): void {
+    if (this.#followers.size < 2 || this.#isStopped || this.#passing.has(id)) return
+    const step = async (): Promise<void> => {
+      const fence = this.#fence
+      try {
+        if (fence !== undefined) await this.#inTurn(id, fence, () => this.#passOn(id, fence))
+      } catch (error) {
+        this.#log.warn({ err: error, serviceId: id }, 'a service could not be moved')
+      }
+      this.#passing.delete(id)
+      if (this.#findRefusing(id) !== undefined) this.#passOnLater(id)
+    }
+    this.#passing.set(
+      id,
+      this.#timers.setTimer(PASS_ON_MS, () => void step()),
+    )
+  }
+
+  /**
+   * The fleet does not know which host has room, so instances that a full host refuses go round all hosts. A step passes
+   * on those of one host, so that each host has time to try them.
+   */
+  async #passOn(id: ServiceId, fence: Fence): Promise<void> {
+    const from = this.#findRefusing(id)
+    const to = from && this.#placement.findNext(from, id)
+    const service = this.#view.describe(id)
+    if (from === undefined || to === undefined || service === undefined) return
+    await this.#view.whileCounting(id, async () => {
+      const count = await this.#lowerAt(from, id, countMissing(from, id), fence)
+      if (count === 0) return
+      await this.#placement.startAt(to, service.definition, count, fence).catch(async () => {
+        this.#failedStarts.note(id, to.host.hostId, this.#timers.nowMs())
+        await this.#placement.start(service.definition, count, fence)
+      })
+    })
+  }
+
+  #findRefusing(id: ServiceId): HostFollower | undefined {
+    return this.#holdersOf(id).find(({ mirror, isReachable }) => isReachable && mirror.find(id)?.noRoom !== undefined)
   }
 
   /** @returns how many were requested there */

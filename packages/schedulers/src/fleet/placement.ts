@@ -29,6 +29,17 @@ export class Placement {
     return this.#candidates().some(follower => follower !== than && !this.#isAvoided(id, follower))
   }
 
+  /** The host after this one, in a ring of those on which the service has not failed recently. */
+  findNext(after: HostFollower, id: ServiceId): HostFollower | undefined {
+    const { followers, failedStarts, timers } = this.#options
+    const all = [...followers.values()]
+    const at = all.indexOf(after)
+    const candidates = new Set(this.#candidates())
+    return [...all.slice(at + 1), ...all.slice(0, at)].find(
+      follower => candidates.has(follower) && !failedStarts.isAvoided(id, follower.host.hostId, timers.nowMs()),
+    )
+  }
+
   /**
    * Requests `count` more instances.
    *
@@ -43,7 +54,7 @@ export class Placement {
       const places = this.#choose(followers, definition, missing)
       if (places.length === 0) throw refusal ?? noHost()
       const outcomes = await Promise.allSettled(
-        places.map(async ({ follower, share }) => await this.#startAt(follower, definition, share, fence)),
+        places.map(async ({ follower, share }) => await this.startAt(follower, definition, share, fence)),
       )
       missing = 0
       for (const [at, outcome] of outcomes.entries()) {
@@ -98,7 +109,8 @@ export class Placement {
     return failedStarts.isAvoided(id, host.hostId, timers.nowMs()) || mirror.find(id)?.startTrouble != null
   }
 
-  async #startAt(
+  /** Requests `share` more instances of this host. */
+  async startAt(
     { host, mirror, pending }: HostFollower,
     definition: ServiceDefinition,
     share: number,

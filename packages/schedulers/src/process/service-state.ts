@@ -107,9 +107,10 @@ export function describeService(service: ServiceState): ServiceRecord {
 const NO_PORTS: NoRoom = { place: 'hosts', resources: ['ports'] }
 
 /** What is requested, and why it does not start. */
-export function describeRequest({ definition, requested, problem }: ServiceState): Omit<ServiceRecord, 'instances'> {
-  const startTrouble = problem?.message ?? null
-  return { definition, requested, startTrouble, ...(problem?.code === 'WTR_NO_FREE_PORT' && { noRoom: NO_PORTS }) }
+export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'instances'> {
+  const { definition, requested, problem } = service
+  const lacksPorts = problem?.code === 'WTR_NO_FREE_PORT' && countActive(service) < requested
+  return { definition, requested, startTrouble: problem?.message ?? null, ...(lacksPorts && { noRoom: NO_PORTS }) }
 }
 
 /** Adds an ended record; returns those that fall out because there are too many. */

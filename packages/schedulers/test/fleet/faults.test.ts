@@ -167,6 +167,22 @@ for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
   })
 }
 
+t.test('instances that full hosts refuse go round until a host has room', async test => {
+  const { fleet, view, timers, hosts } = rig(test)
+  const [a, , c] = hosts
+  let roomy: MemoryHost | undefined
+  for (const host of hosts)
+    host.machine.program.refuses = () => (host === roomy ? undefined : { place: 'hosts', resources: ['ports'] })
+  await fleet.create(SERVICE, 1, FENCE)
+  timers.fastForward(test, 500)
+  await view.until('the last host to refuse', () => c.requested('s') === 1)
+  roomy = a
+  test.same(hostsOf(await view.untilHealthy('s', 1)), ['a'])
+  await view.until('the end of the refusal', () => view.services.get('s')?.noRoom === undefined)
+  const counts = view.history.flatMap(event => (event.kind === 'service' ? event.requested : []))
+  test.same(new Set(counts), new Set([1]), 'its count does not change meanwhile')
+})
+
 t.test('an order that every host would refuse is not tried on other hosts', async test => {
   const { fleet, hosts } = rig(test)
   for (const host of hosts) host.refusal = 'WTR_UNSUPPORTED_SERVICE'
