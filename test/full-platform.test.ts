@@ -35,7 +35,7 @@ async function floodAndCall(t: Test, waiter: StartedWaiter, description: object,
     await Promise.all(clients)
   }
   t.same([...statuses], [200], 'the flood loses no request')
-  t.match(waiter.log(), /The platform has no more .*: the service gets 2 of \d+ instances/)
+  t.match(waiter.log(), /The platform has run out of .*: the service gets 2 of \d+ instances/)
 }
 
 t.test('the ports of a host', async t => {

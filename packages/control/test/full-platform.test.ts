@@ -26,7 +26,8 @@ for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
     await w.send(1, other)
     await w.pass(2_000)
     t.same([w.count(flood), w.count(other)], [6, 0], 'running requests finish first')
-    t.match(w.front.startTroubles.get(flood.id), /^The platform has no more CPUs.* gets 4 of \d+ instances/)
+    t.match(w.front.startTroubles.get(flood.id), /^The platform has run out of CPUs.* gets 4 of \d+ instances/)
+    t.match(w.front.startTroubles.get(other.id), /^The platform is full. Other services make room/)
     await w.answer(flood)
     await w.pass(2_000)
     t.same([w.count(flood), w.count(other), w.scheduler.count('kill')], [4, 1, 2])
@@ -56,6 +57,25 @@ t.test('requests wait while room is made, and get the error of the platform if t
   await w.pass(25_000)
   t.equal(w.count(flood), 2)
   t.match(w.view(other.id)?.summary.problem, { key: 'unschedulable' })
+})
+
+t.test('instances that have room but do not run yet are part of the share', async t => {
+  const w = await beginWithCpus(t, 4)
+  const [flood, slow] = [service('flood', { cpus: 1 }), service('slow', { cpus: 1 })]
+  const noRoom = { place: 'nodes', resources: ['cpus'] } as const
+  const { machine } = w.scheduler
+  const { refuses } = machine.program
+  machine.program.refuses = definition => (definition.id === slow.id ? noRoom : refuses!(definition))
+  const publish = machine.publish.bind(machine)
+  machine.publish = event =>
+    publish(event.kind === 'service' && event.definition.id === slow.id ? { ...event, placed: 4 } : event)
+  await w.send(200, flood)
+  await w.pass(5_000)
+  await w.send(200, slow)
+  await w.pass(5_000)
+  await w.answer(flood)
+  await w.pass(1_000)
+  t.same([w.count(flood), w.scheduler.count('lower')], [4, 0])
 })
 
 t.test('services in different places do not compete', async t => {

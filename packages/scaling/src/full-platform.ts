@@ -1,16 +1,16 @@
 /**
- * Shares one resource of a platform that has run out of it (rules F1 to F7). The size of the platform is unknown. So the
- * services that it refuses share what they hold together, and all other services are left alone.
+ * Shares a platform that is full (rules F1 to F9). The size of the platform is unknown. So the services that it refuses
+ * share what they hold together, and all other services are left alone.
  */
 import type { Millis } from '@waiter/base'
-import { type Claim, type Quota, shareCapacity } from './share-capacity.ts'
+import { AMOUNT_TOLERANCE, type Claim, type Quota, type Resources, shareCapacity } from './share-capacity.ts'
 
-/** A service's claim on the resource. `held` is the number of its instances that run. */
-export interface Contender extends Omit<Claim, 'size'> {
-  /** How much of the resource one instance takes. */
-  readonly size: number
-  /** The platform has no room for its missing instances. */
-  readonly isRefused: boolean
+/** A service's claim. `held` is the number of its instances that have room, whether they run yet or not. */
+export interface Contender<Resource extends string> extends Omit<Claim, 'size'> {
+  /** What one instance takes. */
+  readonly size: Readonly<Record<Resource, number>>
+  /** The resources for which the platform refuses its missing instances. Empty if it refuses none. */
+  readonly lacks: readonly Resource[]
   /** How long a stopped instance may keep its room. */
   readonly stopMs: number
 }
@@ -18,15 +18,19 @@ export interface Contender extends Omit<Claim, 'size'> {
 export const FULL_PLATFORM_TIMES = {
   /** A platform takes some seconds to refuse a service again, so a service competes for this long after a refusal. */
   competeMs: 30_000,
+  /** A resource counts as scarce for this long. Otherwise the shares would change with the wording of each refusal. */
+  scarceMs: 600_000,
   /** The platform gets this long to use free room. The scheduler of Kubernetes backs off for up to ten seconds. */
   placeMs: 10_000,
   /** After room was made in vain, the service gets none for this long. The pause doubles with each failure. */
   pauseMs: 30_000,
   pauseMsMax: 600_000,
+  /** A service that has made room claims none for this long. The total changes with its holders, so two could alternate. */
+  restMs: 60_000,
 } as const
 
 interface Member {
-  facts: Contender
+  facts: Contender<string>
   refusedAtMs: Millis
   /** `Infinity` unless room is being made. */
   share: number
@@ -36,16 +40,25 @@ interface Member {
   dueMs: Millis | undefined
   failures: number
   pausedUntilMs: Millis
+  restsUntilMs: Millis
 }
 
 /** A round lasts while a refused service is below its share. Only then are the members limited to their shares. */
 interface Round {
-  capacity: number
+  /** What the round shares out: the most that the members have held together since it began. */
+  readonly totals: Amounts
   readonly endsAtMs: Millis
 }
 
-export class FullPlatform<Key> {
+type Amounts = Readonly<Record<string, number>>
+
+const UNLIMITED = Number.POSITIVE_INFINITY
+const OUTSIDE_ROUND = { share: UNLIMITED, wantedMin: 0, dueMs: undefined }
+
+export class FullPlatform<Key, Resource extends string> {
   readonly #members = new Map<Key, Member>()
+  /** When each resource was last named in a refusal, in the order in which they ran out. */
+  readonly #scarce = new Map<Resource, Millis>()
   readonly #weights: ReadonlyMap<string, Quota>
   readonly #roundMsMax: number
   #round: Round | undefined
@@ -55,7 +68,8 @@ export class FullPlatform<Key> {
    * @param roundMsMax ends a round whose surplus instances cannot be stopped
    */
   constructor(quotas: ReadonlyMap<string, Quota>, roundMsMax: number) {
-    this.#weights = new Map(Array.from(quotas, ([user, { weight }]) => [user, { ...amountOf(UNLIMITED), weight }]))
+    const limits = { cpus: UNLIMITED, memMb: UNLIMITED }
+    this.#weights = new Map(Array.from(quotas, ([user, { weight }]) => [user, { ...limits, weight }]))
     this.#roundMsMax = roundMsMax
   }
 
@@ -71,11 +85,15 @@ export class FullPlatform<Key> {
     return this.#members.size === 0
   }
 
+  /** What the platform has run out of. */
+  get scarce(): readonly Resource[] {
+    return [...this.#scarce.keys()]
+  }
+
   /** The platform has refused a service that is not a member yet. */
-  add(key: Key, facts: Contender, nowMs: Millis): void {
-    const member = { facts, refusedAtMs: nowMs, failures: 0, pausedUntilMs: nowMs, ...OUTSIDE_ROUND }
-    this.#members.set(key, member)
-    if (this.#round !== undefined) this.#round.capacity += heldBy(member)
+  add(key: Key, facts: Contender<Resource>, nowMs: Millis): void {
+    const times = { refusedAtMs: nowMs, pausedUntilMs: nowMs, restsUntilMs: nowMs }
+    this.#members.set(key, { facts, failures: 0, ...times, ...OUTSIDE_ROUND })
   }
 
   remove(key: Key): void {
@@ -94,53 +112,74 @@ export class FullPlatform<Key> {
   }
 
   /** Computes the shares from the present state of all members. */
-  update(describe: (key: Key) => Contender, nowMs: Millis): void {
-    for (const [key, member] of this.#members) {
-      observe(member, describe(key), nowMs)
-      if (this.#round !== undefined) member.refusedAtMs = nowMs
-      else if (nowMs >= member.refusedAtMs + FULL_PLATFORM_TIMES.competeMs) this.#members.delete(key)
-    }
+  update(describe: (key: Key) => Contender<Resource>, nowMs: Millis): void {
+    this.#observe(describe, nowMs)
     const members = [...this.#members.values()]
     if (members.length < 2 && this.#round === undefined) return
     if (this.#round !== undefined) judgeRound(members, this.#round, nowMs)
-    const capacity = this.#round?.capacity ?? members.reduce((sum, member) => sum + heldBy(member), 0)
-    const claims = members.map(member => claimOf(member, nowMs))
-    const shares = shareCapacity(claims, { capacity: amountOf(capacity), quotas: this.#weights })
-    for (const [index, member] of members.entries()) member.share = shares.get(claims[index]!) ?? 0
-    if (members.some(isOwed)) this.#round ??= { capacity, endsAtMs: nowMs + this.#roundMsMax }
+    const totals = sumHeld(members, this.#round?.totals ?? {})
+    this.#share(members, totals, nowMs)
+    if (members.some(isOwed)) this.#round = { totals, endsAtMs: this.#round?.endsAtMs ?? nowMs + this.#roundMsMax }
     else {
       this.#round = undefined
       for (const member of members) Object.assign(member, OUTSIDE_ROUND)
     }
   }
+
+  #observe(describe: (key: Key) => Contender<Resource>, nowMs: Millis): void {
+    const { competeMs, scarceMs, restMs } = FULL_PLATFORM_TIMES
+    for (const [key, member] of this.#members) {
+      const facts = describe(key)
+      if (facts.held > member.facts.held) Object.assign(member, { dueMs: undefined, failures: 0 })
+      if (facts.held < member.facts.held && member.facts.held > member.share) member.restsUntilMs = nowMs + restMs
+      member.facts = facts
+      for (const resource of facts.lacks) this.#scarce.set(resource, nowMs)
+      if (facts.lacks.length > 0 || this.#round !== undefined) member.refusedAtMs = nowMs
+      else if (nowMs >= member.refusedAtMs + competeMs) this.#members.delete(key)
+    }
+    if (this.#round !== undefined) return
+    for (const [resource, atMs] of this.#scarce) if (nowMs >= atMs + scarceMs) this.#scarce.delete(resource)
+  }
+
+  /** `shareCapacity` divides two resources, so the first two scarce ones take the places of CPUs and memory. */
+  #share(members: readonly Member[], totals: Amounts, nowMs: Millis): void {
+    const [first, second = first] = this.scarce.filter(resource => totals[resource]! > 0)
+    if (first === undefined || second === undefined) {
+      for (const member of members) member.share = member.facts.held
+      return
+    }
+    const pairOf = (amounts: Amounts): Resources => ({ cpus: amounts[first]!, memMb: amounts[second]! })
+    const claims = members.map(member => ({
+      ...member.facts,
+      size: pairOf(member.facts.size),
+      wanted: countWanted(member, totals, nowMs),
+    }))
+    const shares = shareCapacity(claims, { capacity: pairOf(totals), quotas: this.#weights })
+    for (const [index, member] of members.entries()) member.share = shares.get(claims[index]!) ?? 0
+  }
 }
 
-const UNLIMITED = Number.POSITIVE_INFINITY
-const OUTSIDE_ROUND = { share: UNLIMITED, wantedMin: 0, dueMs: undefined }
-
-/** `shareCapacity` divides two resources. Here both are the same. */
-function amountOf(amount: number): Claim['size'] {
-  return { cpus: amount, memMb: amount }
-}
-
-function heldBy({ facts }: Member): number {
-  return facts.held * facts.size
+function sumHeld(members: readonly Member[], atLeast: Amounts): Amounts {
+  const totals: Record<string, number> = {}
+  for (const { facts } of members)
+    for (const [resource, size] of Object.entries(facts.size))
+      totals[resource] = (totals[resource] ?? 0) + facts.held * size
+  for (const [resource, amount] of Object.entries(atLeast)) totals[resource] = Math.max(totals[resource] ?? 0, amount)
+  return totals
 }
 
 function isOwed({ facts, share }: Member): boolean {
-  return facts.isRefused && facts.held < share
+  return facts.lacks.length > 0 && facts.held < share
 }
 
-function observe(member: Member, facts: Contender, nowMs: Millis): void {
-  if (facts.held > member.facts.held) Object.assign(member, { dueMs: undefined, failures: 0 })
-  if (facts.isRefused) member.refusedAtMs = nowMs
-  member.facts = facts
-}
-
-function claimOf({ facts, wantedMin, pausedUntilMs }: Member, nowMs: Millis): Claim {
-  const spare = facts.isRefused ? wantedMin : 0
-  const wanted = nowMs < pausedUntilMs ? Math.min(facts.wanted, facts.held) : Math.max(facts.wanted, spare)
-  return { ...facts, size: amountOf(facts.size), wanted }
+/** A service claims no further instances if stopping others cannot help it, or has not helped lately. */
+function countWanted(member: Member, totals: Amounts, nowMs: Millis): number {
+  const { facts, wantedMin, pausedUntilMs, restsUntilMs } = member
+  const { wanted, held, size, lacks } = facts
+  const isHopeless = lacks.some(resource => (held + 1) * size[resource]! > totals[resource]! + AMOUNT_TOLERANCE)
+  if (isHopeless || nowMs < pausedUntilMs) return Math.min(wanted, held)
+  if (nowMs < restsUntilMs) return Math.min(wanted, Math.max(1, held))
+  return lacks.length > 0 ? Math.max(wanted, wantedMin) : wanted
 }
 
 /** Free room may be useless to a service, for example if it is spread over many nodes. Then the service gets more, or none. */

@@ -37,7 +37,7 @@ interface Step {
 
 const NO_QUOTA: Quota = { cpus: Number.POSITIVE_INFINITY, memMb: Number.POSITIVE_INFINITY, weight: 1 }
 /** Sums of fractions such as 0.1 CPUs are not exact. */
-const TOLERANCE = 1e-9
+export const AMOUNT_TOLERANCE = 1e-9
 
 export function quotaOf(user: string, { quotas }: CapacityConfig): Quota {
   return quotas.get(user) ?? quotas.get('*') ?? NO_QUOTA
@@ -60,8 +60,13 @@ export class Budget {
   /** How many more instances fit. It is negative if the limit is exceeded. */
   roomFor(size: Resources): number {
     const { cpus, memMb } = this.#limit
-    return Math.floor(Math.min((cpus - this.used.cpus) / size.cpus, (memMb - this.used.memMb) / size.memMb) + TOLERANCE)
+    const room = Math.min(timesIn(cpus - this.used.cpus, size.cpus), timesIn(memMb - this.used.memMb, size.memMb))
+    return Math.floor(room + AMOUNT_TOLERANCE)
   }
+}
+
+function timesIn(free: number, size: number): number {
+  return size === 0 ? Number.POSITIVE_INFINITY : free / size
 }
 
 /**

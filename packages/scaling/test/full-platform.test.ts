@@ -4,30 +4,42 @@ import t from 'tap'
 
 const STEP_MS = 500
 const ROUND_MS_MAX = 900_000
-const { placeMs, pauseMs, competeMs } = FULL_PLATFORM_TIMES
+const { placeMs, pauseMs, competeMs, restMs } = FULL_PLATFORM_TIMES
 
 function service(wanted: number, changes: object = {}) {
-  return { user: 'a', size: 1, priority: 1, isIdle: false, stopMs: 0, wanted, held: 0, canStop: true, ...changes }
+  return {
+    user: 'a',
+    cpus: 1,
+    mem: 0,
+    priority: 1,
+    isIdle: false,
+    stopMs: 0,
+    wanted,
+    held: 0,
+    canStop: true,
+    ...changes,
+  }
 }
+type Resource = 'cpus' | 'mem'
 type Service = ReturnType<typeof service>
 
 /** A leader and a platform of a size that the leader does not know. The platform starts instances in order of arrival. */
 class World {
-  readonly sharing: FullPlatform<Service>
+  readonly sharing: FullPlatform<Service, Resource>
   readonly services: Service[] = []
-  readonly size: number
+  readonly size: Record<Resource, number>
   /** Free room that a service needs besides its size, as if the room were spread over nodes. */
   readonly waste = new Map<Service, number>()
   nowMs = 0
   stops = 0
 
-  constructor(size: number, weights: Record<string, number> = {}) {
+  constructor(cpus: number, weights: Record<string, number> = {}, mem = 1) {
     const quotas = Object.entries(weights).map(([user, weight]): [string, Quota] => [
       user,
       { cpus: 1, memMb: 1, weight },
     ])
     this.sharing = new FullPlatform(new Map(quotas), ROUND_MS_MAX)
-    this.size = size
+    this.size = { cpus, mem }
   }
 
   get held(): number[] {
@@ -45,9 +57,13 @@ class World {
       this.nowMs += STEP_MS
       for (const one of this.services) this.#follow(one)
       for (const one of this.services) this.#start(one)
-      const describe = (one: Service) => ({ ...one, isRefused: one.held < this.#requested(one) })
+      const describe = (one: Service) => ({
+        ...one,
+        size: { cpus: one.cpus, mem: one.mem },
+        lacks: one.held < this.#requested(one) ? this.#lacks(one) : [],
+      })
       for (const one of this.services)
-        if (describe(one).isRefused && !this.sharing.has(one)) this.sharing.add(one, describe(one), this.nowMs)
+        if (describe(one).lacks.length > 0 && !this.sharing.has(one)) this.sharing.add(one, describe(one), this.nowMs)
       this.sharing.update(describe, this.nowMs)
       afterStep()
     }
@@ -64,9 +80,14 @@ class World {
   }
 
   #start(one: Service): void {
-    const free = this.services.reduce((left, { held, size }) => left - held * size, this.size)
-    const fitting = Math.floor((free - (this.waste.get(one) ?? 0)) / one.size)
-    one.held += Math.max(0, Math.min(fitting, this.#requested(one) - one.held))
+    while (one.held < this.#requested(one) && this.#lacks(one).length === 0) one.held += 1
+  }
+
+  #lacks(one: Service): Resource[] {
+    return (['cpus', 'mem'] as const).filter(name => {
+      const used = this.services.reduce((sum, other) => sum + other.held * other[name], one[name])
+      return used + (name === 'cpus' ? (this.waste.get(one) ?? 0) : 0) > this.size[name]
+    })
   }
 }
 
@@ -108,7 +129,7 @@ t.test('F3 a service competes for a while after its last refusal', async t => {
 t.test('F4 room that does not help is doubled', async t => {
   const w = new World(100)
   w.add(service(1_000))
-  const large = service(1, { size: 4 })
+  const large = service(1, { cpus: 4 })
   w.waste.set(large, 10)
   const sizes = new Set<number>()
   w.add(large, 0)
@@ -131,7 +152,7 @@ t.test('F5 a service that fits nowhere takes at most its share, and ever more ra
 
   const tooLarge = new World(16)
   tooLarge.add(service(100))
-  tooLarge.add(service(1, { size: 17 }), 60_000)
+  tooLarge.add(service(1, { cpus: 17 }), 60_000)
   t.equal(tooLarge.stops, 0)
 })
 
@@ -154,9 +175,14 @@ t.test('F6 the platform gets its time only when the surplus instances have stopp
 t.test('F7 under constant demand, every service gets an instance and then nothing stops any more', async t => {
   const random = createPrng(1)
   const failures = Array.from({ length: 200 }).flatMap(() => {
-    const w = new World(30 + random.below(60))
+    const w = new World(30 + random.below(60), {}, 30 + random.below(60))
     for (let count = 2 + random.below(4); count > 0; count--) {
-      const changes = { user: `user-${random.below(3)}`, size: 1 + random.below(4), priority: 1 + random.below(3) }
+      const changes = {
+        user: `user-${random.below(3)}`,
+        cpus: 1 + random.below(4),
+        mem: 1 + random.below(4),
+        priority: 1 + random.below(3),
+      }
       w.add(service(100, changes), STEP_MS)
     }
     w.pass(15_000)
@@ -165,4 +191,28 @@ t.test('F7 under constant demand, every service gets an instance and then nothin
     return w.stops === stops && !w.held.includes(0) ? [] : [{ size: w.size, services: w.services }]
   })
   t.same(failures, [])
+})
+
+t.test('F8 services that lack different resources share, too', async t => {
+  const w = new World(9, {}, 20)
+  w.add(service(100, { cpus: 2, mem: 4 }))
+  w.add(service(1, { cpus: 0.5, mem: 8 }))
+  t.same(w.held, [3, 1])
+
+  const withoutMemory = new World(10)
+  withoutMemory.add(service(100))
+  withoutMemory.add(service(1, { mem: 2 }), 60_000)
+  t.equal(withoutMemory.stops, 0, 'nothing stops for a resource that the others do not hold')
+})
+
+t.test('F9 a service that has given up instances claims none for a minute', async t => {
+  const w = new World(12)
+  const first = w.add(service(100))
+  const second = w.add(service(100))
+  t.same(w.held, [6, 6])
+  second.priority = 0.5
+  w.pass(restMs - 10_000)
+  t.same(w.held, [6, 6])
+  w.pass(10_000)
+  t.same([first.held, second.held], [8, 4])
 })

@@ -180,6 +180,8 @@ export interface ServiceRecord {
   readonly startError?: StartError | null
   /** Set if stopping other instances may help. The leader then shares the room. Hosts of release 0.1.0 never set it. */
   readonly noRoom?: NoRoom | undefined
+  /** How many of the requested instances have room, including those that do not run yet. Absent: those that run. */
+  readonly placed?: number
   /** Running ones and a bounded number of ended ones (newest 10 failed, newest 12 killed). */
   readonly instances: readonly InstanceRecord[]
 }

@@ -1,5 +1,6 @@
 /** What fair sharing needs to know about a service, whether the limit is configured or comes from a platform. */
 import type { Millis } from '@waiter/base'
+import type { NoRoom } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 
@@ -34,4 +35,14 @@ export function countRunning({ instances }: ManagedService): number {
   let count = 0
   for (const record of instances.values()) if (!isEnded(record) && record.hostContact !== 'given-up') count += 1
   return count
+}
+
+/** A pod takes room while its image is pulled, before it is an instance. */
+export function countPlaced(service: ManagedService): number {
+  return Math.max(countRunning(service), service.placed)
+}
+
+/** A scheduler may go on reporting its last refusal when no instance is missing any more. */
+export function noRoomOf(service: ManagedService): NoRoom | undefined {
+  return service.noRoom !== undefined && countPlaced(service) < service.requested ? service.noRoom : undefined
 }

@@ -1,9 +1,9 @@
 import type { Millis } from '@waiter/base'
 import { type Contender, FullPlatform } from '@waiter/scaling'
-import type { NoRoom, PlatformResource } from '@waiter/schedulers'
+import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { countRunning, type Grant, isIdle, priorityOf, rebalanceMsFor } from './claim-facts.ts'
+import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './claim-facts.ts'
 
 /** Room is made for as long as instances may drain, and this much longer. */
 const ROUND_MS_AFTER_DRAIN = 300_000
@@ -16,17 +16,13 @@ const NAMES: Readonly<Record<PlatformResource, string>> = {
   instances: 'room for instances',
 }
 
-interface Pool {
-  readonly place: string
-  readonly resource: PlatformResource
-  readonly sharing: FullPlatform<ManagedService>
-}
+type Place = FullPlatform<ManagedService, PlatformResource>
 
 /** Shares a platform that is full between the services that it refuses. It needs no configured capacity. */
 export class PlatformShares {
   readonly #state: LeaderState
-  readonly #pools = new Map<string, Pool>()
-  /** What each member of a pool wants. */
+  readonly #places = new Map<string, Place>()
+  /** What each member of a place wants. */
   readonly #wanted = new Map<ManagedService, number>()
   #isUpdateDue = false
 
@@ -39,57 +35,45 @@ export class PlatformShares {
     const noRoom = noRoomOf(service)
     if (noRoom === undefined && !this.#wanted.has(service)) return undefined
     this.#wanted.set(service, wanted)
-    if (noRoom !== undefined) this.#join(service, noRoom)
+    if (noRoom !== undefined) this.#join(service, noRoom.place)
     this.#updateLater()
     let grant: Grant | undefined
-    for (const { resource, sharing } of this.#pools.values()) {
-      const count = sharing.shareOf(service)
+    for (const place of this.#places.values()) {
+      const count = place.shareOf(service)
       if (count >= (grant?.count ?? wanted)) continue
-      const cause = `The platform has no more ${NAMES[resource]}, and other services need some`
+      const scarce = place.scarce.map(resource => NAMES[resource]).join(' and ')
+      const cause = `The platform has run out of ${scarce}, so services share it`
       grant = { count, shortage: `${cause}: the service gets ${count} of ${wanted} instances.` }
     }
     return grant
   }
 
   forget(service: ManagedService): void {
-    if (this.#wanted.delete(service)) for (const { sharing } of this.#pools.values()) sharing.remove(service)
+    if (this.#wanted.delete(service)) for (const place of this.#places.values()) place.remove(service)
   }
 
-  #join(service: ManagedService, { place, resources }: NoRoom): void {
+  #join(service: ManagedService, name: string): void {
     const { settings, clock } = this.#state
-    for (const resource of resources) {
-      // A host of a later release may name other resources.
-      if (!(resource in NAMES) || sizeOf(service, resource) === 0) continue
-      const key = `${resource} ${place}`
-      const pool = this.#pools.get(key) ?? {
-        place,
-        resource,
-        sharing: new FullPlatform(
-          settings.capacity?.quotas ?? new Map(),
-          settings.drainTimeoutMs + ROUND_MS_AFTER_DRAIN,
-        ),
-      }
-      this.#pools.set(key, pool)
-      if (pool.sharing.has(service)) continue
-      pool.sharing.add(service, this.#describe(service, pool, clock.nowMs()), clock.nowMs())
-    }
+    const roundMsMax = settings.drainTimeoutMs + ROUND_MS_AFTER_DRAIN
+    const place = this.#places.get(name) ?? new FullPlatform(settings.capacity?.quotas ?? new Map(), roundMsMax)
+    this.#places.set(name, place)
+    if (!place.has(service)) place.add(service, this.#describe(service, name, clock.nowMs()), clock.nowMs())
   }
 
-  #describe(service: ManagedService, { place, resource }: Pool, nowMs: Millis): Contender {
-    const { definition, deletion } = service
+  #describe(service: ManagedService, place: string, nowMs: Millis): Contender<PlatformResource> {
+    const { effective } = service.definition
+    const { cpus, mem, gpus = 0, ports } = effective
     const noRoom = noRoomOf(service)
     return {
-      user: definition.effective['run-as-user'],
-      size: sizeOf(service, resource),
+      user: effective['run-as-user'],
+      size: { cpus, mem, gpus, ports, instances: 1 },
       priority: priorityOf(service),
-      wanted: deletion === undefined ? (this.#wanted.get(service) ?? 0) : 0,
-      held: countRunning(service),
+      wanted: service.deletion === undefined ? (this.#wanted.get(service) ?? 0) : 0,
+      held: countPlaced(service),
       isIdle: isIdle(service, nowMs),
-      isRefused: noRoom?.place === place && noRoom.resources.includes(resource),
-      stopMs: Math.max(
-        this.#state.settings.killGraceMsMin,
-        definition.effective['termination-grace-period-secs'] * 1_000,
-      ),
+      // A host of a later release may name other resources.
+      lacks: noRoom?.place === place ? noRoom.resources.filter(resource => resource in NAMES) : [],
+      stopMs: Math.max(this.#state.settings.killGraceMsMin, effective['termination-grace-period-secs'] * 1_000),
     }
   }
 
@@ -104,24 +88,23 @@ export class PlatformShares {
     const nowMs = this.#state.clock.nowMs()
     const members = new Set<ManagedService>()
     const gettingRoom = new Set<ManagedService>()
-    for (const [key, pool] of this.#pools) {
-      const { sharing } = pool
-      const sharesBefore = new Map(Array.from(sharing.members, service => [service, sharing.shareOf(service)]))
-      sharing.update(service => this.#describe(service, pool, nowMs), nowMs)
+    for (const [name, place] of this.#places) {
+      const sharesBefore = new Map(Array.from(place.members, service => [service, place.shareOf(service)]))
+      place.update(service => this.#describe(service, name, nowMs), nowMs)
       for (const [service, before] of sharesBefore) {
-        if (sharing.has(service)) members.add(service)
-        if (sharing.isGettingRoom(service)) gettingRoom.add(service)
-        if (sharing.shareOf(service) === before) continue
+        if (place.has(service)) members.add(service)
+        if (place.isGettingRoom(service)) gettingRoom.add(service)
+        if (place.shareOf(service) === before) continue
         for (const removal of service.removals.values()) removal.isPatient = false
         this.#state.touch(service)
       }
-      if (sharing.isEmpty) this.#pools.delete(key)
+      if (place.isEmpty) this.#places.delete(name)
     }
     for (const service of this.#wanted.keys()) {
       this.#setGettingRoom(service, gettingRoom.has(service))
       if (!members.has(service)) this.#wanted.delete(service)
     }
-    if (this.#pools.size > 0) this.#updateLater()
+    if (this.#places.size > 0) this.#updateLater()
   }
 
   #setGettingRoom(service: ManagedService, isGettingRoom: boolean): void {
@@ -131,13 +114,4 @@ export class PlatformShares {
     service.isGettingRoom = isGettingRoom
     this.#state.touch(service)
   }
-}
-
-/** A scheduler may go on reporting its last refusal when no instance is missing any more. */
-function noRoomOf(service: ManagedService): NoRoom | undefined {
-  return service.noRoom !== undefined && countRunning(service) < service.requested ? service.noRoom : undefined
-}
-
-function sizeOf({ definition: { effective } }: ManagedService, resource: PlatformResource): number {
-  return resource === 'instances' ? 1 : (effective[resource] ?? 0)
 }

@@ -11,6 +11,7 @@ import {
 import type { ManagedService } from '../services/managed-service.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { countPlaced, noRoomOf } from './claim-facts.ts'
 
 /** After the scheduler failed a call, the service is looked at again after this. */
 export const RETRY_MS = 1_000
@@ -25,10 +26,10 @@ export function carryOut(
   const { settings, clock, startedAtMs } = state
   const nowMs = clock.nowMs()
   if (decision.amount < 0 && nowMs < startedAtMs + settings.settleMs) return
-  const isAnyRefused = service.noRoom !== undefined && snapshot.requested > snapshot.scheduled
   // The instances that wait for room go first. Otherwise they would take the room of those that stop.
-  if (decision.amount < 0 && service.shortage !== null && isAnyRefused) {
-    lowerRequest(state, service, Math.max(decision.scaleTo, snapshot.scheduled), decision.reason)
+  if (decision.amount < 0 && service.shortage !== null && noRoomOf(service) !== undefined) {
+    const placed = countPlaced(service) - service.pendingRemovals
+    lowerRequest(state, service, Math.max(decision.scaleTo, placed), decision.reason)
     return
   }
   const { effective } = service.definition

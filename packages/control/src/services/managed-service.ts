@@ -44,6 +44,8 @@ import { Unanswering } from './unanswering.ts'
 const FAILED_MAX = 10
 const KILLED_MAX = 12
 
+const GETTING_ROOM = 'The platform is full. Other services make room when their running requests have ended.'
+
 const NO_HOLD = { untilMs: 0, size: 0 }
 
 /** Instances that are to be replaced, and when the next one will be. */
@@ -120,6 +122,8 @@ export class ManagedService {
   #startError: StartError | null = null
   /** What the platform lacks for the missing instances. */
   noRoom: NoRoom | undefined
+  /** The instances that have room on the platform, if the scheduler knows of more than run. */
+  placed = 0
   #isGettingRoom = false
   /** A call to the scheduler that changes the requested count is under way: the next decision waits for it. */
   isScaling = false
@@ -444,11 +448,13 @@ export class ManagedService {
   }
 
   /** What the scheduler says of the number of instances. */
-  setRequested({ requested, startTrouble, startError, noRoom }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
+  setRequested(state: Omit<ServiceRecord, 'definition' | 'instances'>): void {
+    const { requested, startTrouble, startError, noRoom, placed = 0 } = state
     this.requested = requested
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
     this.noRoom = noRoom
+    this.placed = placed
     this.#changeFigures()
   }
 
@@ -530,8 +536,7 @@ export class ManagedService {
       requested: this.requested,
       scalingState: this.lastDecision?.label ?? 'stable',
       problem: this.problem,
-      startTrouble:
-        (staying.length < this.requested ? this.#startTrouble : null) ?? this.#starts.failing ?? this.#shortage,
+      startTrouble: this.#describeTrouble(staying.length),
       startProgress: this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,
@@ -544,6 +549,13 @@ export class ManagedService {
       total,
       lastRequestMs,
     }
+  }
+
+  #describeTrouble(scheduled: number): string | null {
+    const refusal = scheduled < this.requested ? this.#startTrouble : null
+    if (this.#isGettingRoom) return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
+    if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage
+    return refusal ?? this.#starts.failing ?? this.#shortage
   }
 
   #forgetEnded(state: InstanceRecord['state'], keep: number): void {

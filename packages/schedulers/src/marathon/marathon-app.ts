@@ -46,6 +46,7 @@ export class MarathonApp {
   readonly #ends = new Map<string, TaskEnd>()
   #definition: ServiceDefinition
   #requested = 0
+  #placed = 0
   #declineReasons: readonly string[] = []
   #lastFailureId: string | undefined
 
@@ -92,6 +93,7 @@ export class MarathonApp {
   apply(app: App): void {
     const listed = new Map(app.tasks?.filter(task => !hasEnded(task.state)).map(task => [task.id, task]))
     this.#requested = app.instances
+    this.#placed = Math.min(app.instances, listed.size)
     if (listed.size >= app.instances) this.#declineReasons = []
     this.#publish()
     this.#noteLastFailure(app)
@@ -165,6 +167,7 @@ export class MarathonApp {
     this.#context.inventory.setService({
       definition: this.#definition,
       requested: this.#requested,
+      placed: this.#placed,
       ...describeDeclines(this.#declineReasons),
     })
   }

@@ -267,9 +267,12 @@ t.test('the messages of Kubernetes tell which resources have run out, and where'
     })
   const quota = (amounts: string) =>
     describeFailedCreate(`pods "s-x" is forbidden: exceeded quota: cpu, requested: ${amounts}, limited: ${amounts}`)
+  const [preemption, notHelpful] = ['preemption: 0/3 nodes are available:', 'Preemption is not helpful for scheduling.']
   const [nodes, namespace] = ['nodes disk=ssd zone=b', 'namespace team']
   const cases = [
-    [pending('1 Insufficient cpu, 2 Insufficient memory. preemption: 0/3 nodes'), nodes, ['cpus', 'mem']],
+    [pending('1 Insufficient cpu, 2 Insufficient memory.'), nodes, ['cpus', 'mem']],
+    [pending(`3 Insufficient cpu. ${preemption} 1 No preemption victims found, 2 ${notHelpful}`), nodes, ['cpus']],
+    [pending(`3 Insufficient cpu. ${preemption} 3 ${notHelpful}`)],
     [pending('1 Insufficient nvidia.com/gpu, 2 Too many pods.'), nodes, ['gpus', 'instances']],
     [pending("3 node(s) didn't match Pod's node affinity/selector.")],
     [pending('3 Insufficient ephemeral-storage.')],
@@ -279,6 +282,20 @@ t.test('the messages of Kubernetes tell which resources have run out, and where'
   ] as const
   for (const [trouble, place, resources] of cases)
     t.same(findNoRoom(trouble, set as never), place && { place, resources }, trouble?.message)
+})
+
+t.test('pods that have a node count as placed before they run', async t => {
+  const images = { slow: { serve: () => () => undefined, startMs: 3_600_000 } }
+  const { lead } = await createWorld(t, { images, nodes: [{ name: 'small', cpus: 2 }] })
+  const { scheduler, view, fence } = await lead()
+  await scheduler.create(web('s', { image: 'slow', cpus: 1 }), 3, fence)
+  await view.until(
+    'two pods to be placed',
+    () => view.services.get('s')?.noRoom && view.services.get('s')?.placed === 2,
+  )
+  await scheduler.lower('s', 2, fence)
+  await view.until('the third pod to go', () => view.services.get('s')?.noRoom === undefined)
+  t.has(view.services.get('s'), { requested: 2, placed: 2 })
 })
 
 t.test('when a pod has gone, the controller is made to retry pods that a quota has refused', async t => {

@@ -4,7 +4,7 @@ import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
 import { findNoRoom } from './find-no-room.ts'
-import { countRequested, createService, findTrouble, type KubeService } from './kube-service.ts'
+import { countRequested, createService, findTrouble, isPlaced, type KubeService, stayingPods } from './kube-service.ts'
 import { readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
@@ -146,6 +146,7 @@ export class ClusterCache {
       inventory.setService({
         definition,
         requested: countRequested(service),
+        placed: stayingPods(service).filter(isPlaced).length,
         startTrouble: trouble?.message ?? null,
         startError: trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null,
         ...(noRoom && { noRoom }),

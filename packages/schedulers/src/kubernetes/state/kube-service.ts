@@ -71,6 +71,10 @@ export function stayingPods(service: KubeService): PodEntry[] {
   return activePods(service).filter(({ facts }) => !isRemoved(service, facts))
 }
 
+export function isPlaced({ facts }: PodEntry): boolean {
+  return facts.node !== null
+}
+
 export function isRunning({ instance }: PodEntry): boolean {
   return instance?.hasEnded === false
 }

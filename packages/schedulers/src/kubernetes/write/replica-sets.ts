@@ -91,7 +91,9 @@ export class ReplicaSets {
   async retry({ set }: KubeService): Promise<void> {
     if (set === undefined) return
     const { api, timers } = this.#options
-    const operations = setFields('/metadata/annotations', { [ANNOTATIONS.retried]: String(timers.wallMs()) })
+    const operations = setFields('/metadata/annotations', {
+      [ANNOTATIONS.retried]: new Date(timers.wallMs()).toISOString(),
+    })
     await unlessGone(api.patch(objectPath('replicasets', set), operations))
   }
 

@@ -2,7 +2,15 @@ import type { Inventory } from '../../platform/inventory.ts'
 import type { Fence } from '../../scheduler.ts'
 import { ApiError } from '../api/api-error.ts'
 import { ANNOTATIONS, LOWEST_COST } from '../spec/names.ts'
-import { isActive, isRunning, isServing, type KubeService, type PodEntry, stayingPods } from '../state/kube-service.ts'
+import {
+  isActive,
+  isPlaced,
+  isRunning,
+  isServing,
+  type KubeService,
+  type PodEntry,
+  stayingPods,
+} from '../state/kube-service.ts'
 import type { SetFacts } from '../state/read-replica-set.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets, SetChange } from './replica-sets.ts'
@@ -60,7 +68,10 @@ export async function dropUnstarted(
   const target = (): number => Math.max(to, stayingPods(service).filter(isRunning).length)
   const before = service.set?.replicas ?? 0
   if (target() >= before) return false
-  const unstarted = stayingPods(service).filter(entry => !isRunning(entry))
+  // The controller removes pods without a node first, whatever their cost.
+  const unstarted = stayingPods(service)
+    .filter(entry => !isRunning(entry))
+    .sort((a, b) => Number(isPlaced(a)) - Number(isPlaced(b)))
   await mark(
     service,
     unstarted.slice(0, before - target()).map(entry => ({ entry, reason: 'It is not needed any more' })),

@@ -99,7 +99,7 @@ export class ServiceTable {
       )
     const trouble =
       isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: startError?.message ?? null }
-    this.#inventory.setService({ definition, requested, ...trouble, startError })
+    this.#inventory.setService({ definition, requested, placed: countActive(service), ...trouble, startError })
     this.#onChange()
   }
 
