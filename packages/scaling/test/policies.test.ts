@@ -292,6 +292,11 @@ void t.test('A15 a new leader does not take the load that it finds for a rise', 
   t.same(serve(takeOver(100, 100, 20, 1), 60, steady, steady).changes, [])
 })
 
+void t.test('A15 a fixed number of clients gets no more instances when it sends faster', async t => {
+  const [rate, clients] = [(seconds: number) => 30 + 10 * seconds, () => 30]
+  t.same(serve(takeOver(30, 30, 2, 1), 30, rate, clients).changes, [])
+})
+
 void t.test('A16 spare instances stay for the peaks of a random load, but not for an even load', async t => {
   const rate = () => 5
   const varying = serve(takeOver(50, 25, 2, 5), 600, rate, seconds => 25 + 5 * Math.sin(seconds / 3))

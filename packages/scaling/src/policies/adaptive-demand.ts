@@ -13,6 +13,8 @@ export interface Demand {
   /** Of the outstanding requests, over one lag. */
   readonly mean: number
   readonly variance: number
+  /** Their highest average between two decisions. It fades within a lag. */
+  readonly peak: number
 }
 
 const LAG_SECONDS_MIN = 5
@@ -36,6 +38,7 @@ export function steadyDemand(load: number, serviceSeconds: number): Demand {
     serviceSeconds,
     mean: load,
     variance: load,
+    peak: load,
   }
 }
 
@@ -59,6 +62,7 @@ export function followDemand(
     serviceSeconds,
     mean: load + (before.mean - load) * kept,
     variance: square + (before.variance - square) * kept,
+    peak: Math.max(load, load + (before.peak - load) * kept),
   }
 }
 

@@ -127,7 +127,8 @@ function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
   }
   const forecast = forecastLoad(situation)
   const coming = Math.min(INSTANCES_MAX, Math.ceil(forecast / slots))
-  const isAhead = hasArrivals && wanted < coming
+  // A fixed number of clients sends faster as instances start. That is no rise, and the outstanding requests show it.
+  const isAhead = hasArrivals && wanted < coming && outstanding >= before.estimates.demand.peak + 1
   while (isAhead && wanted < coming) bookStart(accounts, ++wanted, true, costs)
   // If the needed instances are full and the average load is higher still, a queue would grow without one more.
   const { meanLoad } = estimates
