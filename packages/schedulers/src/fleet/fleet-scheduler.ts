@@ -4,7 +4,6 @@ import { schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import type {
   Fence,
-  InstanceRecord,
   InstanceRef,
   KillRequest,
   KillResult,
@@ -13,7 +12,6 @@ import type {
   LogRange,
   Scheduler,
   SchedulerEvent,
-  ServiceRecord,
 } from '../scheduler.ts'
 import { systemTimers, type Timer, type Timers } from '../timers.ts'
 import { FailedStarts } from './failed-starts.ts'
@@ -21,14 +19,11 @@ import { FleetView } from './fleet-view.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS, type HostContact } from './host-contact.ts'
 import { type FleetHost, HostFollower } from './host-follower.ts'
-import { Placement } from './placement.ts'
+import { countMissing, Placement } from './placement.ts'
+import { ServiceMover } from './service-mover.ts'
 
 /** A new leader waits so long for the listing of every host. Then it decides without the missing ones. */
 const FIRST_WORD_MS_MAX = 1_000
-/** A service that failed so often in a row on a host, and never came up there, is moved to another one. */
-const FAILURES_BEFORE_MOVE = 2
-/** A full host tries a start once a second. After that time, the next host gets the missing instances. */
-const PASS_ON_MS = 1_000
 
 export interface FleetSchedulerOptions {
   /** Default `fleet`. */
@@ -68,14 +63,12 @@ export class FleetScheduler implements Scheduler {
   readonly #followers = new Map<string, HostFollower>()
   readonly #view: FleetView
   readonly #reports: AwaitedReports
-  readonly #failedStarts = new FailedStarts()
   readonly #placement: Placement
+  readonly #mover: ServiceMover
   /** Calls that change a service's count, one after the other. */
   readonly #turns = new Map<ServiceId, Promise<void>>()
   /** Services deleted while a host that ran them was away: to be deleted there when it is back. */
   readonly #forgotten = new Map<string, Set<ServiceId>>()
-  /** The services whose missing instances are about to be passed on to other hosts. */
-  readonly #passing = new Map<ServiceId, Timer>()
   readonly #ready = Promise.withResolvers<void>()
   #isReady = false
   #draining: ReadonlySet<string> = new Set()
@@ -91,12 +84,22 @@ export class FleetScheduler implements Scheduler {
     this.#log = options.log ?? silentLogger
     this.#view = new FleetView(this.#followers)
     this.#reports = new AwaitedReports(this.#timers)
-    this.#placement = new Placement({
+    const shared = {
       followers: this.#followers,
-      failedStarts: this.#failedStarts,
+      failedStarts: new FailedStarts(),
       reports: this.#reports,
       timers: this.#timers,
       log: this.#log,
+    }
+    this.#placement = new Placement(shared)
+    this.#mover = new ServiceMover({
+      ...shared,
+      view: this.#view,
+      placement: this.#placement,
+      inTurn: async (id, work) => {
+        const fence = this.#fence
+        if (fence !== undefined) await this.#inTurn(id, fence, () => work(fence))
+      },
     })
   }
 
@@ -112,7 +115,7 @@ export class FleetScheduler implements Scheduler {
   }
 
   /**
-   * Sets the hosts that drain. Their instances are marked for replacement ({@link InstanceRecord.hostDrains}) as long as another
+   * Sets the hosts that drain. Their instances are marked for replacement (`hostDrains`) as long as another
    * reachable host stays. Replacements start first, and requests finish. If all hosts drain, nothing moves.
    */
   setDraining(hostIds: ReadonlySet<string>): void {
@@ -165,7 +168,8 @@ export class FleetScheduler implements Scheduler {
       let surplus = (this.#view.describe(id)?.requested ?? 0) - to
       for (const follower of this.#holdersOf(id)) {
         const count = Math.min(surplus, countMissing(follower, id))
-        const lowered = count > 0 && follower.isReachable ? await this.#lowerAt(follower, id, count, fence) : 0
+        const lowered =
+          count > 0 && follower.isReachable ? await this.#placement.lowerAt(follower, id, count, fence) : 0
         surplus -= lowered
         isLowered ||= lowered > 0
       }
@@ -240,7 +244,7 @@ export class FleetScheduler implements Scheduler {
   stop(): void {
     this.#isStopped = true
     this.#firstWordTimer?.cancel()
-    for (const timer of this.#passing.values()) timer.cancel()
+    this.#mover.stop()
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
     this.#view.close()
@@ -279,14 +283,14 @@ export class FleetScheduler implements Scheduler {
         break
       case 'service':
         this.#view.publishService(event.definition.id)
-        if (event.noRoom !== undefined) this.#passOnLater(event.definition.id)
+        if (event.noRoom !== undefined) this.#mover.noteRefusal(event.definition.id)
         break
       case 'service-removed':
         this.#view.publishService(event.serviceId)
         break
       case 'instance':
         this.#view.publishInstance(follower, event.instance)
-        this.#learn(follower, event.instance)
+        this.#mover.noteInstance(follower, event.instance)
     }
     this.#reports.wake()
   }
@@ -302,7 +306,7 @@ export class FleetScheduler implements Scheduler {
         this.#settle(follower, 'delete', async fence => await host.scheduler.delete(id, fence))
         continue
       }
-      if (mirror.find(id)?.noRoom !== undefined) this.#passOnLater(id)
+      if (mirror.find(id)?.noRoom !== undefined) this.#mover.noteRefusal(id)
       const newest = this.#view.definedAs(id)
       if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(mirror.find(id)?.definition))
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
@@ -353,98 +357,6 @@ export class FleetScheduler implements Scheduler {
   }
 
   // -- services -----------------------------------------------------------------------------------------------------
-
-  /** A service avoids a host after a failed start there, and may use it again after a successful one. */
-  #learn(follower: HostFollower, record: InstanceRecord): void {
-    const { hostId } = follower.host
-    const { serviceId } = record
-    if (record.state === 'healthy') this.#failedStarts.clear(serviceId, hostId)
-    if (record.state !== 'failed' || record.healthyAtMs !== null || this.#followers.size < 2) return
-    const failures = this.#failedStarts.note(serviceId, hostId, this.#timers.nowMs())
-    if (failures >= FAILURES_BEFORE_MOVE) void this.#move(follower, serviceId)
-  }
-
-  /** The service fails to start on this host, so its missing instances are started on other hosts. */
-  async #move(from: HostFollower, id: ServiceId): Promise<void> {
-    const fence = this.#fence
-    if (fence === undefined) return
-    try {
-      await this.#inTurn(id, fence, async () => {
-        const service = from.mirror.find(id)
-        if (service === undefined || !from.isReachable || !this.#placement.hasOther(from, id)) return
-        const isUp = from.mirror.running(id).some(record => record.healthyAtMs !== null)
-        if (isUp && countMissing(from, id) === 0) return
-        this.#log.info(
-          { serviceId: id, hostId: from.host.hostId },
-          'a service does not start on this host; trying another',
-        )
-        await this.#view.whileCounting(id, async () => {
-          const count = isUp
-            ? await this.#lowerAt(from, id, countMissing(from, id), fence)
-            : await this.#clear(from, service, fence)
-          if (count > 0) await this.#placement.start(service.definition, count, fence)
-        })
-      })
-    } catch (error) {
-      this.#log.warn({ err: error, serviceId: id, hostId: from.host.hostId }, 'a service could not be moved')
-    }
-  }
-
-  #passOnLater(id: ServiceId): void {
-    if (this.#followers.size < 2 || this.#isStopped || this.#passing.has(id)) return
-    const step = async (): Promise<void> => {
-      const fence = this.#fence
-      try {
-        if (fence !== undefined) await this.#inTurn(id, fence, () => this.#passOn(id, fence))
-      } catch (error) {
-        this.#log.warn({ err: error, serviceId: id }, 'a service could not be moved')
-      }
-      this.#passing.delete(id)
-      if (this.#findRefusing(id) !== undefined) this.#passOnLater(id)
-    }
-    this.#passing.set(
-      id,
-      this.#timers.setTimer(PASS_ON_MS, () => void step()),
-    )
-  }
-
-  /**
-   * The fleet does not know which host has room, so instances that a full host refuses go round all hosts. A step passes
-   * on those of one host, so that each host has time to try them.
-   */
-  async #passOn(id: ServiceId, fence: Fence): Promise<void> {
-    const from = this.#findRefusing(id)
-    const to = from && this.#placement.findNext(from, id)
-    const service = this.#view.describe(id)
-    if (from === undefined || to === undefined || service === undefined) return
-    await this.#view.whileCounting(id, async () => {
-      const count = await this.#lowerAt(from, id, countMissing(from, id), fence)
-      if (count === 0) return
-      await this.#placement.startAt(to, service.definition, count, fence).catch(async () => {
-        this.#failedStarts.note(id, to.host.hostId, this.#timers.nowMs())
-        await this.#placement.start(service.definition, count, fence)
-      })
-    })
-  }
-
-  #findRefusing(id: ServiceId): HostFollower | undefined {
-    return this.#holdersOf(id).find(({ mirror, isReachable }) => isReachable && mirror.find(id)?.noRoom !== undefined)
-  }
-
-  /** @returns how many were requested there */
-  async #clear(from: HostFollower, { definition: { id }, requested }: ServiceRecord, fence: Fence): Promise<number> {
-    await from.host.scheduler.delete(id, fence, 'The service moves to another host.')
-    await this.#reports.until(() => !from.isReachable || !from.mirror.has(id))
-    return requested
-  }
-
-  /** Requests less of a host. @returns how many less it is: never so many that anything would have to be stopped */
-  async #lowerAt({ host, mirror }: HostFollower, id: ServiceId, count: number, fence: Fence): Promise<number> {
-    const before = mirror.requested(id)
-    if (!(await host.scheduler.lower?.(id, before - count, fence))) return 0
-    await this.#reports.until(() => mirror.requested(id) < before)
-    return Math.max(0, before - mirror.requested(id))
-  }
 
   async #deleteAt(follower: HostFollower, id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     const { host, mirror } = follower
@@ -513,9 +425,4 @@ export class FleetScheduler implements Scheduler {
       if (this.#turns.get(id) === settled) this.#turns.delete(id)
     }
   }
-}
-
-/** Instances that are requested of a host and do not run there. */
-function countMissing({ mirror }: HostFollower, id: ServiceId): number {
-  return Math.max(0, mirror.requested(id) - mirror.running(id).length)
 }

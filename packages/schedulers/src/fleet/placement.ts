@@ -72,6 +72,14 @@ export class Placement {
     } while (missing > 0)
   }
 
+  /** Requests less of a host. @returns how many less it is: never so many that anything would have to be stopped */
+  async lowerAt({ host, mirror }: HostFollower, id: ServiceId, count: number, fence: Fence): Promise<number> {
+    const before = mirror.requested(id)
+    if (!(await host.scheduler.lower?.(id, before - count, fence))) return 0
+    await this.#options.reports.until(() => mirror.requested(id) < before)
+    return Math.max(0, before - mirror.requested(id))
+  }
+
   /** A draining host is better than none. */
   #candidates(): readonly HostFollower[] {
     const reachable = [...this.#options.followers.values()].filter(follower => follower.isReachable)
@@ -131,6 +139,11 @@ export class Placement {
       pending.memMb -= memMb
     }
   }
+}
+
+/** Instances that are requested of a host and do not run there. */
+export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
+  return Math.max(0, mirror.requested(id) - mirror.running(id).length)
 }
 
 /** Another host may have the account of a user that this one does not know. */

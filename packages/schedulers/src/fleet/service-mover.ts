@@ -1,0 +1,117 @@
+import type { ServiceId } from '@waiter/base'
+import type { Fence, InstanceRecord, ServiceRecord } from '../scheduler.ts'
+import type { Timer } from '../timers.ts'
+import type { FleetView } from './fleet-view.ts'
+import type { HostFollower } from './host-follower.ts'
+import { countMissing, type Placement, type PlacementOptions } from './placement.ts'
+
+/** A service that failed so often in a row on a host, and never came up there, is moved to another one. */
+const FAILURES_BEFORE_MOVE = 2
+/** A full host tries a start once a second. After that time, the next host gets the missing instances. */
+const PASS_ON_MS = 1_000
+
+export interface ServiceMoverOptions extends PlacementOptions {
+  readonly view: FleetView
+  readonly placement: Placement
+  /** Runs `work` after the service's other changes. It does nothing before the leader's first order. */
+  inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void>
+}
+
+/** Moves instances that do not start on one host to another. The requested count of their service stays the same. */
+export class ServiceMover {
+  readonly #options: ServiceMoverOptions
+  /** The services whose missing instances are about to be passed on to other hosts. */
+  readonly #passing = new Map<ServiceId, Timer>()
+  #isStopped = false
+
+  constructor(options: ServiceMoverOptions) {
+    this.#options = options
+  }
+
+  /** A service avoids a host after a failed start there, and may use it again after a successful one. */
+  noteInstance(follower: HostFollower, record: InstanceRecord): void {
+    const { hostId } = follower.host
+    const { serviceId } = record
+    if (record.state === 'healthy') this.#options.failedStarts.clear(serviceId, hostId)
+    if (record.state !== 'failed' || record.healthyAtMs !== null || this.#options.followers.size < 2) return
+    const failures = this.#options.failedStarts.note(serviceId, hostId, this.#options.timers.nowMs())
+    if (failures >= FAILURES_BEFORE_MOVE) void this.#inTurn(serviceId, fence => this.#move(follower, serviceId, fence))
+  }
+
+  /** A host has no room for the missing instances of a service. */
+  noteRefusal(id: ServiceId): void {
+    if (this.#options.followers.size < 2 || this.#isStopped || this.#passing.has(id)) return
+    const step = async (): Promise<void> => {
+      await this.#inTurn(id, fence => this.#passOn(id, fence))
+      this.#passing.delete(id)
+      if (this.#findRefusing(id) !== undefined) this.noteRefusal(id)
+    }
+    this.#passing.set(
+      id,
+      this.#options.timers.setTimer(PASS_ON_MS, () => void step()),
+    )
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const timer of this.#passing.values()) timer.cancel()
+  }
+
+  async #inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void> {
+    try {
+      await this.#options.inTurn(id, work)
+    } catch (error) {
+      this.#options.log.warn({ err: error, serviceId: id }, 'a service could not be moved')
+    }
+  }
+
+  /** The service fails to start on this host, so its missing instances are started on other hosts. */
+  async #move(from: HostFollower, id: ServiceId, fence: Fence): Promise<void> {
+    const service = from.mirror.find(id)
+    if (service === undefined || !from.isReachable || !this.#options.placement.hasOther(from, id)) return
+    const isUp = from.mirror.running(id).some(record => record.healthyAtMs !== null)
+    if (isUp && countMissing(from, id) === 0) return
+    this.#options.log.info(
+      { serviceId: id, hostId: from.host.hostId },
+      'a service does not start on this host; trying another',
+    )
+    await this.#options.view.whileCounting(id, async () => {
+      const count = isUp
+        ? await this.#options.placement.lowerAt(from, id, countMissing(from, id), fence)
+        : await this.#clear(from, service, fence)
+      if (count > 0) await this.#options.placement.start(service.definition, count, fence)
+    })
+  }
+
+  /**
+   * The fleet does not know which host has room, so instances that a full host refuses go round all hosts. A step passes
+   * on those of one host, so that each host has time to try them.
+   */
+  async #passOn(id: ServiceId, fence: Fence): Promise<void> {
+    const from = this.#findRefusing(id)
+    const to = from && this.#options.placement.findNext(from, id)
+    const service = this.#options.view.describe(id)
+    if (from === undefined || to === undefined || service === undefined) return
+    await this.#options.view.whileCounting(id, async () => {
+      const count = await this.#options.placement.lowerAt(from, id, countMissing(from, id), fence)
+      if (count === 0) return
+      await this.#options.placement.startAt(to, service.definition, count, fence).catch(async () => {
+        this.#options.failedStarts.note(id, to.host.hostId, this.#options.timers.nowMs())
+        await this.#options.placement.start(service.definition, count, fence)
+      })
+    })
+  }
+
+  #findRefusing(id: ServiceId): HostFollower | undefined {
+    return [...this.#options.followers.values()].find(
+      ({ mirror, isReachable }) => isReachable && mirror.find(id)?.noRoom !== undefined,
+    )
+  }
+
+  /** @returns how many were requested there */
+  async #clear(from: HostFollower, { definition: { id }, requested }: ServiceRecord, fence: Fence): Promise<number> {
+    await from.host.scheduler.delete(id, fence, 'The service moves to another host.')
+    await this.#options.reports.until(() => !from.isReachable || !from.mirror.has(id))
+    return requested
+  }
+}
