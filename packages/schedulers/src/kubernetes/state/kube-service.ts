@@ -30,6 +30,8 @@ export interface KubeService {
   /** The `uid` of each pod that the leader has asked to remove, until the replica count is lowered. */
   readonly pendingRemovals: Set<string>
   lacksRoomSinceMs: Millis | undefined
+  /** When the controller was last made to retry pods that a quota had refused. */
+  retriedAtMs: Millis
 }
 
 export function createService(id: ServiceId): KubeService {
@@ -41,6 +43,7 @@ export function createService(id: ServiceId): KubeService {
     pods: new Map(),
     pendingRemovals: new Set(),
     lacksRoomSinceMs: undefined,
+    retriedAtMs: 0,
   }
 }
 

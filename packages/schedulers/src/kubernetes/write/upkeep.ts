@@ -21,6 +21,8 @@ const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
 /** Kubernetes updates the usage of a quota a little after a pod has gone, so refused pods are retried for some rounds. */
 const QUOTA_RETRY_ROUNDS = 3
+/** Each retry is a write, and makes the controller create pods. Further services get their turn in the next rounds. */
+const QUOTA_RETRIES_MAX = 20
 
 export interface UpkeepOptions {
   readonly api: ApiClient
@@ -42,7 +44,6 @@ type Task = () => Promise<void>
 export class Upkeep {
   readonly #options: UpkeepOptions
   #wake = new AbortController()
-  #retriedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: UpkeepOptions) {
     this.#options = options
@@ -71,7 +72,7 @@ export class Upkeep {
 
   #listTasks(): Task[] {
     const { cache, timers, times } = this.#options
-    const tasks = this.#listQuotaRetries()
+    const tasks: Task[] = []
     const slow: { service: KubeService; entry: PodEntry }[] = []
     const dueMs = timers.nowMs() - times.eventsMs
     for (const service of cache.services.values()) {
@@ -84,16 +85,18 @@ export class Upkeep {
     slow.sort((a, b) => a.entry.eventsReadAtMs - b.entry.eventsReadAtMs)
     for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
       tasks.push(() => this.#readEvents(service, entry))
-    return tasks
+    return [...tasks, ...this.#listQuotaRetries()]
   }
 
   #listQuotaRetries(): Task[] {
     const { cache, sets, timers, times } = this.#options
     const nowMs = timers.nowMs()
-    const isQuotaFreed = this.#retriedAtMs < cache.podGoneAtMs + QUOTA_RETRY_ROUNDS * times.upkeepMs
-    if (!isQuotaFreed || nowMs < this.#retriedAtMs + times.upkeepMs) return []
-    this.#retriedAtMs = nowMs
-    const refused = [...cache.services.values()].filter(({ set }) => set?.trouble?.code === 'quota-exceeded')
+    const dueMs = Math.min(nowMs - times.upkeepMs, cache.podGoneAtMs + QUOTA_RETRY_ROUNDS * times.upkeepMs)
+    const refused = [...cache.services.values()]
+      .filter(({ set, retriedAtMs }) => set?.trouble?.code === 'quota-exceeded' && retriedAtMs < dueMs)
+      .sort((a, b) => a.retriedAtMs - b.retriedAtMs)
+      .slice(0, QUOTA_RETRIES_MAX)
+    for (const service of refused) service.retriedAtMs = nowMs
     return refused.map(service => () => sets.retry(service))
   }
 
