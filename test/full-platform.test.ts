@@ -9,14 +9,16 @@ import { postToken } from './support/services.ts'
 const CLIENTS = 20
 const REQUESTS_PER_CLIENT_MAX = 2_000
 const ROOM = 3
+/** How long the backends take for a request, so that the flood needs more instances than fit. */
+const REQUEST_MS = 100
 const PERL = `use IO::Socket::INET; $s = IO::Socket::INET->new(LocalPort => $ENV{PORT}, Listen => 9, ReuseAddr => 1);
-  while ($c = $s->accept) { sysread $c, $_, 9999; select undef, undef, undef, 0.1 if /work/;
+  while ($c = $s->accept) { sysread $c, $_, 9999; select undef, undef, undef, ${REQUEST_MS / 1_000} if /slow/;
   print $c "HTTP/1.1 200 OK\\r\\nconnection: close\\r\\ncontent-length: 0\\r\\n\\r\\n"; close $c }`
 
 async function floodAndCall(t: Test, waiter: StartedWaiter, description: object, lack: RegExp): Promise<void> {
   const common = { cpus: 1, mem: 64, 'scaling-policy': 'adaptive', ...description }
   for (const name of ['flood', 'other']) await postToken(waiter, name, { ...common, name, version: name })
-  const call = (token: string) => waiter.request({ path: '/work', headers: { 'x-waiter-token': token } })
+  const call = (token: string) => waiter.request({ path: '/slow', headers: { 'x-waiter-token': token } })
   const statuses = new Set<number>()
   let isFlooding = true
   const clients = Array.from({ length: CLIENTS }, async () => {
@@ -47,7 +49,7 @@ t.test('the ports of a host', async t => {
 })
 
 t.test('Kubernetes', async t => {
-  const images = { web: { serve: () => (_, response) => void setTimeout(() => response.end(), 100) } }
+  const images = { web: { serve: () => (_, response) => void setTimeout(() => response.end(), REQUEST_MS) } }
   const cluster = await startFakeCluster({ images, nodes: [{ name: 'node', cpus: ROOM }] })
   const waiter = await startWaiterOn(cluster)
   t.teardown(() => waiter.stop().finally(() => cluster[Symbol.asyncDispose]()))

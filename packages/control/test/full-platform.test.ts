@@ -3,15 +3,22 @@ import t, { type Test } from 'tap'
 import { service } from './support/leader-world.ts'
 import { begin, type World } from './support/scaling-world.ts'
 
+const noRoom = { place: 'nodes', resources: ['cpus'] } as const
+
 async function beginWithCpus(t: Test, cpusMax: number): Promise<World> {
   const w = await begin(t)
   w.scheduler.machine.program.refuses = ({ effective }) => {
     let cpus = effective.cpus
     for (const { definition, running } of w.scheduler.services.values())
       cpus += definition.effective.cpus * running.size
-    return cpus > cpusMax ? { place: 'nodes', resources: ['cpus'] } : undefined
+    return cpus > cpusMax ? noRoom : undefined
   }
   return w
+}
+
+function refuseAlways({ scheduler: { machine } }: World, id: string): void {
+  const { refuses } = machine.program
+  machine.program.refuses = definition => (definition.id === id ? noRoom : refuses!(definition))
 }
 
 for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
@@ -40,10 +47,8 @@ for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
 t.test('requests wait while room is made, and get the error of the platform if that does not help', async t => {
   const w = await beginWithCpus(t, 2)
   const [flood, other] = [service('flood', { cpus: 1 }), service('other', { cpus: 1 })]
-  const noRoom = { place: 'nodes', resources: ['cpus'] } as const
   const { machine } = w.scheduler
-  const { refuses } = machine.program
-  machine.program.refuses = definition => (definition.id === other.id ? noRoom : refuses!(definition))
+  refuseAlways(w, other.id)
   await w.send(200, flood)
   await w.pass(5_000)
   await w.send(1, other)
@@ -62,10 +67,8 @@ t.test('requests wait while room is made, and get the error of the platform if t
 t.test('instances that have room but do not run yet are part of the share', async t => {
   const w = await beginWithCpus(t, 4)
   const [flood, slow] = [service('flood', { cpus: 1 }), service('slow', { cpus: 1 })]
-  const noRoom = { place: 'nodes', resources: ['cpus'] } as const
   const { machine } = w.scheduler
-  const { refuses } = machine.program
-  machine.program.refuses = definition => (definition.id === slow.id ? noRoom : refuses!(definition))
+  refuseAlways(w, slow.id)
   const publish = machine.publish.bind(machine)
   machine.publish = event =>
     publish(event.kind === 'service' && event.definition.id === slow.id ? { ...event, placed: 4 } : event)

@@ -108,7 +108,7 @@ export class FullPlatform<Key, Resource extends string> {
   /** Other services are making room for this one. */
   isGettingRoom(key: Key): boolean {
     const member = this.#members.get(key)
-    return member !== undefined && member.share !== UNLIMITED && isOwed(member)
+    return member !== undefined && waitsInRound(member)
   }
 
   /** Computes the shares from the present state of all members. */
@@ -172,6 +172,11 @@ function isOwed({ facts, share }: Member): boolean {
   return facts.lacks.length > 0 && facts.held < share
 }
 
+/** A member that has just joined has no share yet. */
+function waitsInRound(member: Member): boolean {
+  return member.share !== UNLIMITED && isOwed(member)
+}
+
 /** A service claims no further instances if stopping others cannot help it, or has not helped lately. */
 function countWanted(member: Member, totals: Amounts, nowMs: Millis): number {
   const { facts, wantedMin, pausedUntilMs, restsUntilMs } = member
@@ -188,7 +193,7 @@ function judgeRound(members: readonly Member[], round: Round, nowMs: Millis): vo
   const stopMs = members.reduce((longest, { facts }) => Math.max(longest, facts.stopMs), 0)
   for (const member of members) {
     const { facts, share } = member
-    const isWaiting = isOwed(member) && share !== UNLIMITED
+    const isWaiting = waitsInRound(member)
     member.dueMs = isWaiting && isFree ? (member.dueMs ?? nowMs + stopMs + FULL_PLATFORM_TIMES.placeMs) : undefined
     if (!isWaiting || nowMs < Math.min(member.dueMs ?? UNLIMITED, round.endsAtMs)) continue
     member.dueMs = undefined

@@ -7,6 +7,7 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { Autoscaler } from '../scaling/autoscaler.ts'
 import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
+import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
 
@@ -195,10 +196,7 @@ export class ServiceReviewer {
 
   #stopReleased(service: ManagedService, nowMs: number): void {
     const { scheduler, fence, settings, log } = this.#state
-    const graceMs = Math.max(
-      settings.killGraceMsMin,
-      service.definition.effective['termination-grace-period-secs'] * MS_PER_SECOND,
-    )
+    const graceMs = killGraceMsOf(service.definition, settings)
     for (const [instanceId, removal] of service.removals) {
       if (removal.isStopping || isOutOfReach(service.instances.get(instanceId))) continue
       const overdueAtMs =

@@ -1,7 +1,7 @@
 import { Budget, type CapacityConfig, type Claim, quotaOf, shareCapacity } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { countRunning, type Grant, isIdle, priorityOf, rebalanceMsFor } from './claim-facts.ts'
+import { countRunning, type Grant, isIdle, priorityOf, rebalanceMsFor } from './share-inputs.ts'
 
 type Account = { -readonly [Key in keyof Claim]: Claim[Key] } & {
   readonly quota: UserBudget

@@ -2,8 +2,9 @@ import type { Millis } from '@waiter/base'
 import { type Contender, FullPlatform } from '@waiter/scaling'
 import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
+import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './claim-facts.ts'
+import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './share-inputs.ts'
 
 /** Room is made for as long as instances may drain, and this much longer. */
 const ROUND_MS_AFTER_DRAIN = 300_000
@@ -73,7 +74,7 @@ export class PlatformShares {
       isIdle: isIdle(service, nowMs),
       // A host of a later release may name other resources.
       lacks: noRoom?.place === place ? noRoom.resources.filter(resource => resource in NAMES) : [],
-      stopMs: Math.max(this.#state.settings.killGraceMsMin, effective['termination-grace-period-secs'] * 1_000),
+      stopMs: killGraceMsOf(service.definition, this.#state.settings),
     }
   }
 

@@ -11,7 +11,7 @@ import {
 import type { ManagedService } from '../services/managed-service.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { countPlaced, noRoomOf } from './claim-facts.ts'
+import { countPlaced, noRoomOf } from './share-inputs.ts'
 
 /** After the scheduler failed a call, the service is looked at again after this. */
 export const RETRY_MS = 1_000

@@ -1,3 +1,4 @@
+import type { ServiceDefinition } from '@waiter/services'
 import type { BrokenServiceConfig, CapacityConfig, DeploymentErrorConfig, ScaleLimits } from '@waiter/scaling'
 
 import type { SuccessionSettings } from '../services/succession.ts'
@@ -24,4 +25,9 @@ export interface LeaderSettings {
   /** Absent: the leader starts whatever policies ask for. */
   readonly capacity?: CapacityConfig | undefined
   readonly succession: SuccessionSettings
+}
+
+/** How long an instance may take from SIGTERM until it is killed. */
+export function killGraceMsOf({ effective }: ServiceDefinition, settings: LeaderSettings): number {
+  return Math.max(settings.killGraceMsMin, effective['termination-grace-period-secs'] * 1_000)
 }

@@ -4,7 +4,7 @@ import { getHeapStatistics } from 'node:v8'
 export const OLD_SPACE_MB = 1_536
 /** V8 grows the young generation in a storm of starts, or for a list of thousands of pods. This limit saves 60 MB. */
 const SEMI_SPACE_MB = 32
-/** Garbage may add this much to the live objects. Each full collection delays such a leader for about a second. */
+/** Garbage may add this much to the live objects. Each full collection costs such a leader 300 ms or more. */
 const GROWTH_PERCENT = 100
 /**
  * In a burst, messages wait long enough to survive a collection. V8 would then allocate all later ones in the old
