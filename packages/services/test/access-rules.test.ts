@@ -160,7 +160,7 @@ t.test('L1 what a login cookie says', async t => {
   const login = writeAuthCookie({ principal: 'alice@EXAMPLE', proof: 'key 1', webToken: 'a.b.c' }, NOW, 60)
   t.same(readAuthCookie(login, NOW, 60), { ...known, webToken: 'a.b.c' }, 'of a login at an identity provider')
   const odd = ['alice@EXAMPLE', NOW, { 'expires-at': NOW / 1000 + 60, 'jwt-access-token': 7 }]
-  t.same(readAuthCookie(odd, NOW, 60), { ...former, proof: undefined }, 'of release ea603dc')
+  t.same(readAuthCookie(odd, NOW, 60), { ...former, proof: undefined }, 'of release 0.1.0')
   t.equal(readAuthCookie(content, NOW + 60_000, 3600), undefined, 'it has run out')
   t.equal(readAuthCookie(content, NOW + 10_000, 10), undefined, 'the age was shortened')
   const rows: unknown[] = [

@@ -111,7 +111,7 @@ function outputOf(record: InstanceRecord | undefined): readonly string[] {
   return text === '' ? [] : text.split(/\r?\n/).slice(-OUTPUT_LINES_MAX)
 }
 
-/** As much as a leader of release ea603dc tells. Waiting requests are those for which there is no slot. */
+/** As much as a leader of release 0.1.0 tells. Waiting requests are those for which there is no slot. */
 export function detailsOfView(view: ServiceView): ServiceDetails {
   const { definition, summary, instances, scaling } = view
   const journal = new ServiceJournal()

@@ -305,7 +305,7 @@ export interface LeaderLink {
   noteReducedUse(): void
   /** @throws WaiterError WTR_CONTROL_UNREACHABLE */
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
-  /** This and the next call give undefined if the leader is of release ea603dc. */
+  /** This and the next call give undefined if the leader is of release 0.1.0. */
   readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
   explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined>
   /** What follows from `viewServices`, for such a leader. */

@@ -4,7 +4,7 @@ import type { AuthenticatorSpec } from './create-authentication.ts'
 /** What a login cookie says of its origin. */
 export interface Login {
   readonly principal: string
-  /** How the user authenticated; undefined: release ea603dc gave the cookie. */
+  /** How the user authenticated; undefined: release 0.1.0 gave the cookie. */
   readonly proof: string | undefined
   readonly hasWebToken: boolean
 }

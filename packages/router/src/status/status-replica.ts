@@ -4,7 +4,7 @@ import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
 
 /** If services change faster than they are read, the rest waits for the next update. */
 const PAGES_MAX = 200
-/** A leader of release ea603dc can only list everything. It is asked less often the more there is: 30 s for 10,000. */
+/** A leader of release 0.1.0 can only list everything. It is asked less often the more there is: 30 s for 10,000. */
 const LISTING_PAUSE_MS_PER_SERVICE = 3
 const START: StatusCursor = { epoch: '', revision: 0 }
 

@@ -51,7 +51,7 @@ export class FakeLink implements LeaderLink {
     }
   }
 
-  /** It answers as a leader of release ea603dc does, unless a test replaces these two. */
+  /** It answers as a leader of release 0.1.0 does, unless a test replaces these two. */
   readStatus: LeaderLink['readStatus'] = async () => undefined
   explainServices: LeaderLink['explainServices'] = async () => undefined
 

@@ -5,7 +5,7 @@ export interface AuthCookie {
   readonly expiresAtMs: number
   /** The web token of an OpenID login, for backends. */
   readonly webToken: string | undefined
-  /** How the user authenticated; undefined: release ea603dc gave the cookie. */
+  /** How the user authenticated; undefined: release 0.1.0 gave the cookie. */
   readonly proof: string | undefined
 }
 

@@ -25,7 +25,7 @@ export function pickEditable(record: JsonObject): JsonObject {
 
 /**
  * Cuts a history so that at most `lengthMax` versions remain. An empty version replaces dropped versions of release
- * ea603dc, so that `datesFromFirstRelease` stays true. Unlike a new field, it changes no etag.
+ * 0.1.0, so that `datesFromFirstRelease` stays true. Unlike a new field, it changes no etag.
  */
 export function truncateHistory(record: PreviousToken | undefined, lengthMax: number): PreviousToken | undefined {
   if (record === undefined || lengthMax <= 0) return datesFromFirstRelease(record) ? {} : undefined

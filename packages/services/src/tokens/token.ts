@@ -40,7 +40,7 @@ export interface TokenUserMetadata {
 export interface TokenSystemMetadata {
   readonly cluster: string
   /**
-   * Absent in tokens that release ea603dc wrote, where it is only ever true: see `isOfFirstRelease`. All releases accept
+   * Absent in tokens that release 0.1.0 wrote, where it is only ever true: see `isOfFirstRelease`. All releases accept
    * the field, backups and the syncer carry it, and their etags agree about it, which holds for no new field.
    */
   readonly deleted?: boolean
@@ -63,12 +63,12 @@ export type PreviousToken = ServiceDescription &
   TokenUserMetadata &
   Partial<TokenSystemMetadata> & { readonly previous?: PreviousToken }
 
-/** Did release ea603dc store this version of a token? Its service may expect what that release sent. */
+/** Did release 0.1.0 store this version of a token? Its service may expect what that release sent. */
 export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
   return deleted === undefined
 }
 
-/** Does the token date from release ea603dc, however often it was written since? After a deletion it counts as new. */
+/** Does the token date from release 0.1.0, however often it was written since? After a deletion it counts as new. */
 export function datesFromFirstRelease(record: PreviousToken | undefined): boolean {
   if (record === undefined || record.deleted === true) return false
   return isOfFirstRelease(record) || datesFromFirstRelease(record.previous)

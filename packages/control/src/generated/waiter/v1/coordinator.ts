@@ -5099,7 +5099,7 @@ export const CoordinatorServiceService = {
       Buffer.from(WatchInstancesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchInstancesResponse => WatchInstancesResponse.decode(value),
   },
-  /** The statuses of services that changed after a revision, for `/overview`. Release ea603dc lacks this and the next call. */
+  /** The statuses of services that changed after a revision, for `/overview`. Release 0.1.0 lacks this and the next call. */
   readStatus: {
     path: "/waiter.v1.CoordinatorService/ReadStatus" as const,
     requestStream: false as const,
@@ -5148,7 +5148,7 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   reportExternalMetrics: handleUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>;
   /** Healthy instances of all services: everything first, then every service whose healthy instances changed. */
   watchInstances: handleServerStreamingCall<WatchInstancesRequest, WatchInstancesResponse>;
-  /** The statuses of services that changed after a revision, for `/overview`. Release ea603dc lacks this and the next call. */
+  /** The statuses of services that changed after a revision, for `/overview`. Release 0.1.0 lacks this and the next call. */
   readStatus: handleUnaryCall<ReadStatusRequest, ReadStatusResponse>;
   /** Decisions, events and cold starts of some services, for `/explain`. */
   explainServices: handleUnaryCall<ExplainServicesRequest, ExplainServicesResponse>;
@@ -5329,7 +5329,7 @@ export interface CoordinatorServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchInstancesResponse>;
-  /** The statuses of services that changed after a revision, for `/overview`. Release ea603dc lacks this and the next call. */
+  /** The statuses of services that changed after a revision, for `/overview`. Release 0.1.0 lacks this and the next call. */
   readStatus(
     request: ReadStatusRequest,
     callback: (error: ServiceError | null, response: ReadStatusResponse) => void,
