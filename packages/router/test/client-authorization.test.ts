@@ -116,6 +116,38 @@ t.test('a key of Waiter’s reaches no service, however it is written', async t 
   t.match(await ask('closed', ALICE), { headers: { authorization: undefined, 'x-waiter-auth-principal': 'alice' } })
 })
 
+t.test('an updated token of 0.1.0 gets Waiter’s credentials in place of a missing header', async t => {
+  const router = await startTestRouter(t, {
+    authentication,
+    entitlements: createSimpleEntitlements(['alice']),
+    passwordFor: () => SERVICE_PASSWORD,
+  })
+  const write = (query: string, more: object) =>
+    router.call({
+      method: 'POST',
+      path: `/token?${query}`,
+      headers: ALICE,
+      body: JSON.stringify({ ...DESCRIPTION, ...more }),
+    })
+  for (const [token, more] of Object.entries({ hello: {}, open: { authentication: 'disabled' } })) {
+    await write(`token=${token}&update-mode=admin`, { ...more, 'last-update-time': '2025-01-01T00:00:00Z' })
+    await write(`token=${token}`, { ...more, version: '2' })
+  }
+  const ask = await serveTokens(t, router, ['hello', 'open'], ALICE)
+  const id = (await router.call({ path: '/service-id', headers: { host: 'hello', ...ALICE } })).text
+  const rows: [story: string, host: string, headers: Record<string, string>, expected: string][] = [
+    ['no header', 'open', {}, OWN],
+    ['the client’s own', 'open', { authorization: 'Bearer t0ken' }, 'Bearer t0ken'],
+    ['no header again', 'open', {}, OWN],
+    ['a key of Waiter', 'hello', ALICE, OWN],
+    ['by service id', 'localhost', { ...ALICE, 'x-waiter-token': `^SERVICE-ID#${id}` }, OWN],
+  ]
+  for (const [story, host, sent, expected] of rows) {
+    const { headers } = await ask(host, sent)
+    t.strictSame([headers?.authorization, headers?.['x-waiter-authorization']], [expected, OWN], story)
+  }
+})
+
 t.test('web tokens that the identity provider signed for Waiter reach no service', async t => {
   const provider = await startProvider(t)
   const router = await startWithProvider(t, providerSettings(provider), {

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import type { IdentityProviderConfig } from '../src/config/identity-provider-schema.ts'
 import { loadSettings } from '../src/config/load-settings.ts'
 import type { Settings } from '../src/config/schema.ts'
-import type { IdentityProviderConfig } from '../src/config/identity-provider-schema.ts'
 import { oneUserOf, toServicesConfig } from '../src/config/services-config.ts'
 import { toIdentityProvider } from '../src/config/to-identity-provider.ts'
 
@@ -244,7 +244,7 @@ t.test('the settings for services and tokens are derived', async t => {
 
 t.test('the defaults of tokens and their cluster', async t => {
   const text = `token-config:
-  token-defaults: { fallback-period-secs: 60, withdraw-bad-versions: false }
+  token-defaults: { fallback-period-secs: 60, withdraw-bad-versions: false, forward-authorization: false }
   exclusive-promotion-start-time: 2026-01-02T00:00:00Z
   host->cluster: { Waiter.example.com: east }
 `
@@ -254,6 +254,7 @@ t.test('the defaults of tokens and their cluster', async t => {
     exclusivePromotionStartTimeMs: Date.UTC(2026, 0, 2),
     clusterByHost: { 'waiter.example.com': 'east' },
   })
+  t.hasStrict(token.defaults, { 'forward-authorization': false })
 })
 
 t.test('an identity provider, by its issuer or by its addresses', async t => {

@@ -24,22 +24,8 @@ export {
   readAuthCookie,
   writeAuthCookie,
 } from './access/auth-cookie.ts'
+export { type AuthorizationMode, chooseAuthorizationMode } from './access/authorization-mode.ts'
 export { authorizeRequest } from './access/authorize-request.ts'
-export { isBypassService } from './request/bypass.ts'
-export {
-  type ChooseVersionInput,
-  chooseVersion,
-  type VersionChoice,
-  type VersionState,
-} from './versions/choose-version.ts'
-export {
-  createServicesConfig,
-  type MetricGroupMapping,
-  type Profile,
-  type ServicesConfig,
-  type TokenConfig,
-  type TokenDefaults,
-} from './config.ts'
 export {
   type ConsentContent,
   type ConsentGrant,
@@ -59,68 +45,41 @@ export {
   preflightHeaders,
   ruleFor,
 } from './access/cors.ts'
-export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
-export type {
-  Descriptor,
-  DescriptorError,
-  DiscoveredToken,
-  Discovery,
-  Maintenance,
-  TokenTimeouts,
-} from './request/descriptor.ts'
-export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
-export {
-  computeEffectiveDescription,
-  mergeDefaults,
-  inferMetricGroup,
-  type ServiceOverrides,
-} from './description/effective-description.ts'
 export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
 export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
-export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
-export { forwardsAuthorization } from './access/forwards-authorization.ts'
-export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
+export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
 export {
-  findHostToken,
-  foldHost,
-  hostKey,
-  hostReadings,
-  hostToken,
-  localAddress,
-  withoutPort,
-} from './tokens/host-token.ts'
-export { redirectToHttps } from './request/https-redirect.ts'
+  isPermitted,
+  PERMISSIONS,
+  type Permission,
+  type PermissionName,
+  ROLES,
+  type Role,
+  roleTowards,
+  roleTowardsToken,
+} from './access/permissions.ts'
+export { HIDDEN, hideEnv, type TokenViewer } from './access/visible-env.ts'
+export {
+  createServicesConfig,
+  type MetricGroupMapping,
+  type Profile,
+  type ServicesConfig,
+  type TokenConfig,
+  type TokenDefaults,
+} from './config.ts'
+export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
+export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
+export {
+  computeEffectiveDescription,
+  inferMetricGroup,
+  mergeDefaults,
+  type ServiceOverrides,
+} from './description/effective-description.ts'
+export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
 export {
   computeInstanceEnvironment,
   type InstanceEnvironmentInput,
 } from './description/instance-environment.ts'
-export {
-  type InterstitialQuery,
-  readInterstitialQuery,
-  wantsInterstitial,
-  withBypass,
-} from './request/interstitial.ts'
-export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
-export {
-  isJsonObject,
-  type JsonLimits,
-  type JsonObject,
-  lineOfJsonError,
-  ownValue,
-  parseLimitedJson,
-} from './values/json.ts'
-export {
-  DEFAULT_JUDGE,
-  type JudgeConfig,
-  type JudgeInput,
-  judgeVersion,
-  lingeringAfterMs,
-  type TrafficFigures,
-  type VersionVerdict,
-} from './versions/judge-version.ts'
-export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
-export { estimateMedianMs, LATENCY_BUCKETS, latencyBucket } from './versions/latency-histogram.ts'
-export type { OwnedName } from './tokens/name-conflict.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export {
   type BackendProto,
@@ -132,43 +91,7 @@ export {
   type ParameterRule,
 } from './description/parameters.ts'
 export { chooseScaling, type ScalingChoice, WAITER_SCALING } from './description/scaling-choice.ts'
-export { compilePattern, type Pattern } from './values/pattern.ts'
-export {
-  isPermitted,
-  PERMISSIONS,
-  type Permission,
-  type PermissionName,
-  ROLES,
-  type Role,
-  roleTowards,
-  roleTowardsToken,
-} from './access/permissions.ts'
-export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
-export {
-  computeStaleness,
-  renderReference,
-  type ServiceReference,
-  type Staleness,
-  type StalenessInput,
-} from './versions/references.ts'
-export {
-  joinTokenSets,
-  ReferenceHistory,
-  TOKEN_SETS_PER_SERVICE_MAX,
-  type TokenSets,
-} from './versions/reference-history.ts'
-export {
-  computeRequestTimeouts,
-  DEFAULT_REQUEST_TIMEOUT_LIMITS,
-  parseGrpcTimeout,
-  type RequestTimeoutLimits,
-  type RequestTimeouts,
-  type RequestTimeoutsInput,
-  renderGrpcTimeout,
-} from './request/request-timeouts.ts'
-export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
 export { computeServiceId } from './description/service-id.ts'
-export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
 export {
   findStatusPage,
@@ -179,8 +102,65 @@ export {
   type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
-export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
 export type { SuspensionRecord } from './description/suspension.ts'
+export {
+  type DescriptionProblem,
+  type DescriptionProblems,
+  findMissingRequired,
+  type ValidationOptions,
+  validateDescription,
+} from './description/validate-description.ts'
+export { type DataSource, inspectPodParameters, listPodParameters } from './pods/pod-parameters.ts'
+export { APP_CONTAINER, type TemplateContainer } from './pods/pod-template.ts'
+export type { GrantKind } from './pods/shapes.ts'
+export { isBypassService } from './request/bypass.ts'
+export type {
+  Descriptor,
+  DescriptorError,
+  DiscoveredToken,
+  Discovery,
+  Maintenance,
+  TokenTimeouts,
+} from './request/descriptor.ts'
+export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
+export { redirectToHttps } from './request/https-redirect.ts'
+export {
+  type InterstitialQuery,
+  readInterstitialQuery,
+  wantsInterstitial,
+  withBypass,
+} from './request/interstitial.ts'
+export {
+  computeRequestTimeouts,
+  DEFAULT_REQUEST_TIMEOUT_LIMITS,
+  parseGrpcTimeout,
+  type RequestTimeoutLimits,
+  type RequestTimeouts,
+  type RequestTimeoutsInput,
+  renderGrpcTimeout,
+} from './request/request-timeouts.ts'
+export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
+export {
+  isCacheableSelection,
+  isDescriptionHeader,
+  isWaiterHeaderName,
+  type SplitHeaders,
+  splitWaiterHeaders,
+  WAITER_HEADER_PREFIX,
+  type WaiterHeaders,
+} from './request/waiter-headers.ts'
+export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
+export {
+  findHostToken,
+  foldHost,
+  hostKey,
+  hostReadings,
+  hostToken,
+  localAddress,
+  withoutPort,
+} from './tokens/host-token.ts'
+export type { OwnedName } from './tokens/name-conflict.ts'
+export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export type {
   CorsRule,
   PreviousToken,
@@ -215,6 +195,48 @@ export {
 export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './tokens/token-post.ts'
 export { truncateHistory } from './tokens/token-record.ts'
 export { readToken, renderToken, type TokenInclude } from './tokens/token-render.ts'
+export { validateTokenBody } from './tokens/validate-token-body.ts'
+export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
+export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
+export {
+  isJsonObject,
+  type JsonLimits,
+  type JsonObject,
+  lineOfJsonError,
+  ownValue,
+  parseLimitedJson,
+} from './values/json.ts'
+export { compilePattern, type Pattern } from './values/pattern.ts'
+export {
+  type ChooseVersionInput,
+  chooseVersion,
+  type VersionChoice,
+  type VersionState,
+} from './versions/choose-version.ts'
+export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
+export {
+  DEFAULT_JUDGE,
+  type JudgeConfig,
+  type JudgeInput,
+  judgeVersion,
+  lingeringAfterMs,
+  type TrafficFigures,
+  type VersionVerdict,
+} from './versions/judge-version.ts'
+export { estimateMedianMs, LATENCY_BUCKETS, latencyBucket } from './versions/latency-histogram.ts'
+export {
+  joinTokenSets,
+  ReferenceHistory,
+  TOKEN_SETS_PER_SERVICE_MAX,
+  type TokenSets,
+} from './versions/reference-history.ts'
+export {
+  computeStaleness,
+  renderReference,
+  type ServiceReference,
+  type Staleness,
+  type StalenessInput,
+} from './versions/references.ts'
 export {
   bucketOf,
   bucketOfCount,
@@ -225,25 +247,6 @@ export {
   splitCookieName,
   type TrafficSplit,
 } from './versions/traffic-split.ts'
-export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
-export {
-  type DescriptionProblem,
-  type DescriptionProblems,
-  findMissingRequired,
-  type ValidationOptions,
-  validateDescription,
-} from './description/validate-description.ts'
-export { validateTokenBody } from './tokens/validate-token-body.ts'
-export { HIDDEN, hideEnv, type TokenViewer } from './access/visible-env.ts'
-export {
-  isCacheableSelection,
-  isDescriptionHeader,
-  isWaiterHeaderName,
-  type SplitHeaders,
-  splitWaiterHeaders,
-  WAITER_HEADER_PREFIX,
-  type WaiterHeaders,
-} from './request/waiter-headers.ts'
 export {
   addWithdrawal,
   type FindWithdrawals,
@@ -253,6 +256,3 @@ export {
   type WithdrawalCode,
   type WithdrawalRecord,
 } from './versions/withdrawal.ts'
-export { type DataSource, inspectPodParameters, listPodParameters } from './pods/pod-parameters.ts'
-export { APP_CONTAINER, type TemplateContainer } from './pods/pod-template.ts'
-export type { GrantKind } from './pods/shapes.ts'

@@ -7,9 +7,9 @@ import {
   createSimpleEntitlements,
   decideTokenDelete,
   findTokenKeyProblems,
+  type Preconditions,
   parseTokenBody,
   parseTokenListingQuery,
-  type Preconditions,
   readToken,
   renderToken,
   renderTokenListing,
@@ -210,7 +210,21 @@ t.test('W3 keys', async t => {
   ]
   for (const [title, body, status, message] of rows) t.match(postRefused({ body }), { status, message }, title)
   t.match(postRefused({ updateMode: 'force' }), { status: 400, message: 'Invalid update-mode' })
-  t.equal(posted({ body: { ...complete, cluster: 'elsewhere' } }).record.cluster, 'waiter', 'cluster is computed')
+})
+
+t.test('W3 a write may repeat `deleted: false` and `cluster`, and is warned about another cluster', async t => {
+  const plain = posted({})
+  t.strictSame(posted({ body: { ...complete, cluster: 'waiter', deleted: false } }), plain)
+  t.equal(posted({ existing: plain.record, body: { ...complete, deleted: false } }).kind, 'no-op')
+  for (const deleted of [null, 'false', 0]) t.equal(postRefused({ body: { ...complete, deleted } }).status, 400)
+  const body = { ...complete, cluster: 'east' }
+  for (const existing of [undefined, plain.record]) {
+    const written = posted({ existing, body })
+    t.equal(written.record.cluster, 'waiter')
+    t.match(written.body.warnings, [/^cluster has no effect\. The token belongs to waiter;/])
+  }
+  const moved = posted({ body, updateMode: 'admin', requester: root })
+  t.strictSame([moved.record.cluster, moved.body.warnings], ['east', undefined])
 })
 
 t.test('W4 everything that is wrong comes at once', async t => {

@@ -1,4 +1,5 @@
 import type { Logger } from '@waiter/base'
+import type { AuthorizationMode } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX, AsyncMonitor, type AsyncVerdict, type Slot, type StatusCheck } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { StatusQuestion } from './ask-status.ts'
@@ -29,7 +30,7 @@ export interface AnsweredRequest {
   readonly times: { readonly asyncRequestTimeoutMs: number; readonly asyncCheckIntervalMs: number }
   readonly isOpen: boolean
   readonly isPreauthorized: boolean
-  readonly forwardsAuthorization: boolean
+  readonly authorizationMode: AuthorizationMode
   /** What the instance is asked with. */
   readonly headers: () => Readonly<Record<string, string>>
 }
@@ -79,7 +80,7 @@ export class AsyncRequests {
     const { kind, target } = judgeLocation(location, request.base)
     if (kind !== 'own') return undefined
     const { routerId, wallMs, nextId } = this.#options
-    const { runtime, slot, times, isOpen, isPreauthorized, forwardsAuthorization } = request
+    const { runtime, slot, times, isOpen, isPreauthorized, authorizationMode } = request
     const ticket: AsyncTicket = {
       requestId: nextId(),
       routerId,
@@ -91,7 +92,8 @@ export class AsyncRequests {
       checkIntervalMs: times.asyncCheckIntervalMs,
       isOpen,
       isPreauthorized,
-      forwardsAuthorization,
+      forwardsAuthorization: authorizationMode !== 'waiter',
+      authorizationMode,
     }
     return {
       url: this.tickets.urlOf('status', ticket),

@@ -1,3 +1,4 @@
+import type { AuthorizationMode } from '@waiter/services'
 import type { SealedBox } from '../auth/sealed-box.ts'
 import { LOCATION_CHARS_MAX } from './async-location.ts'
 
@@ -21,8 +22,9 @@ export interface AsyncTicket {
   readonly isOpen: boolean
   /** The token lets any permitted user start its service. */
   readonly isPreauthorized: boolean
-  /** The service gets the client's own `authorization`; absent in tickets of earlier releases: Waiter's credentials. */
+  /** What release 0.2.0 writes and reads in place of `authorizationMode`. Tickets of 0.1.0 have neither field. */
   readonly forwardsAuthorization?: boolean
+  readonly authorizationMode?: AuthorizationMode
 }
 
 const PREFIX = '/waiter-async/v2/'

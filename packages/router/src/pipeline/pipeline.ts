@@ -16,29 +16,37 @@ import type { AccessLog } from '../access-log/access-log.ts'
 import type { MeantService, RequestType } from '../access-log/entries.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
-import { type RequestError, toRequestError } from '../errors/error-response.ts'
-import { CONSENT_CHARS_MAX, Consents } from '../gates/consents.ts'
 import { createAuthentication } from '../auth/create-authentication.ts'
-import type { Identity } from '../client/identity.ts'
 import type { RequestAuthentication } from '../auth/request-authentication.ts'
 import { createSealedBox } from '../auth/sealed-box.ts'
+import { type ClientFacts, createClientFacts } from '../client/client-facts.ts'
+import { arrivalHeaders } from '../client/debug-headers.ts'
+import type { Identity } from '../client/identity.ts'
+import { contextOf, type RequestContext } from '../client/request-context.ts'
+import { type RequestError, toRequestError } from '../errors/error-response.ts'
 import { type ErrorAbout, OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
 import { type Admission, AdmissionGates, type Visit } from '../gates/admission.ts'
+import { CONSENT_CHARS_MAX, Consents } from '../gates/consents.ts'
 import { CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
-import { type HeaderPair, viaOf, joinLines } from '../http/headers.ts'
-import { BackendFields } from '../request/backend-fields.ts'
-import { classifyRequest } from './classify.ts'
-import { type ClientFacts, createClientFacts } from '../client/client-facts.ts'
-import { DescriptorCache, type Requester, type Resolution, type Selection } from '../versions/descriptor-cache.ts'
 import { ForeignPages } from '../gates/foreign-pages.ts'
-import { createPeerTest, ForwardedFields } from '../request/forwarded-fields.ts'
 import { Interstitials } from '../gates/interstitials.ts'
+import { type HeaderPair, joinLines, viaOf } from '../http/headers.ts'
+import { schemeOf } from '../http/scheme.ts'
+import { type BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
+import { createPeerTest, ForwardedFields } from '../request/forwarded-fields.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
-import { contextOf, type RequestContext } from '../client/request-context.ts'
-import { TracedRequest } from '../request/traced-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
+import { TracedRequest } from '../request/traced-request.ts'
+import type { RouterOptions } from '../router-options.ts'
+import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import { maintenanceError, suspendedError } from '../services/request-errors.ts'
+import type { ServiceTable } from '../services/service-table.ts'
+import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
+import { systemClocks } from '../util/system-clocks.ts'
+import { DescriptorCache, type Requester, type Resolution, type Selection } from '../versions/descriptor-cache.ts'
+import type { VersionChooser } from '../versions/version-chooser.ts'
+import { classifyRequest } from './classify.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
 import {
   beginsLikeJson,
@@ -50,14 +58,6 @@ import {
   type SharedPathRequest,
 } from './shared-paths.ts'
 import { createWaiterHostTest } from './waiter-hosts.ts'
-import type { RouterOptions } from '../router-options.ts'
-import type { KnownDescriptions } from '../services/known-descriptions.ts'
-import type { ServiceTable } from '../services/service-table.ts'
-import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
-import type { VersionChooser } from '../versions/version-chooser.ts'
-import { systemClocks } from '../util/system-clocks.ts'
-import { arrivalHeaders } from '../client/debug-headers.ts'
-import { schemeOf } from '../http/scheme.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()
 type Admitted = Extract<Admission, { kind: 'admitted' }>
@@ -387,7 +387,7 @@ export class Pipeline {
       if (parts === undefined) continue
       this.#table.countFallback(from.serviceId, runtime)
       const { logPart } = this.#planOf(to)
-      const start = (authorization: string | undefined): void =>
+      const start = (authorization: BackendAuthorization): void =>
         this.#start({ ...parts, runtime, descriptor: to, logPart, authorization })
       const authorization = this.backendFields.authorizationFor(parts.exchange, to)
       if (authorization instanceof Promise) void authorization.then(start)

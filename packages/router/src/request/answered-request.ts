@@ -1,9 +1,10 @@
 import type { Slot } from '@waiter/slots'
-import { targetOf } from '../http/own-targets.ts'
-import type { ProxiedRequest } from './proxied-request.ts'
-import type { RequestEnvironment } from './request-environment.ts'
 import { fieldsOfLines } from '../async/ask-status.ts'
 import type { AnsweredRequest } from '../async/async-requests.ts'
+import { targetOf } from '../http/own-targets.ts'
+import { WITHOUT_CLIENT } from './backend-fields.ts'
+import type { ProxiedRequest } from './proxied-request.ts'
+import type { RequestEnvironment } from './request-environment.ts'
 
 /** A longer `authorization` is not kept for as long as the work takes: there may be thousands. */
 const AUTHORIZATION_CHARS_MAX = 8_192
@@ -15,8 +16,9 @@ export function answeredRequest(
   environment: Pick<RequestEnvironment, 'requestLinesOf'>,
 ): AnsweredRequest {
   const { exchange, runtime, descriptor, timeouts, cid } = parts
-  const isKept = (parts.authorization?.length ?? 0) <= AUTHORIZATION_CHARS_MAX
-  const lines = environment.requestLinesOf(isKept ? parts : { ...parts, authorization: '' })
+  const { mode, clientLines } = parts.authorization
+  const isKept = clientLines.length <= AUTHORIZATION_CHARS_MAX
+  const lines = environment.requestLinesOf(isKept ? parts : { ...parts, authorization: WITHOUT_CLIENT[mode] })
   const target = requestTarget ?? targetOf(exchange.head.path, exchange.head.query)
   return {
     runtime,
@@ -25,7 +27,7 @@ export function answeredRequest(
     times: timeouts,
     isOpen: descriptor.isAuthenticationDisabled,
     isPreauthorized: descriptor.isPreauthorized,
-    forwardsAuthorization: parts.authorization !== undefined,
+    authorizationMode: mode,
     headers: () => ({ ...fieldsOfLines(lines), 'x-cid': cid }),
   }
 }

@@ -1,18 +1,46 @@
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import { computeTokenMetadata, type Descriptor, forwardsAuthorization, type ServicesConfig } from '@waiter/services'
-import type { Identity } from '../client/identity.ts'
+import {
+  type AuthorizationMode,
+  chooseAuthorizationMode,
+  computeTokenMetadata,
+  type Descriptor,
+  type ServicesConfig,
+} from '@waiter/services'
 import type { RequestAuthentication } from '../auth/request-authentication.ts'
+import type { Identity } from '../client/identity.ts'
+import { joinLines, viaOf } from '../http/headers.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { ForwardedFields } from './forwarded-fields.ts'
-import { joinLines, viaOf } from '../http/headers.ts'
 
 const AUTHORIZATION = 'authorization'
 /** Where a service finds Waiter's credentials when `authorization` is the client's own. Clients cannot send such a field. */
 const WAITER_AUTHORIZATION = 'x-waiter-authorization'
+/** The fields that carry Waiter's credentials in a request without the client's. */
+const CREDENTIAL_FIELDS: Readonly<Record<AuthorizationMode, readonly string[]>> = {
+  waiter: [AUTHORIZATION],
+  client: [WAITER_AUTHORIZATION],
+  'client-or-waiter': [AUTHORIZATION, WAITER_AUTHORIZATION],
+}
+/** If the tokens of a service disagree, the mode that locks it out least often wins. */
+const MODES_BY_PRECEDENCE: readonly AuthorizationMode[] = ['waiter', 'client-or-waiter', 'client']
 /** What Waiter shows to a service: the service's own password. */
 const SERVICE_CREDENTIALS = /^waiter:[0-9a-f]{64}$/
+
+/** What a service finds in the `authorization` of one request. */
+export interface BackendAuthorization {
+  readonly mode: AuthorizationMode
+  /** The client's header lines. Empty if it sent none that the service may see. */
+  readonly clientLines: string
+}
+
+/** The authorization of a request that carries none of the client's, for each mode. */
+export const WITHOUT_CLIENT: Readonly<Record<AuthorizationMode, BackendAuthorization>> = {
+  waiter: { mode: 'waiter', clientLines: '' },
+  client: { mode: 'client', clientLines: '' },
+  'client-or-waiter': { mode: 'client-or-waiter', clientLines: '' },
+}
 
 export interface BackendFieldsOptions {
   readonly renderHeader: (name: string, value: string) => string
@@ -31,8 +59,7 @@ export interface OutgoingParts {
   readonly exchange: Exchange
   readonly runtime: ServiceRuntime
   readonly identity: Identity | undefined
-  /** Of `authorizationFor`. */
-  readonly authorization: string | undefined
+  readonly authorization: BackendAuthorization
 }
 
 /** The lines that a service finds in a request beside the client's own. */
@@ -46,16 +73,19 @@ export class BackendFields {
     this.#viaByVersion = { '1.0': via('1.0'), '1.1': via('1.1'), '2.0': via('2.0') }
   }
 
-  /**
-   * The client's `authorization` as the service may see it: empty if there is none, or one that Waiter itself would take.
-   * Undefined: the service finds Waiter's credentials there.
-   */
-  authorizationFor(exchange: Exchange, descriptor: Descriptor): string | undefined | Promise<string> {
-    if (!this.forwards(descriptor)) return undefined
-    return exchange.hasWithheldFields ? this.clientAuthorization(exchange.head) : ''
+  authorizationFor(exchange: Exchange, descriptor: Descriptor): BackendAuthorization | Promise<BackendAuthorization> {
+    return this.authorizationIn(this.modeOf(descriptor), exchange)
   }
 
-  clientAuthorization(head: RequestHead): string | Promise<string> {
+  /** Returns a promise only if a web token must be verified first. */
+  authorizationIn(mode: AuthorizationMode, exchange: Exchange): BackendAuthorization | Promise<BackendAuthorization> {
+    if (mode === 'waiter' || !exchange.hasWithheldFields) return WITHOUT_CLIENT[mode]
+    const lines = this.#clientLines(exchange.head)
+    return typeof lines === 'string' ? { mode, clientLines: lines } : lines.then(clientLines => ({ mode, clientLines }))
+  }
+
+  /** Renders the client's `authorization`, unless it holds a credential that Waiter itself would accept. */
+  #clientLines(head: RequestHead): string | Promise<string> {
     let lines = ''
     const verdicts: (boolean | Promise<boolean>)[] = []
     head.forEach((name, value) => {
@@ -70,42 +100,38 @@ export class BackendFields {
 
   /** Waiter's credentials, who asks, and the way that the request came. */
   linesOf({ exchange, runtime, identity, authorization }: OutgoingParts): string {
-    const isForwarding = authorization !== undefined
+    const { clientLines } = authorization
+    const mode = clientLines === '' ? authorization.mode : 'client'
     const via = this.#viaByVersion[exchange.head.httpVersion]
     const known = runtime.requestLines
-    const isSame = known?.via === via && known.identity === identity && known.isForwarding === isForwarding
-    const shared = isSame ? known.lines : this.#renderShared(runtime, identity, isForwarding, via)
-    return shared + (authorization ?? '') + this.#options.forwarded.linesOf(exchange)
-  }
-
-  /** @param isForwarding `authorization` is the client's own */
-  #credentialsFor(runtime: ServiceRuntime, isForwarding: boolean): readonly [name: string, value: string] {
-    // Deriving a password costs more than everything else here.
-    runtime.credentials ??= Buffer.from(`waiter:${this.#options.passwordFor(runtime.id)}`).toString('base64')
-    return [isForwarding ? WAITER_AUTHORIZATION : AUTHORIZATION, `Basic ${runtime.credentials}`]
+    const isSame = known?.via === via && known.identity === identity && known.mode === mode
+    const shared = isSame ? known.lines : this.#renderShared(runtime, identity, mode, via)
+    return shared + clientLines + this.#options.forwarded.linesOf(exchange)
   }
 
   /** The same for every request of one user to a service. */
-  #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, isForwarding: boolean, via: string): string {
-    const credentials = this.#options.renderHeader(...this.#credentialsFor(runtime, isForwarding))
-    const lines = joinLines(credentials, identity?.requestLines ?? '', via)
-    runtime.requestLines = { identity, isForwarding, via, lines }
+  #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, mode: AuthorizationMode, via: string): string {
+    const { passwordFor, renderHeader } = this.#options
+    // Deriving a password costs more than everything else here.
+    runtime.credentials ??= Buffer.from(`waiter:${passwordFor(runtime.id)}`).toString('base64')
+    const credentials = CREDENTIAL_FIELDS[mode].map(name => renderHeader(name, `Basic ${runtime.credentials}`))
+    const lines = joinLines(...credentials, identity?.requestLines ?? '', via)
+    runtime.requestLines = { identity, mode, via, lines }
     return lines
   }
 
-  /** Does the service get the client's own `authorization`? */
-  forwards(descriptor: Descriptor): boolean {
-    const { discovery, effective, serviceId } = descriptor
-    if (!discovery.hasRawServiceId || discovery.records.length > 0) return descriptor.forwardsAuthorization
-    // Asked for by its id, a service gets what it gets through its tokens.
+  /** A service that a request names by its id gets what it gets through its tokens. */
+  modeOf({ authorizationMode, discovery, effective, serviceId }: Descriptor): AuthorizationMode {
+    if (!discovery.hasRawServiceId || discovery.records.length > 0) return authorizationMode
     const { services, table, tokens } = this.#options
     const sources = table.get(serviceId)?.summary?.sourceTokens.flat() ?? []
-    return sources.every(({ token, version }) => {
+    const modes = sources.flatMap(({ token, version }) => {
       const record = tokens.find(token)?.record
-      if (record === undefined) return true
+      if (record === undefined) return []
       const records = [{ token, version, record }]
-      return forwardsAuthorization({ metadata: computeTokenMetadata(record, services), records }, effective)
+      return chooseAuthorizationMode({ metadata: computeTokenMetadata(record, services), records }, effective)
     })
+    return MODES_BY_PRECEDENCE.find(mode => modes.includes(mode)) ?? authorizationMode
   }
 }
 

@@ -5,10 +5,10 @@ import type { ServiceLogPart } from '../access-log/entries.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import type { Identity } from '../client/identity.ts'
 import type { RequestError } from '../errors/error-response.ts'
-import type { ServiceRuntime } from '../services/service-runtime.ts'
-import type { OutgoingParts } from './backend-fields.ts'
-import type { ProxiedRequest } from './proxied-request.ts'
 import type { HeaderPair } from '../http/headers.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
+import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
+import type { ProxiedRequest } from './proxied-request.ts'
 
 /** What every request of this router shares. */
 export interface RequestEnvironment {
@@ -44,8 +44,7 @@ export interface ProxiedRequestParts {
   readonly debugHeaders: readonly HeaderPair[] | undefined
   /** Undefined when the token disables authentication. */
   readonly identity: Identity | undefined
-  /** The client's own, as lines for the service; undefined: Waiter's credentials take its place. */
-  readonly authorization: string | undefined
+  readonly authorization: BackendAuthorization
   /** What gates want the answer to say. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
   /** Path and query for the backend, when they are not the client's. */

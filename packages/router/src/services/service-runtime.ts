@@ -120,7 +120,7 @@ export class ServiceRuntime implements SharedService {
   lastRequestMs = 0
   /** Lines that requests of this service carry to its backend; cached here. */
   requestLines:
-    | { readonly identity: unknown; readonly isForwarding: boolean; readonly via: string; readonly lines: string }
+    | { readonly identity: unknown; readonly mode: string; readonly via: string; readonly lines: string }
     | undefined
   /** Waiter's own for its backend, in Base64; kept like the lines. */
   credentials: string | undefined

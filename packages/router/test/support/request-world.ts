@@ -11,9 +11,9 @@ import { createSealedBox } from '../../src/auth/sealed-box.ts'
 import type { RequestError } from '../../src/errors/error-response.ts'
 import { ProxiedRequest } from '../../src/request/proxied-request.ts'
 import type { RequestEnvironment } from '../../src/request/request-environment.ts'
+import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
 import { type ServiceRuntime, systemTime } from '../../src/services/service-runtime.ts'
 import { ServiceTable } from '../../src/services/service-table.ts'
-import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
 import { FakeExchange, headOf } from './fake-exchange.ts'
 
 export const ID = 'waiter-service-hello'
@@ -182,7 +182,7 @@ export class World {
         cid: 'cid-1',
         debugHeaders: options.isDebug ? [] : undefined,
         identity: { principal: 'alice@X', user: 'alice', method: 'cookie', requestLines: '' },
-        authorization: undefined,
+        authorization: { mode: 'waiter', clientLines: '' },
         answerHeaders: [],
       },
       this.#environment,

@@ -11,6 +11,7 @@ import { instanceLogs, tracing } from './telemetry-schema.ts'
 
 const TOKEN_DEFAULT_KEYS = [
   ...(['fallback-period-secs', 'https-redirect', 'service-mapping', 'stale-timeout-mins'] as const),
+  'forward-authorization',
   'withdraw-bad-versions',
 ] as const
 const HEADERS_LOGGED_MAX = 32

@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
-import type { EffectiveDescription, ServiceDefinition, ServiceDescription } from '../description/description.ts'
+import type { AuthorizationMode } from '../access/authorization-mode.ts'
 import type { DescriptionSource } from '../access/env-access.ts'
+import type { EffectiveDescription, ServiceDefinition, ServiceDescription } from '../description/description.ts'
 import type { SourceToken, TokenRecord } from '../tokens/token.ts'
 import type { EffectiveTokenMetadata } from '../tokens/token-metadata.ts'
 
@@ -63,8 +64,7 @@ export interface Descriptor {
   /** One token, no description headers, and the token names both users: any permitted user may start it. */
   readonly isPreauthorized: boolean
   readonly isAuthenticationDisabled: boolean
-  /** The service gets the client's own `authorization`; otherwise Waiter's credentials take its place. */
-  readonly forwardsAuthorization: boolean
+  readonly authorizationMode: AuthorizationMode
   readonly timeouts: TokenTimeouts
   /** How long an older healthy version may answer for this one, after the last change (s). */
   readonly fallbackPeriodSecs: number

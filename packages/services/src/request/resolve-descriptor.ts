@@ -1,8 +1,8 @@
 import { err, ok, type Result } from '@waiter/base'
+import { chooseAuthorizationMode } from '../access/authorization-mode.ts'
 import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
 import { type GivenEnv, giveEnv, noteEnvOwners, withholdPodCredentials } from '../access/env-access.ts'
 import { hidePodTemplate } from '../access/visible-env.ts'
-import { forwardsAuthorization } from '../access/forwards-authorization.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
 import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
@@ -237,7 +237,7 @@ function assemble({ core, discovery, headers, input, runAsUserSource }: Parts): 
     isPreauthorized:
       discovery.records.length === 1 && !headers.isPresent && namesBothUsers && !discovery.hasRawServiceId,
     isAuthenticationDisabled: discovery.isAuthenticationDisabled,
-    forwardsAuthorization: forwardsAuthorization(discovery, effective, input.headers.get('forward-authorization')),
+    authorizationMode: chooseAuthorizationMode(discovery, effective, input.headers.get('forward-authorization')),
     timeouts: {
       queueTimeoutMs: metadata['queue-timeout-ms'],
       socketTimeoutMs: metadata['socket-timeout-ms'],

@@ -1,20 +1,20 @@
 import { err, type Millis, ok, type Result } from '@waiter/base'
+import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
+import { PARAMETERS } from '../description/parameters.ts'
+import { validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
-import type { Entitlements } from '../access/entitlements.ts'
 import { findNameConflict, type OwnedName } from './name-conflict.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
-import type { TokenError, TokenRecord } from './token.ts'
+import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenRecord } from './token.ts'
 import { authorizeTokenPost } from './token-authorization.ts'
-import { PARAMETERS } from '../description/parameters.ts'
 import { tokenEtag } from './token-etag.ts'
 import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
-import { editableKeys, pickEditable, readSystemMetadata, truncateHistory } from './token-record.ts'
+import { editableKeys, markFirstRelease, pickEditable, readSystemMetadata, truncateHistory } from './token-record.ts'
 import { validateTokenBody } from './validate-token-body.ts'
-import { validateDescription } from '../description/validate-description.ts'
 
 export interface TokenPostInput extends Preconditions {
   /** The name, from `chooseTokenNameForPost`. */
@@ -52,7 +52,7 @@ export interface TokenPostDecision {
   readonly body: {
     readonly message: string
     readonly 'service-description': ServiceDescription
-    /** Parameters of the token that do nothing, or that need another token or a header. Absent: there are none. */
+    /** Keys that have no effect, and parameters that need another token or a header. Absent: there are none. */
     readonly warnings?: readonly string[]
   }
 }
@@ -91,12 +91,9 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   if (conflict !== undefined) return err(conflict)
   const cluster = chooseCluster(input)
   if (!isAdminMode && !input.isRetry && live !== undefined && live.cluster === cluster && isSame(live, edited)) {
-    return ok(describe('no-op', live, input.token, config))
+    return ok(describe('no-op', live, input))
   }
-  const previous =
-    system.value.previous ?? (isAdminMode && Object.hasOwn(input.body, 'previous') ? undefined : input.existing)
-  const kept = input.isRetry ? (previous?.previous ?? truncateHistory(previous, 0)) : previous
-  const history = truncateHistory(kept, config.token.historyLengthMax)
+  const history = chooseHistory(input, system.value.previous)
   const record = {
     ...edited,
     cluster,
@@ -108,7 +105,17 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  return ok(describe(live === undefined ? 'created' : 'updated', record, input.token, config))
+  return ok(describe(live === undefined ? 'created' : 'updated', record, input))
+}
+
+/** @param given the history that an administrator sent */
+function chooseHistory(input: TokenPostInput, given: PreviousToken | undefined): PreviousToken | undefined {
+  const { body, existing, isRetry, config } = input
+  const previous = Object.hasOwn(body, 'previous') ? given : existing
+  const kept = isRetry ? (previous?.previous ?? truncateHistory(previous, 0)) : previous
+  const history = truncateHistory(kept, config.token.historyLengthMax)
+  // An administrator's write, such as the syncer's, may replace the history. The token keeps its age all the same.
+  return datesFromFirstRelease(existing) ? markFirstRelease(history) : history
 }
 
 /** Reports bad values together with a bad key, so that the user can fix both at once. */
@@ -137,8 +144,9 @@ function findKeyProblem(input: TokenPostInput, isAdminMode: boolean): TokenError
     ? Object.keys(pickParameters(body as ServiceDescription)).length === 0
     : !keys.some(key => editable.includes(key))
   if (isEmpty) return tokenError(400, `No parameters provided for ${token}`, { token })
-  // `cluster` is always computed from the request; an echo of what GET showed does no harm.
-  const system = isAdminMode ? undefined : SYSTEM_METADATA.find(name => name !== 'cluster' && Object.hasOwn(body, name))
+  // Scripts write back what they have read, which includes `cluster` and `deleted: false`. Both are ignored.
+  const isIgnored = (name: string): boolean => name === 'cluster' || (name === 'deleted' && body.deleted === false)
+  const system = isAdminMode ? undefined : SYSTEM_METADATA.find(name => Object.hasOwn(body, name) && !isIgnored(name))
   return system === undefined ? undefined : tokenError(400, `Cannot modify ${system} token metadata`, { token })
 }
 
@@ -180,8 +188,7 @@ function isSame(live: TokenRecord, edited: JsonObject): boolean {
 function describe(
   kind: TokenPostDecision['kind'],
   record: TokenRecord,
-  token: string,
-  config: ServicesConfig,
+  { token, body, config }: TokenPostInput,
 ): TokenPostDecision {
   const { platforms = ['process'] } = config
   const message = kind === 'no-op' ? `No changes detected for ${token}` : `Successfully ${kind} ${token}`
@@ -191,6 +198,10 @@ function describe(
   )
   if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
     warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
+  if (Object.hasOwn(body, 'cluster') && body.cluster !== record.cluster)
+    warnings.push(
+      `cluster has no effect. The token belongs to ${record.cluster}; only a write with update-mode=admin can name another cluster.`,
+    )
   const alone = validateDescription({ ...description }, { config, missingRequiredAllowed: true })
   if (!alone.ok)
     warnings.push(...alone.error.problems.map(({ message }) => `This token does not work alone. ${message}.`))

@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
+import { PARAMETERS } from '../description/parameters.ts'
 import { parseIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
-import { PARAMETERS } from '../description/parameters.ts'
 import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenSystemMetadata } from './token.ts'
 import { SYSTEM_METADATA, USER_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
@@ -32,6 +32,12 @@ export function truncateHistory(record: PreviousToken | undefined, lengthMax: nu
   const { previous, ...version } = record
   const rest = truncateHistory(previous, lengthMax - 1)
   return rest === undefined ? version : { ...version, previous: rest }
+}
+
+/** Ends a history with the empty version, unless it already has a version of release ea603dc or a deletion. */
+export function markFirstRelease(history: PreviousToken | undefined): PreviousToken {
+  if (history === undefined) return {}
+  return history.deleted === false ? { ...history, previous: markFirstRelease(history.previous) } : history
 }
 
 /** System metadata as an administrator sends it: any part of it, times as text, `previous` as rendered. */

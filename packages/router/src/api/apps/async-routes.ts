@@ -6,11 +6,11 @@ import { AsyncCall, type CallAnswer } from '../../async/async-call.ts'
 import { AsyncFollowUp } from '../../async/async-follow-up.ts'
 import type { AsyncAbout, AsyncTicket } from '../../async/async-tickets.ts'
 import { InstanceAddresses, type InstancePlace } from '../../async/instance-addresses.ts'
+import { debugHeadersOf } from '../../client/request-context.ts'
 import { VARY } from '../../errors/own-answers.ts'
+import { viaOf } from '../../http/headers.ts'
 import { type ApiCall, type ApiParts, leaderOf, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { debugHeadersOf } from '../../client/request-context.ts'
-import { viaOf } from '../../http/headers.ts'
 
 const TAG = 'asynchronous requests'
 const DESCRIPTION = 'The address is what a service’s answer 202 had as `location`; it is sealed, and cannot be made up.'
@@ -89,7 +89,8 @@ async function serveCall(
   const runtime = parts.table.open(place.definition)
   runtime.touch()
   const { backendFields } = pipeline
-  const authorization = ticket.forwardsAuthorization ? await backendFields.clientAuthorization(head) : undefined
+  const mode = ticket.authorizationMode ?? (ticket.forwardsAuthorization ? 'client' : 'waiter')
+  const authorization = await backendFields.authorizationIn(mode, exchange)
   // With a tracer the proxy drops this header. These calls have no span, so the client's goes on.
   const traceparent = options.tracer && head.get('traceparent')
   const requestLines =

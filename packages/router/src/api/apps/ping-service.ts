@@ -4,6 +4,7 @@ import { fieldsOfLines } from '../../async/ask-status.ts'
 import type { RequestError } from '../../errors/error-response.ts'
 import { askPageAt, type Page } from '../../http/ask-page.ts'
 import { instanceHeaders, outcomeHeaders } from '../../request/backend-debug-headers.ts'
+import { WITHOUT_CLIENT } from '../../request/backend-fields.ts'
 import {
   queueFullError,
   queueTimeoutError,
@@ -88,7 +89,7 @@ function headersFor(
   const { exchange, identity, context } = call.env
   const { backendFields, authentication } = parts.pipeline()
   // A ping is a call of the API, so its `authorization` is meant for Waiter or for a proxy in front of it.
-  const authorization = backendFields.forwards(descriptor) ? '' : undefined
+  const authorization = WITHOUT_CLIENT[backendFields.modeOf(descriptor)]
   const lines = backendFields.linesOf({ exchange, runtime, identity, authorization })
   // The caller's web token is valid for the API. A service that saw it could act as the caller.
   const { 'x-waiter-jwt': _, ...added } = fieldsOfLines(lines)
