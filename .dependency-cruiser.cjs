@@ -65,8 +65,14 @@ module.exports = {
       name: 'pure-knows-no-platform',
       comment: 'Pure packages take time, chance and input as parameters: no Node API, no npm package.',
       severity: 'error',
-      from: { path: src(PURE), pathNot: '^packages/(raft-ts|gossip)/src/node/' },
+      from: { path: src(PURE), pathNot: '^packages/(base|raft-ts|gossip)/src/node/' },
       to: { dependencyTypes: ['core', 'npm', 'npm-dev', 'npm-optional', 'npm-peer'] },
+    },
+    {
+      name: 'pure-writes-no-files',
+      severity: 'error',
+      from: { path: src(PURE), pathNot: '^packages/[^/]+/src/node/' },
+      to: { path: '^packages/base/src/node/' },
     },
     {
       name: 'base-stands-alone',

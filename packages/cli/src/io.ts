@@ -1,3 +1,4 @@
+import { fstatSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
@@ -42,9 +43,10 @@ export function createProcessIo(homeDirectory: string): Io {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
   const validateStream = !isOn(process.env['WAITER_FORCE_CLI_TTY'])
   let readAnswer: (() => Promise<string | undefined>) | undefined
+  const write = fstatSync(1).isFile() ? writeToFile : writeToStream
   return {
-    out: text => void process.stdout.write(`${text}\n`),
-    outBytes: bytes => new Promise(resolve => process.stdout.write(bytes, () => resolve())),
+    out: text => void write(`${text}\n`),
+    outBytes: write,
     err: text => void process.stderr.write(`${printable(text)}\n`),
     // Honours NO_COLOR, FORCE_COLOR and whether stdout is a terminal.
     style: (how, text) => styleText(how, text, { stream: process.stdout, validateStream }),
@@ -61,6 +63,20 @@ export function createProcessIo(homeDirectory: string): Io {
     environment: process.env,
     workingDirectory: process.cwd(),
     homeDirectory,
+  }
+}
+
+function writeToStream(data: string | Uint8Array): Promise<void> {
+  return new Promise(resolve => process.stdout.write(data, () => resolve()))
+}
+
+/** `process.stdout` ignores a short write to a file, so the command would succeed with truncated output. */
+async function writeToFile(data: string | Uint8Array): Promise<void> {
+  try {
+    writeFileSync(1, data)
+  } catch (error) {
+    process.stderr.write(`waiter: cannot write the output: ${(error as Error).message}\n`)
+    process.exit(1)
   }
 }
 

@@ -1,4 +1,4 @@
-import { close, write, writeSync } from 'node:fs'
+import { close, write, writeFileSync } from 'node:fs'
 
 /** Lines that wait for a slow disk or reader; later ones are dropped. */
 const WAITING_CHARS_MAX = 4 * 1024 * 1024
@@ -64,7 +64,7 @@ export class BackgroundWriter {
   readonly #onExit = (): void => {
     const rest = this.#takeLines()
     try {
-      if (rest !== undefined) writeSync(this.#fd, rest)
+      if (rest !== undefined) writeFileSync(this.#fd, rest)
     } catch {
       // The disk is full, or the reader is gone.
     }

@@ -6,6 +6,7 @@
 export { backendCommand } from './backend-command.ts'
 export { type CertificateWish, makeCertificate, type TestCertificate } from './certificates.ts'
 export { type FastKitchen, fastKitchenCommand, listFastKitchens } from './fast-kitchen/fast-kitchen.ts'
+export { FREE_BYTES, runOnFullDisk } from './full-disk.ts'
 export { createSigningKey, type SigningKey, TestIdentityProvider, type TokenWish } from './identity-provider.ts'
 export type { KitchenState } from './kitchen/context.ts'
 export { createKitchen, type Kitchen, type KitchenPorts } from './kitchen/kitchen.ts'

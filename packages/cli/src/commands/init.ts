@@ -7,8 +7,8 @@ import { readTokenWords } from '../documents/token-words.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
+import { saveFile } from '../output/save-file.ts'
 import { ownName } from '../own-user.ts'
-import { save } from './write-token.ts'
 
 export interface InitOptions {
   readonly file: string
@@ -27,7 +27,7 @@ export async function init({ io }: CommandContext, words: readonly string[], opt
   const isYaml = options.yaml === true || (options.json !== true && /\.ya?ml$/.test(options.file))
   const document = { ...(token === undefined ? {} : { token }), ...mergeDeep(starter(), flags) }
   const text = isYaml ? withComments(await renderData(document, 'yaml')) : await renderData(document, 'json')
-  save(resolve(io.workingDirectory, options.file), text, options.file, options.force !== true)
+  saveFile(resolve(io.workingDirectory, options.file), `${text}\n`, options.file, options.force !== true)
   io.out(printable(`Writing token ${isYaml ? 'YAML' : 'JSON'} to ${options.file}\nSuccessfully wrote ${options.file}.`))
   const name = token === undefined ? 'NAME ' : ''
   io.err(printable(`waiter: fill it in, then: waiter apply ${name}-f ${options.file}`))

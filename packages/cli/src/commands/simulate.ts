@@ -1,9 +1,9 @@
-import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { DEFAULT_START_SPREAD } from '@waiter/scaling/simulator'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { nameOf } from '../documents/read-text.ts'
 import { cliError, EXIT } from '../errors.ts'
+import { saveFile } from '../output/save-file.ts'
 import { compare, type Source } from '../simulate/compare.ts'
 import { readTrace } from '../simulate/read-trace.ts'
 import { readRecorded } from '../simulate/recorded.ts'
@@ -38,9 +38,7 @@ export async function simulatePolicies(context: CommandContext, options: Simulat
   if (format === 'text') io.out(renderText(comparison))
   else await print(io, toData(comparison), format)
   if (options.out === undefined) return EXIT.ok
-  await writeFile(resolve(io.workingDirectory, options.out), renderReport(comparison)).catch((error: Error) => {
-    throw cliError('notDone', `cannot write ${options.out}: ${error.message}`, error)
-  })
+  saveFile(resolve(io.workingDirectory, options.out), renderReport(comparison), options.out)
   io.err(`waiter: the report is in ${options.out}`)
   return EXIT.ok
 }

@@ -1,7 +1,6 @@
-import { createReadStream, rmSync } from 'node:fs'
-import { open, rename } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { createReadStream } from 'node:fs'
 import { WaiterError } from '@waiter/base'
+import { FileReplacement } from '@waiter/base/node'
 import { type SnapshotHeader, SnapshotReader } from '@waiter/store/port'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
@@ -18,13 +17,13 @@ const PIECE_BYTES = 256 * 1024
 export async function takeSnapshot(context: CommandContext, file: string): Promise<number> {
   const api = onlyCluster(context)
   const reader = new SnapshotReader()
-  await writeWhole(file, async write => {
-    await api.takeSnapshot(async piece => {
-      reader.push(piece)
-      await write(piece)
-    })
-    reader.finish()
+  using replacement = writing(file, () => new FileReplacement(file, { mode: MODE, isDurable: true }))
+  await api.takeSnapshot(async piece => {
+    reader.push(piece)
+    writing(file, () => replacement.write(piece))
   })
+  reader.finish()
+  writing(file, () => replacement.commit())
   context.io.out(printable(`${reader.keys.size} entries of ${labelOf(api.cluster)} are in ${file}.`))
   return EXIT.ok
 }
@@ -70,26 +69,11 @@ function readPieces(file: string, bytes: number = Number.POSITIVE_INFINITY) {
   return createReadStream(file, { highWaterMark: PIECE_BYTES, end: bytes - 1 })
 }
 
-/** @param fill writes the content; when it fails, the file stays as it was */
-async function writeWhole(
-  file: string,
-  fill: (write: (piece: Buffer) => Promise<void>) => Promise<void>,
-): Promise<void> {
-  const temporary = `${file}.tmp-${process.pid}`
-  const failed = (error: unknown): Error =>
-    cliError('document', `cannot write ${file}: ${(error as Error).message}`, error)
-  const attempt = <T>(work: Promise<T>): Promise<T> => work.catch(error => Promise.reject(failed(error)))
-  const handle = await attempt(open(temporary, 'wx', MODE))
+/** Reports a failure of `step` as a problem with the file, not with the cluster. */
+function writing<T>(file: string, step: () => T): T {
   try {
-    await fill(piece => attempt(handle.appendFile(piece)))
-    await attempt(handle.sync())
-    await handle.close()
-    await attempt(rename(temporary, file))
-    const directory = await attempt(open(dirname(file), 'r'))
-    await attempt(directory.sync()).finally(() => directory.close())
+    return step()
   } catch (error) {
-    await handle.close()
-    rmSync(temporary, { force: true })
-    throw error
+    throw cliError('document', `cannot write ${file}: ${(error as Error).message}`, error)
   }
 }

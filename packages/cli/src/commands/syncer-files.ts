@@ -8,7 +8,7 @@ import { cliError, EXIT } from '../errors.ts'
 import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
-import { save } from './write-token.ts'
+import { saveFile } from '../output/save-file.ts'
 
 export interface BackupOptions {
   readonly dryRun?: boolean
@@ -33,7 +33,7 @@ export async function backupTokens(context: CommandContext, file: string, option
     else if (read !== undefined) saved[name] = { description: read.body, 'token-etag': read.etag }
   }
   const text = await renderData(options.accrete === true ? { ...earlier, ...saved } : saved, 'json')
-  if (options.dryRun !== true) save(path, text, file)
+  if (options.dryRun !== true) saveFile(path, `${text}\n`, file)
   context.io.out(printable(`${Object.keys(saved).length} tokens of ${api.cluster.url} saved to ${file}.`))
   return EXIT.ok
 }

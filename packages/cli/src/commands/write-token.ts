@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { checkTokenName, createServicesConfig, localAddress } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
@@ -13,8 +12,9 @@ import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { renderData, sortKeys } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
-import { isOn } from '../yes-or-no.ts'
+import { saveFile } from '../output/save-file.ts'
 import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
+import { isOn } from '../yes-or-no.ts'
 import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing, withSuggestions } from './token-hints.ts'
 
@@ -131,17 +131,6 @@ async function writeOutput(
   const isYaml = isOriginal ? file !== '-' && !file.endsWith('.json') : /\.ya?ml$/.test(file)
   const text = await renderData(sortKeys(isOriginal ? body : { token, ...body }), isYaml ? 'yaml' : 'json')
   if (file === '-') io.out(text)
-  else save(resolve(io.workingDirectory, file), text, file)
+  else saveFile(resolve(io.workingDirectory, file), `${text}\n`, file)
   return EXIT.ok
-}
-
-/** @param isNew refuse to replace a file that is there */
-export function save(path: string, text: string, name: string, isNew = false): void {
-  try {
-    writeFileSync(path, `${text}\n`, { flag: isNew ? 'wx' : 'w' })
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST')
-      throw cliError('notDone', `There is already a file ${name}; --force replaces it`)
-    throw cliError('notDone', `cannot write ${name}: ${(error as Error).message}`, error)
-  }
 }

@@ -1,16 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { replaceFile } from '@waiter/base/node'
 
 /** Longer than the unit allows for a reload. */
 const COMMAND_MS_MAX = 660_000
@@ -53,14 +44,15 @@ export class Machine {
   }
 
   write(path: string, text: string, mode = 0o644): void {
-    this.replace(path, temporary => writeFileSync(temporary, text, { mode, flush: true }))
+    mkdirSync(dirname(this.locate(path)), { recursive: true })
+    replaceFile(this.locate(path), text, { mode, isDurable: true })
   }
 
   link(path: string, target: string): void {
     this.replace(path, temporary => symlinkSync(target, temporary))
   }
 
-  /** The path appears complete or not at all. */
+  /** Creates a link or a folder, which appears complete or not at all. */
   replace(path: string, create: (temporary: string) => void): void {
     const temporary = `${this.locate(path)}.new`
     mkdirSync(dirname(temporary), { recursive: true })

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
 import { type Logger, WaiterError } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
 import type { MemberAddress } from '@waiter/control'
 import { z } from 'zod'
 import { AddressBook } from '../decide/address-book.ts'
 import { readVersionedFile } from './read-versioned-file.ts'
-import { writeDurably } from './write-durably.ts'
 
 const MODE = 0o600
 
@@ -81,7 +81,7 @@ export class AddressFile {
     this.#version = version
     this.#members = members
     try {
-      writeDurably(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, MODE)
+      replaceFile(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, { mode: MODE, isDurable: true })
     } catch (error) {
       this.#log.warn({ err: error, file: this.#file }, 'where the control nodes are could not be written down')
     }

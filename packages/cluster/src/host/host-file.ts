@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
 import { z } from 'zod'
 import { readVersionedFile } from './read-versioned-file.ts'
-import { writeDurably } from './write-durably.ts'
 
 const ID_BYTES = 8
 const MODE = 0o600
@@ -81,7 +81,7 @@ export function noteLeft(file: string): void {
 }
 
 function write(file: string, content: z.infer<typeof hostFile>): void {
-  writeDurably(file, `${JSON.stringify(content)}\n`, MODE)
+  replaceFile(file, `${JSON.stringify(content)}\n`, { mode: MODE, isDurable: true })
 }
 
 function read(file: string): z.infer<typeof hostFile> {

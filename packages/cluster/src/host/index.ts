@@ -3,9 +3,8 @@
  * gRPC and Raft only at first use.
  */
 export { countControlNodes, type Newcomer } from '../decide/plan-members.ts'
+export { AddressFile } from './address-file.ts'
 export { HOST_NAME, type HostIdentity, nameHost, noteLeft, openHost } from './host-file.ts'
 export { type ClusterAccess, joinGroup, leaveGroup } from './join-group.ts'
-export { AddressFile } from './address-file.ts'
 export { readMembersFile } from './members-file.ts'
 export { type Members, membersFileOf, openMembers } from './open-members.ts'
-export { writeDurably } from './write-durably.ts'

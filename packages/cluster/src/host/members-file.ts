@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
+import { replaceFile } from '@waiter/base/node'
 import { z } from 'zod'
 import type { MembersFile } from '../decide/plan-members.ts'
 import { readVersionedFile } from './read-versioned-file.ts'
-import { writeDurably } from './write-durably.ts'
 
 const membersFile: z.ZodType<MembersFile> = z.strictObject({
   format: z.literal(1),
@@ -33,5 +33,5 @@ export function readMembersFile(file: string): MembersFile | undefined {
 /** Whole or not at all. */
 export function writeMembersFile(file: string, content: MembersFile): void {
   const MODE = 0o600
-  writeDurably(file, `${JSON.stringify(membersFile.parse(content), undefined, 2)}\n`, MODE)
+  replaceFile(file, `${JSON.stringify(membersFile.parse(content), undefined, 2)}\n`, { mode: MODE, isDurable: true })
 }

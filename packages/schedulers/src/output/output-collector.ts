@@ -2,9 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { InstanceId, Logger, ServiceId } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
 import type { ServiceDefinition } from '@waiter/services'
 import { OUTPUT_NAMES } from '../process/spawn/spawn-shell.ts'
-import { replaceFile } from '../process/state-files.ts'
+import { STATE_FILE } from '../process/state-files.ts'
 import type { InstanceRecord } from '../scheduler.ts'
 import type { Timer, Timers } from '../timers.ts'
 import type { OutputChunk, OutputPage, OutputQuery } from './output.ts'
@@ -180,7 +181,7 @@ export class OutputCollector {
   #saveProgress(): void {
     const offsets = Array.from(this.#followed, ([id, { tails }]) => [id, tails.map(({ tail }) => tail.offset)])
     const progress: Progress = { source: this.#progress.source, offsets: Object.fromEntries(offsets) }
-    replaceFile(this.#progressPath, JSON.stringify(progress), false)
+    replaceFile(this.#progressPath, JSON.stringify(progress), STATE_FILE)
     this.#isUnsaved = false
   }
 

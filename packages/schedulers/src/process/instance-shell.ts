@@ -1,6 +1,6 @@
-import { closeSync, fchmodSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
 import type { UserIdentity } from './accounts.ts'
 import { UNVEIL } from './become-user.ts'
 import type { Cgroup } from './cgroup.ts'
@@ -43,13 +43,7 @@ export class InstanceShell {
   constructor(options: InstanceShellOptions) {
     this.#options = options
     this.#prelude = join(options.dataDir, 'prelude.sh')
-    const file = openSync(this.#prelude, 'w', PRELUDE_MODE)
-    try {
-      fchmodSync(file, PRELUDE_MODE) // regardless of the umask
-      writeFileSync(file, renderPrelude(options.openFiles))
-    } finally {
-      closeSync(file)
-    }
+    replaceFile(this.#prelude, renderPrelude(options.openFiles), { mode: PRELUDE_MODE, isDurable: false })
   }
 
   /** If this throws, the command may still be running. */

@@ -115,7 +115,7 @@ async function copyTail(source: number, path: string, bytesMax: number): Promise
     for (let at = Math.max(0, size - bytesMax); at < size; ) {
       const bytes = readSync(source, chunk, 0, Math.min(chunk.length, size - at), at)
       if (bytes === 0) break
-      await target.write(chunk, 0, bytes)
+      await target.appendFile(chunk.subarray(0, bytes))
       at += bytes
     }
   } finally {

@@ -1,11 +1,6 @@
 import {
   chmodSync,
-  close,
-  closeSync,
-  existsSync,
-  fsyncSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readFileSync,
   realpathSync,
@@ -14,10 +9,10 @@ import {
   rmdirSync,
   rmSync,
   statSync,
-  writeSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { InstanceId, Logger, ServiceId } from '@waiter/base'
+import { type ReplaceOptions, replaceFile } from '@waiter/base/node'
 import type { ServiceDefinition } from '@waiter/services'
 import type { InstanceRecord } from '../scheduler.ts'
 import { Sandboxes } from './sandboxes.ts'
@@ -26,6 +21,9 @@ import { Sandboxes } from './sandboxes.ts'
 const CORRUPT_FILES_MAX = 20
 /** A state file larger than this is not one of ours. */
 const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
+
+/** Processes do not survive a power loss, so their state need not survive it either. */
+export const STATE_FILE: ReplaceOptions = { mode: 0o600, isDurable: false }
 
 /** The stored state of one instance. It is written before the spawn (`pid` is null) and after every lasting change. */
 export interface StoredInstance {
@@ -84,7 +82,7 @@ export class StateFiles {
 
   writeService(service: StoredService): void {
     makePassable(this.serviceDir(service.definition.id))
-    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(service), false)
+    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(service), STATE_FILE)
   }
 
   removeService(id: ServiceId): void {
@@ -92,12 +90,17 @@ export class StateFiles {
   }
 
   writeInstance(stored: StoredInstance): void {
-    replaceFile(this.#fileOf(stored.record.serviceId, stored.record.instanceId), JSON.stringify(stored), false)
+    replaceFile(this.#fileOf(stored.record.serviceId, stored.record.instanceId), JSON.stringify(stored), STATE_FILE)
   }
 
-  /** Removes an ended instance's working directory and file. */
+  /** Removes an ended instance's working directory and file. After a failure, `removeForgottenDirectories` retries. */
   removeInstance(serviceId: ServiceId, instanceId: InstanceId): void {
-    rmSync(this.#fileOf(serviceId, instanceId), { force: true })
+    try {
+      rmSync(this.#fileOf(serviceId, instanceId), { force: true })
+    } catch (cause) {
+      this.#log.warn({ instanceId, cause: String(cause) }, 'cannot remove the state file of an instance')
+      return
+    }
     this.removeSandbox(this.sandboxes.find(serviceId, instanceId))
     this.sandboxes.forget(instanceId)
   }
@@ -182,36 +185,6 @@ export class StateFiles {
     } catch (cause) {
       this.#log.error({ path, cause: String(cause) }, 'could not move the unreadable state file aside')
     }
-  }
-}
-
-/**
- * Replaces a file as a whole. `isDurable` waits for the disk: needed for what must survive a power cut; processes do
- * not survive one, so what is known about them need not either.
- */
-export function replaceFile(path: string, text: string, isDurable: boolean): void {
-  const temporary = `${path}.new`
-  const file = openSync(temporary, 'w', 0o600)
-  try {
-    writeSync(file, text)
-    if (isDurable) fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
-  // Freeing the old file may wait for the disk. Linux frees it with its last descriptor, which the thread pool closes.
-  const old = openIfPresent(path)
-  try {
-    renameSync(temporary, path)
-  } finally {
-    if (old !== null) close(old, () => undefined)
-  }
-}
-
-function openIfPresent(path: string): number | null {
-  try {
-    return existsSync(path) ? openSync(path, 'r') : null
-  } catch {
-    return null
   }
 }
 

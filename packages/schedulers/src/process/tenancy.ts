@@ -2,9 +2,10 @@ import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Term } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
 import { schedulerError } from '../errors.ts'
 import type { Fence } from '../scheduler.ts'
-import { parseJson, replaceFile } from './state-files.ts'
+import { parseJson, STATE_FILE } from './state-files.ts'
 
 /**
  * Who may act on a data directory.
@@ -45,7 +46,7 @@ export class Tenancy {
 
   #take(): void {
     const owner = { nonce: this.#nonce, pid: process.pid, term: this.#term }
-    replaceFile(this.#ownerPath, JSON.stringify(owner), false)
+    replaceFile(this.#ownerPath, JSON.stringify(owner), STATE_FILE)
   }
 
   /**
@@ -62,7 +63,8 @@ export class Tenancy {
         `A leader of term ${highest} has acted already; this order of term ${fence.term} comes from a deposed one.`,
       )
     }
-    if (fence.term > highest) replaceFile(this.#fencePath, JSON.stringify({ term: fence.term }), true)
+    if (fence.term > highest)
+      replaceFile(this.#fencePath, JSON.stringify({ term: fence.term }), { ...STATE_FILE, isDurable: true })
   }
 }
 

@@ -2,7 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { decodeText, WaiterError } from '@waiter/base'
-import { type HostIdentity, openHost, writeDurably } from '@waiter/cluster/host'
+import { replaceFile } from '@waiter/base/node'
+import { type HostIdentity, openHost } from '@waiter/cluster/host'
 import { lockDirectory } from './directory-lock.ts'
 
 /** Where one cluster on this machine keeps everything. */
@@ -121,7 +122,7 @@ function openSecret(file: string, { secretFile, isShared = false }: SecretTerms)
           'directory of any host of the cluster (or password-store-config)',
         { code: 'WTR_NO_SECRET' },
       )
-    writeDurably(file, given ?? randomBytes(SECRET_BYTES).toString('hex'), 0o600)
+    replaceFile(file, given ?? randomBytes(SECRET_BYTES).toString('hex'), { mode: 0o600, isDurable: true })
   }
   const secret = readFileSync(file, 'utf8').trim()
   if (!SECRET.test(secret))

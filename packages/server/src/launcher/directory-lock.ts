@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { DatabaseSync } from 'node:sqlite'
 import { WaiterError } from '@waiter/base'
-import { writeDurably } from '@waiter/cluster/host'
+import { replaceFile } from '@waiter/base/node'
 
 const SQLITE_BUSY = 5
 
@@ -33,7 +33,7 @@ export function lockDirectory(directory: string): () => void {
     throw inUse(directory, owner)
   }
   const mine = { pid: process.pid, startTime: startTimeOf(process.pid), hostname: hostname() }
-  writeDurably(file, JSON.stringify(mine), 0o600)
+  replaceFile(file, JSON.stringify(mine), { mode: 0o600, isDurable: true })
   return () => {
     if (readOwner(file)?.pid === process.pid) rmSync(file, { force: true })
     release()

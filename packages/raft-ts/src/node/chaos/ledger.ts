@@ -1,4 +1,4 @@
-import { closeSync, openSync, writeSync } from 'node:fs'
+import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { type Applied, type KeyValueCommand, KeyValueMachine, type LogIndex } from '../../index.ts'
 import type { StateMachine } from '../state-machine.ts'
 
@@ -33,7 +33,7 @@ export class Ledger implements LedgerWriter {
   }
 
   write(line: LedgerLine): void {
-    writeSync(this.#file, `${JSON.stringify(line)}\n`)
+    writeFileSync(this.#file, `${JSON.stringify(line)}\n`)
   }
 
   close(): void {

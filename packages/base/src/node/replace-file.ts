@@ -1,0 +1,91 @@
+import {
+  close,
+  closeSync,
+  constants,
+  existsSync,
+  fchmodSync,
+  fsyncSync,
+  openSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname } from 'node:path'
+
+export interface ReplaceOptions {
+  /** The permissions of the new file, regardless of the umask. */
+  readonly mode: number
+  /** Waits for the disk, so that the new content survives a power loss. */
+  readonly isDurable: boolean
+}
+
+/** Replaces a file atomically: readers see the old content or all of the new one. A failed write keeps the old file. */
+export function replaceFile(path: string, content: string | Uint8Array, options: ReplaceOptions): void {
+  using replacement = new FileReplacement(path, options)
+  replacement.write(content)
+  replacement.commit()
+}
+
+/**
+ * The steps of {@link replaceFile}, for content that arrives in pieces. The pieces go to a temporary file, which `commit`
+ * renames. Declare it with `using`: the temporary file is removed unless it was committed.
+ */
+export class FileReplacement implements Disposable {
+  readonly #path: string
+  readonly #temporary: string
+  readonly #options: ReplaceOptions
+  readonly #descriptor: number
+  #isCommitted = false
+
+  constructor(path: string, options: ReplaceOptions) {
+    this.#path = path
+    this.#options = options
+    // Several processes may replace the same file. An earlier process with this id may have left its temporary file.
+    this.#temporary = `${path}.${process.pid}.tmp`
+    rmSync(this.#temporary, { force: true })
+    this.#descriptor = openSync(this.#temporary, 'wx', options.mode)
+  }
+
+  /** Writes all of `piece`, or throws. `writeSync` would only return a smaller count on a nearly full disk. */
+  write(piece: string | Uint8Array): void {
+    writeFileSync(this.#descriptor, piece)
+  }
+
+  commit(): void {
+    const { mode, isDurable } = this.#options
+    fchmodSync(this.#descriptor, mode)
+    if (isDurable) fsyncSync(this.#descriptor)
+    // Freeing the old file may wait for the disk. Linux frees it with its last descriptor, which the thread pool closes.
+    const old = openIfPresent(this.#path)
+    try {
+      renameSync(this.#temporary, this.#path)
+      this.#isCommitted = true
+    } finally {
+      if (old !== undefined) close(old, () => undefined)
+    }
+    if (isDurable) syncDirectory(dirname(this.#path))
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.#descriptor)
+    if (!this.#isCommitted) rmSync(this.#temporary, { force: true })
+  }
+}
+
+function openIfPresent(path: string): number | undefined {
+  try {
+    return existsSync(path) ? openSync(path, constants.O_RDONLY | constants.O_NONBLOCK) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** A rename is durable only when its directory has been synced. */
+function syncDirectory(path: string): void {
+  const directory = openSync(path, 'r')
+  try {
+    fsyncSync(directory)
+  } finally {
+    closeSync(directory)
+  }
+}

@@ -1,0 +1,37 @@
+import { accessSync, constants, lstatSync, writeFileSync } from 'node:fs'
+import { replaceFile } from '@waiter/base/node'
+import { cliError } from '../errors.ts'
+
+/** The file may be writable although it cannot be replaced: its directory is read-only, or it is a mount point. */
+const NOT_REPLACEABLE = new Set(['EACCES', 'EBUSY', 'EPERM', 'EROFS'])
+
+/**
+ * Writes a file that the user has named.
+ *
+ * @param name the path as the user wrote it
+ * @param isNew refuses to replace an existing file
+ */
+export function saveFile(path: string, text: string, name: string, isNew = false): void {
+  try {
+    if (isNew || !tryReplacing(path, text)) writeFileSync(path, text, { flag: isNew ? 'wx' : 'w' })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST')
+      throw cliError('notDone', `There is already a file ${name}; --force replaces it`)
+    throw cliError('notDone', `cannot write ${name}: ${(error as Error).message}`, error)
+  }
+}
+
+/** Replaces an ordinary file atomically. A rename would detach links, devices and the files of other users. */
+function tryReplacing(path: string, text: string): boolean {
+  const stats = lstatSync(path, { throwIfNoEntry: false })
+  if (!stats?.isFile() || stats.nlink > 1) return false
+  if (stats.uid !== process.geteuid?.() || stats.gid !== process.getegid?.()) return false
+  accessSync(path, constants.W_OK)
+  try {
+    replaceFile(path, text, { mode: stats.mode & 0o777, isDurable: true })
+    return true
+  } catch (error) {
+    if (NOT_REPLACEABLE.has((error as NodeJS.ErrnoException).code ?? '')) return false
+    throw error
+  }
+}
