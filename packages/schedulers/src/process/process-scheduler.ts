@@ -198,8 +198,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#begin(fence)
     const service = this.#services.get(id)
     if (service === undefined) return
-    service.deletion ??= this.#remove(service, reason, computeStopGraceMs(service.definition.effective))
-    await service.deletion
+    await this.#delete(service, reason, computeStopGraceMs(service.definition.effective))
     this.#assertOpen()
   }
 
@@ -289,8 +288,14 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     for (const service of this.#services.values()) {
       const ownGraceMs = Math.max(graceMs, service.definition.effective['termination-grace-period-secs'] * 1000)
       if (service.running.size > 0) graceMsMax = Math.max(graceMsMax, ownGraceMs)
-      service.deletion ??= this.#remove(service, 'Waiter was stopped.', ownGraceMs)
-      removals.push(service.deletion)
+      removals.push(
+        this.#delete(service, 'Waiter was stopped.', ownGraceMs).catch(err =>
+          this.#log.error(
+            { err, serviceId: service.definition.id },
+            'cannot delete a service; the next start finds it',
+          ),
+        ),
+      )
     }
     announce(graceMsMax)
     await Promise.all(removals)
@@ -379,23 +384,42 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     try {
       this.#files.writeService({ format: 1, definition, requested })
     } catch (cause) {
-      throw schedulerError(
-        'WTR_STATE_NOT_WRITTEN',
-        `Cannot write the state of ${definition.id} below ${this.#files.dataDir}: ` +
-          `${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. Look at free space and rights.`,
-        cause,
-      )
+      throw this.#describeDiskFailure('write', definition.id, cause)
     }
+  }
+
+  #describeDiskFailure(verb: 'write' | 'remove', id: ServiceId, cause: unknown): WaiterError {
+    return schedulerError(
+      'WTR_STATE_NOT_WRITTEN',
+      `Cannot ${verb} the state of ${id} below ${this.#files.dataDir}: ` +
+        `${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. Look at free space and rights.`,
+      cause,
+    )
   }
 
   #publishService(service: ServiceState): void {
     this.#hub.publish({ kind: 'service', ...describeRequest(service) })
   }
 
+  /** Concurrent calls share one attempt. After a failure, the next call makes a new one. */
+  #delete(service: ServiceState, reason: string, graceMs: number): Promise<void> {
+    service.deletion ??= this.#remove(service, reason, graceMs).catch(error => {
+      service.deletion = undefined
+      throw error
+    })
+    return service.deletion
+  }
+
+  /** If the service's file cannot be removed, its instances stop anyway, and the service stays without instances. */
   async #remove(service: ServiceState, reason: string, graceMs: number): Promise<void> {
     const { id } = service.definition
-    // First on disk: after a crash in the middle, the next start kills what is left.
-    this.#files.removeService(id)
+    let failure: WaiterError | undefined
+    try {
+      // First on disk: after a crash in the middle, the next start kills what is left.
+      this.#files.removeService(id)
+    } catch (cause) {
+      failure = this.#describeDiskFailure('remove', id, cause)
+    }
     service.requested = 0
     service.retryTimer?.cancel()
     this.#publishService(service)
@@ -403,6 +427,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const kills = killAll()
     await Promise.all(this.#launches) // one of them may have spawned a moment ago
     await Promise.all([...kills, ...killAll()])
+    if (failure !== undefined) throw failure
     if (this.#isClosed) return
     this.#services.delete(id)
     this.#hub.publish({ kind: 'service-removed', serviceId: id })

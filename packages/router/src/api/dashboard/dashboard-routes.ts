@@ -59,9 +59,12 @@ export class DashboardRoutes {
   }
 
   #load(): Promise<Dashboard> {
-    this.#dashboard ??= Promise.all([import('./dashboard.ts'), this.#parts.overview()]).then(
-      ([{ Dashboard }, overview]) => new Dashboard(this.#parts, overview, this.#closing.signal),
-    )
+    this.#dashboard ??= Promise.all([import('./dashboard.ts'), this.#parts.overview()])
+      .then(([{ Dashboard }, overview]) => new Dashboard(this.#parts, overview, this.#closing.signal))
+      .catch(error => {
+        this.#dashboard = undefined
+        throw error
+      })
     return this.#dashboard
   }
 }
