@@ -162,10 +162,9 @@ export class TestIdentityProvider implements AsyncDisposable {
     const isGood =
       grant !== undefined &&
       form.get('grant_type') === 'authorization_code' &&
-      form.get('client_id') === grant.clientId &&
       form.get('redirect_uri') === grant.redirectUri &&
       verifier === grant.codeChallenge &&
-      this.#knowsSecret(request, grant.clientId)
+      this.#isClient(request, form, grant.clientId)
     const answer = isGood
       ? { id_token: this.#idToken(grant), access_token: this.#accessToken, token_type: 'Bearer' }
       : { error: 'invalid_grant' }
@@ -176,9 +175,12 @@ export class TestIdentityProvider implements AsyncDisposable {
     return this.token(clientId, { claims: { nonce, ...this.extraClaims }, header: this.extraHeader })
   }
 
-  #knowsSecret({ headers }: IncomingMessage, clientId: string): boolean {
-    if (this.clientSecret === undefined) return headers.authorization === undefined
-    return headers.authorization === `Basic ${Buffer.from(`${clientId}:${this.clientSecret}`).toString('base64')}`
+  /** A client names itself once: in Basic credentials if it has a secret, otherwise in the form. */
+  #isClient({ headers }: IncomingMessage, form: URLSearchParams, clientId: string): boolean {
+    if (this.clientSecret === undefined)
+      return headers.authorization === undefined && form.get('client_id') === clientId
+    const credentials = Buffer.from(`${clientId}:${this.clientSecret}`).toString('base64')
+    return headers.authorization === `Basic ${credentials}` && !form.has('client_id')
   }
 }
 

@@ -2,19 +2,21 @@ import type { Logger } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
 import type { ClientFacts } from '../client/client-facts.ts'
+import type { IdentityFactory } from '../client/identity.ts'
 import type { AuthCookies } from './auth-cookies.ts'
 import type { Authentication } from './authenticator.ts'
-import type { IdentityFactory } from '../client/identity.ts'
+import { type IdTokenRules, IdTokens } from './open-id/id-tokens.ts'
 import { OpenIdLogin, type OpenIdSettings } from './open-id/open-id-login.ts'
+import { TOKEN_ALGORITHMS } from './web-token/algorithms.ts'
 import { BearerTokens, type Target } from './web-token/bearer-tokens.ts'
 import { type FetchJson, fetchJson } from './web-token/fetch-json.ts'
 import { KeySet } from './web-token/key-set.ts'
 import { OwnTokens } from './web-token/own-tokens.ts'
 import { type EndpointSettings, ProviderEndpoints } from './web-token/provider-endpoints.ts'
-import { createIssuerTest, createTokenVerifier, type TokenRules } from './web-token/verify-token.ts'
+import { createIssuerTest, createTokenVerifier } from './web-token/verify-token.ts'
 
 /** What is believed of one identity provider. */
-export interface IdentityProviderSettings extends TokenRules {
+export interface IdentityProviderSettings extends IdTokenRules {
   readonly endpoints: EndpointSettings
   readonly updateIntervalMs: number
   readonly requestTimeoutMs: number
@@ -66,7 +68,7 @@ export class IdentityProvider {
       findUrl: signal => endpoints.findKeysUrl(signal),
       updateIntervalMs: settings.updateIntervalMs,
       timeoutMs: requestTimeoutMs,
-      algorithms: settings.algorithms,
+      algorithms: hasDiscoveredLogins(settings) ? TOKEN_ALGORITHMS : settings.algorithms,
       fetchJson: ask,
       nowMs,
       monotonicMs: () => performance.now(),
@@ -89,7 +91,9 @@ export class IdentityProvider {
       nowMs,
     })
     const client = { endpoints, requestTimeoutMs, fetchJson: ask, whenAnswered: () => this.keys.whenAnswered() }
-    this.login = settings.openId && new OpenIdLogin({ ...parts, ...settings.openId, ...client, verify, nowMs })
+    const clientSecret = settings.openId?.clientSecret
+    const idTokens = new IdTokens(settings, { keys: this.keys, endpoints, clientSecret, nowMs, log: parts.log })
+    this.login = settings.openId && new OpenIdLogin({ ...parts, ...settings.openId, ...client, idTokens, nowMs })
   }
 
   start(): void {
@@ -112,4 +116,9 @@ export class IdentityProvider {
       ? outcome.then(settled => login.orLogin(settled, exchange, target, returnTo))
       : login.orLogin(outcome, exchange, target, returnTo)
   }
+}
+
+/** Logins that follow a discovery document may need the keys of any algorithm. */
+function hasDiscoveredLogins({ openId, endpoints, areAlgorithmsChosen }: IdentityProviderSettings): boolean {
+  return openId !== undefined && endpoints.discoveryIssuer !== undefined && !areAlgorithmsChosen
 }

@@ -1,6 +1,7 @@
-import { createSigningKey, request, type SigningKey, type TestResponse } from '@waiter/testkit'
-import t, { type Test } from 'tap'
 import type { IdentityProviderSettings } from '@waiter/router'
+import { createSigningKey, type SigningKey, type TestResponse } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { logInAt } from '../support/logins.ts'
 import { HTTPS, providerSettings, startProvider, startWithProvider } from '../support/provider.ts'
 
 type Claims = Readonly<Record<string, unknown>>
@@ -127,12 +128,6 @@ const PROFILES: readonly Profile[] = [
 type Behaviour = Pick<Profile, 'header' | 'claims' | 'userInfo'>
 
 const KEYS = { RS256: createSigningKey('RS256'), ES256: createSigningKey('ES256'), EdDSA: createSigningKey('EdDSA') }
-const reasonOf = ({ text }: TestResponse): string => JSON.parse(text)['waiter-error'].details.reason
-const cookiesOf = ({ headers }: TestResponse): string =>
-  [headers['set-cookie'] ?? []]
-    .flat()
-    .map(one => String(one).split(';')[0])
-    .join('; ')
 
 /** A router that finds a provider by its issuer, and logins there, from the first request to who the user then is. */
 async function start(t: Test, { path, algorithm, settings }: Pick<Profile, 'path' | 'algorithm' | 'settings'>) {
@@ -143,28 +138,19 @@ async function start(t: Test, { path, algorithm, settings }: Pick<Profile, 'path
   const router = await startWithProvider(t, providerSettings(provider, { ...discovered, ...DEFAULTS, ...settings }), {
     kind: 'jwt',
   })
-  const get = (path: string, headers: Record<string, string> = {}): Promise<TestResponse> =>
-    router.call({ path, headers: { host: 'localhost', 'user-agent': 'Mozilla/5.0', ...HTTPS, ...headers } })
-
-  const logIn = async ({ header, claims, userInfo }: Behaviour) => {
+  const logIn = ({ header, claims, userInfo }: Behaviour) => {
     Object.assign(provider, { extraHeader: header, extraClaims: claims, userInfo })
-    const sent = await get('/waiter-auth')
-    const page = new URL(String(sent.headers.location))
-    const back = await request({ port: Number(page.port), path: page.pathname + page.search })
-    const callback = new URL(String(back.headers.location))
-    const done = await get(callback.pathname + callback.search, { cookie: cookiesOf(sent), accept: 'application/json' })
-    const who = await get('/waiter-auth', { cookie: cookiesOf(done) })
-    return { page, done, principal: who.headers['x-waiter-auth-principal'] }
+    return logInAt(router)
   }
   return { provider, logIn }
 }
 
 for (const profile of PROFILES)
-  t.test(`a login at ${profile.name}`, async t => {
+  t.test(`a login with the documented claims of ${profile.name}`, async t => {
     const { provider, logIn } = await start(t, profile)
-    const { page, done, principal } = await logIn(profile)
+    const { page, status, principal } = await logIn(profile)
     t.equal(page.searchParams.get('scope'), 'openid profile email')
-    t.equal(done.status, 302, done.text)
+    t.equal(status, 302)
     t.equal(principal, profile.principal)
     t.equal(provider.userInfoRequests, profile.asksUserInfo === true ? 1 : 0)
   })
@@ -186,10 +172,7 @@ t.test('logins that name nobody, with the reason', async t => {
   ]
   const base: Behaviour = { header: {}, claims: {}, userInfo: {} }
   for (const [story, behaviour, reason] of rows) {
-    const { done, principal } = await logIn({ ...base, ...behaviour })
-    t.equal(done.status, 401, story)
-    t.match(reasonOf(done), reason, story)
-    t.equal(principal, undefined, story)
+    t.match(await logIn({ ...base, ...behaviour }), { status: 401, reason }, story)
   }
   const written = { ...base, claims: { ...email, email_verified: 'true' } }
   t.equal((await logIn(written)).principal, 'alice@example.com', 'some write it as text')

@@ -202,7 +202,7 @@ t.test('a confidential client', async t => {
   world.provider.clientSecret = encodeURIComponent('a secret: of the client')
   const { challenge, callback } = await logIn(world, 'hello', '/x')
   t.equal((await world.get('hello', callback.pathname + callback.search, { cookie: challenge })).status, 302)
-  t.equal(world.provider.tokenRequests[0]?.get('client_id'), 'waiter')
+  t.equal(world.provider.tokenRequests[0]?.get('client_id'), null, 'the credentials name the client')
 })
 
 t.test('how long a login lasts', async t => {

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { type Logger, silentLogger } from '@waiter/base'
 import type { AuthenticationSettings, IdentityProviderSettings } from '@waiter/router'
 import { createServicesConfig, createSimpleEntitlements } from '@waiter/services'
 import { TestIdentityProvider } from '@waiter/testkit'
@@ -63,6 +64,7 @@ export async function startWithProvider(
   identityProvider: IdentityProviderSettings,
   options: {
     readonly kind?: 'jwt' | 'api-keys'
+    readonly log?: Logger
     readonly tokens?: Readonly<Record<string, Readonly<Record<string, unknown>>>>
   } = {},
 ): Promise<StartedRouter> {
@@ -84,6 +86,7 @@ export async function startWithProvider(
     services: createServicesConfig({ waiterHostnames: ['localhost', '127.0.0.1', 'waiter.example.com'] }),
     entitlements: createSimpleEntitlements(['root']),
     trustedProxies: ['127.0.0.1'],
+    log: options.log ?? silentLogger,
   })
   for (const [token, changes] of Object.entries(options.tokens ?? {})) {
     const body = JSON.stringify({

@@ -3,6 +3,25 @@ import { z } from 'zod'
 
 const MS_PER_DAY = 86_400_000
 
+/** The names of signing algorithms in the configuration and in web tokens. */
+export const ALGORITHMS = {
+  eddsa: 'EdDSA',
+  ed25519: 'Ed25519',
+  es256: 'ES256',
+  es384: 'ES384',
+  es512: 'ES512',
+  ps256: 'PS256',
+  ps384: 'PS384',
+  ps512: 'PS512',
+  rs256: 'RS256',
+  rs384: 'RS384',
+  rs512: 'RS512',
+} as const
+export const DEFAULT_ALGORITHMS = ['eddsa', 'rs256'] as const
+export const DEFAULT_SCOPES = 'openid profile email'
+/** Addresses of RFC 5322 §3.2.3, but without `/`: it ends the user name, so `ada/x@example.com` would be `ada`. */
+export const DEFAULT_SUBJECT_PATTERN = "[a-zA-Z0-9.!#$%&'*+=?^_`{|}~-]+@[a-zA-Z0-9.-]+"
+
 const endpoint = z
   .string()
   .max(2_048)
@@ -37,10 +56,10 @@ export const identityProvider = z
       .describe('Accepted issuers: the exact `iss` of web tokens, one or several.'),
     'issuer-patterns': patterns.default([]).describe('Patterns of accepted issuers. They must match the whole `iss`.'),
     'supported-algorithms': z
-      .array(z.enum(['eddsa', 'es256', 'rs256']))
+      .array(z.enum(Object.keys(ALGORITHMS) as (keyof typeof ALGORITHMS)[]))
       .min(1)
-      .default(['eddsa', 'rs256'])
-      .describe('Accepted signatures.'),
+      .default([...DEFAULT_ALGORITHMS])
+      .describe('Accepted signatures. With the default, logins also accept those that the discovery document lists.'),
     'token-type': z
       .string()
       .min(1)
@@ -63,9 +82,12 @@ export const identityProvider = z
       .string()
       .min(1)
       .max(1_024)
-      .default('[a-zA-Z0-9._-]+@[a-zA-Z0-9.-]+')
-      .describe('Pattern that must match the whole name.'),
-    'max-expiry-duration-ms': positive(MS_PER_DAY, 'Web tokens that are valid for longer than this are refused.'),
+      .default(DEFAULT_SUBJECT_PATTERN)
+      .describe('Pattern that must match the whole name. The default matches e-mail addresses without `/`.'),
+    'max-expiry-duration-ms': positive(
+      MS_PER_DAY,
+      'Bearer tokens that are valid for longer than this are refused. A `strict` login ends after this at the latest.',
+    ),
     'clock-skew-secs': z
       .int()
       .min(0)
@@ -94,8 +116,10 @@ export const identityProvider = z
       .string()
       .max(1_024)
       .regex(/^(?:[!#-[\]-~]+ )*openid(?: [!#-[\]-~]+)*$/, 'names separated by one blank, `openid` among them')
-      .default('openid profile email')
-      .describe('Scopes that a login requests.'),
+      .default(DEFAULT_SCOPES)
+      .describe(
+        'Scopes that a login requests. Of the default, it requests only those that the discovery document lists.',
+      ),
     'oidc-client-id': z
       .string()
       .min(1)

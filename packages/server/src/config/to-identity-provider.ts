@@ -1,8 +1,15 @@
 import type { IdentityProviderSettings } from '@waiter/router'
-import type { IdentityProviderConfig } from './identity-provider-schema.ts'
+import {
+  ALGORITHMS,
+  DEFAULT_ALGORITHMS,
+  DEFAULT_SCOPES,
+  DEFAULT_SUBJECT_PATTERN,
+  type IdentityProviderConfig,
+} from './identity-provider-schema.ts'
 
 const MS_PER_S = 1_000
-const ALGORITHMS = { eddsa: 'EdDSA', es256: 'ES256', rs256: 'RS256' } as const
+/** The default up to 0.2.0. A user whose `email` matches it keeps that name, even if the `sub` matches today's default. */
+const PLAIN_ADDRESS = '[a-zA-Z0-9._-]+@[a-zA-Z0-9.-]+'
 
 /** The identity provider, for the router. */
 export function toIdentityProvider(config: IdentityProviderConfig): IdentityProviderSettings {
@@ -20,9 +27,11 @@ export function toIdentityProvider(config: IdentityProviderConfig): IdentityProv
     issuers,
     issuerPatterns: config['issuer-patterns'],
     algorithms: config['supported-algorithms'].map(name => ALGORITHMS[name]),
+    areAlgorithmsChosen: config['supported-algorithms'].toSorted().join() !== DEFAULT_ALGORITHMS.join(),
     tokenType: config['token-type'],
     subjectKeys: config['subject-key'] === undefined ? ['sub', 'email'] : [config['subject-key']],
     subjectPattern: config['subject-regex'],
+    preferredSubjectPattern: config['subject-regex'] === DEFAULT_SUBJECT_PATTERN ? PLAIN_ADDRESS : undefined,
     isUnverifiedEmailTaken: config['allow-unverified-email?'],
     expiryMsMax: config['max-expiry-duration-ms'],
     clockSkewMs: config['clock-skew-secs'] * MS_PER_S,
@@ -39,6 +48,7 @@ function toOpenId(config: IdentityProviderConfig): IdentityProviderSettings['ope
   if (config['jwks-url'] !== undefined && config['oidc-authorize-uri'] === undefined) return undefined
   return {
     scopes: config['oidc-scopes'],
+    areScopesChosen: config['oidc-scopes'] !== DEFAULT_SCOPES,
     isForApi: config['allow-oidc-auth-api?'],
     isForServices: config['allow-oidc-auth-services?'],
     defaultMode: config['oidc-default-mode'],

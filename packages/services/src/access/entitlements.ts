@@ -16,6 +16,8 @@ export interface Entitlements {
 
 /** Anything may call itself so before an `@`; on machines this account may do everything. */
 const SUPERUSER = 'root'
+/** In descriptions this name means every user, but `*@example.com` is a valid address. */
+const EVERY_USER = '*'
 
 /**
  * Names users by their principals.
@@ -29,6 +31,7 @@ export function createUserNames(domain: string | undefined): (principal: string)
     const at = principal.search(/[@/]/)
     if (at <= 0) return principal
     const name = principal.slice(0, at)
+    if (name === EVERY_USER) return principal
     if (trusted === undefined) return name === SUPERUSER ? principal : name
     return principal.slice(at + 1).toLowerCase() === trusted ? name : principal
   }

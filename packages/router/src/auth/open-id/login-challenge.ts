@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { findCookie } from '@waiter/services'
 import type { RequestError } from '../../errors/error-response.ts'
 import { localPath } from '../../http/own-targets.ts'
@@ -58,8 +58,8 @@ export class LoginChallenges {
   begin(begun: { readonly authority: string; readonly mode: OpenIdMode; readonly target: string }): {
     readonly state: string
     readonly nonce: string
-    /** S256 of the verifier (PKCE). */
-    readonly codeChallenge: string
+    /** The secret of PKCE. */
+    readonly verifier: string
     readonly setCookie: string
   } {
     const id = randomBytes(ID_BYTES).toString('hex')
@@ -70,7 +70,7 @@ export class LoginChallenges {
     return {
       state: this.#states.seal([id, begun.mode, target], begun.authority),
       nonce,
-      codeChallenge: createHash('sha256').update(verifier).digest('base64url'),
+      verifier,
       setCookie: this.#render(id, cookie, this.#options.maxAgeSecs),
     }
   }

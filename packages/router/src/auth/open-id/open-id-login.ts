@@ -1,20 +1,23 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { redirectToHttps } from '@waiter/services'
-import type { RequestError } from '../../errors/error-response.ts'
 import type { ClientFacts } from '../../client/client-facts.ts'
+import type { RequestError } from '../../errors/error-response.ts'
 import type { HeaderPair } from '../../http/headers.ts'
 import { encodeTarget, targetOf } from '../../http/own-targets.ts'
 import type { AuthCookies, SameSite } from '../auth-cookies.ts'
 import type { Authentication } from '../authenticator.ts'
 import type { Target } from '../web-token/bearer-tokens.ts'
-import type { VerifiedToken, VerifyToken } from '../web-token/verify-token.ts'
+import { toLogText } from '../web-token/fetch-json.ts'
+import type { VerifiedToken } from '../web-token/verify-token.ts'
+import type { IdTokens } from './id-tokens.ts'
 import { countChallenges, type LoginChallenge, LoginChallenges } from './login-challenge.ts'
-import { ProviderClient, type ProviderClientOptions } from './provider-client.ts'
+import { chooseScopes, pkceParameters, type ScopeSettings } from './login-parameters.ts'
 import { isRedirectCapable, type OpenIdMode, type OpenIdPolicy, openIdModeOf } from './open-id-mode.ts'
+import { ProviderClient, type ProviderClientOptions } from './provider-client.ts'
 
 export const CALLBACK_PATH = '/oidc/v1/callback'
-const CODE_CHARS_MAX = 2_048
+const CODE_CHARS_MAX = 16_384
 const MS_PER_S = 1_000
 /** What a provider says when it refuses a user (RFC 6749 §4.1.2.1). */
 const PROVIDER_ERROR = /^[a-z_]{1,64}$/
@@ -23,9 +26,7 @@ const NO_STORE: readonly HeaderPair[] = [
   ['content-security-policy', "default-src 'none'; frame-ancestors 'none'"],
 ]
 
-export interface OpenIdSettings extends OpenIdPolicy {
-  /** What the provider is asked for, separated by blanks. */
-  readonly scopes: string
+export interface OpenIdSettings extends OpenIdPolicy, ScopeSettings {
   /** Undefined: every host is a client of its own name. */
   readonly clientId: string | undefined
   readonly clientSecret: string | undefined
@@ -42,12 +43,11 @@ export interface OpenIdOptions extends OpenIdSettings, ProviderClientOptions {
   readonly clusterName: string
   /** There is no other way to get in. */
   readonly isOnlyWay: boolean
-  readonly verify: VerifyToken
+  readonly idTokens: Pick<IdTokens, 'verify' | 'isIssuer'>
   /** Resolves when nothing is being asked of the provider about its addresses and keys. */
   readonly whenAnswered: () => Promise<void>
   readonly cookies: AuthCookies
   readonly clientFacts: Pick<ClientFacts, 'isHttps' | 'httpsPort'>
-  readonly nowMs: () => number
 }
 
 /** The end of a login. */
@@ -93,7 +93,7 @@ export class OpenIdLogin {
     const mode = openIdModeOf(target, this.#options)
     if (mode === undefined || head.isUpgrade || head.host === '') return outcome
     const { endpoints, whenAnswered } = this.#options
-    const goOn = (page: string | undefined): Authentication => {
+    const goOn = (page: string | undefined): Authentication | Promise<Authentication> => {
       if (page === undefined) return withoutPage(outcome)
       return this.#toLogin(outcome, exchange, { page, mode, target: returnTo ?? targetOf(head.path, head.query) })
     }
@@ -107,29 +107,48 @@ export class OpenIdLogin {
     outcome: Authentication,
     exchange: Exchange,
     { page, mode, target }: { readonly page: string; readonly mode: OpenIdMode; readonly target: string },
-  ): Authentication {
+  ): Authentication | Promise<Authentication> {
     const { head } = exchange
     if (!this.#isBrowser(exchange, new URL(page).host)) return outcome
     const underWay = countChallenges(head.get('cookie'))
     if (underWay > this.#options.challengesMax) return this.#tooMany(outcome, underWay)
     if (!this.#options.clientFacts.isHttps(exchange)) return redirect(this.#toHttps(exchange))
-    return redirect(this.#toProvider(exchange, page, mode, target))
+    return this.#toProvider(exchange, page, mode, target).then(redirect)
   }
 
   /** Handles the redirect back from the provider. */
   async complete(exchange: Exchange): Promise<Result<CompletedLogin, RequestError>> {
     const { head } = exchange
     const query = new URLSearchParams(head.query ?? '')
-    const problem = query.get('error')
-    if (problem !== null) return err(refusedByProvider(problem))
+    // The login may have begun at another router, and this one may have only just started.
+    if (this.#options.endpoints.known.tokenUri === undefined) await this.#options.whenAnswered()
+    const refusal = this.#findRefusal(query)
+    if (refusal !== undefined) return err(refusal)
     const [code, state] = [query.get('code') ?? '', query.get('state') ?? '']
     if (code === '' || code.length > CODE_CHARS_MAX) return err(badCallback('The query parameter code is missing'))
     if (state === '') return err(badCallback('The query parameter state is missing'))
     if (!this.#options.clientFacts.isHttps(exchange)) return err(badCallback('Must use HTTPS connection'))
     const challenge = this.#challenges.read({ authority: head.authority, state, cookieHeader: head.get('cookie') })
     if (!challenge.ok) return challenge
+    if (!query.has('iss') && this.#options.endpoints.features.callbackIssuer !== undefined)
+      return err(badCallback('The query parameter iss is missing'))
     const token = await this.#exchangeCode(exchange, code, challenge.value)
     return token.ok ? this.#logIn(token.value, challenge.value) : token
+  }
+
+  /** Refuses a callback that names another issuer (RFC 9207 §2.4), or that reports an error. */
+  #findRefusal(query: URLSearchParams): RequestError | undefined {
+    const { endpoints, idTokens, log } = this.#options
+    const { callbackIssuer } = endpoints.features
+    const isOurs = (issuer: string): boolean =>
+      callbackIssuer === undefined ? idTokens.isIssuer(issuer) : issuer === callbackIssuer
+    if (!query.getAll('iss').every(isOurs)) return badCallback('The query parameter iss names another issuer')
+    const error = query.get('error')
+    if (error === null) return undefined
+    const description = toLogText(query.get('error_description'))
+    log.warn({ error: toLogText(error), description }, 'the identity provider refused a login')
+    const reason = PROVIDER_ERROR.test(error) ? error : 'invalid error code'
+    return { status: 401, message: 'The identity provider did not let you in', details: { reason } }
   }
 
   #isBrowser({ head }: Exchange, authority: string): boolean {
@@ -156,20 +175,26 @@ export class OpenIdLogin {
     return { status, message: 'People log in over https', headers: [['location', encodeTarget(location)], ...NO_STORE] }
   }
 
-  #toProvider({ head }: Exchange, page: string, mode: OpenIdMode, target: string): RequestError {
+  async #toProvider({ head }: Exchange, page: string, mode: OpenIdMode, target: string): Promise<RequestError> {
     const { authority, host } = head
+    const { features } = this.#options.endpoints
     const begun = this.#challenges.begin({ authority, mode, target })
-    const location = new URL(page)
-    const parameters = {
-      client_id: this.clientIdFor(host),
-      code_challenge: begun.codeChallenge,
-      code_challenge_method: 'S256',
+    const clientId = this.clientIdFor(host)
+    let parameters: Readonly<Record<string, string>> = {
+      client_id: clientId,
+      ...pkceParameters(begun.verifier, features),
       nonce: begun.nonce,
       redirect_uri: callbackOf(authority),
       response_type: 'code',
-      scope: this.#options.scopes,
+      scope: chooseScopes(this.#options, features),
       state: begun.state,
     }
+    if (features.requiredPushUri !== undefined) {
+      const requestUri = await this.#provider.pushLogin(clientId, parameters)
+      if (requestUri === undefined) return { status: 401, message: 'The identity provider did not start the login' }
+      parameters = { client_id: clientId, request_uri: requestUri }
+    }
+    const location = new URL(page)
     for (const [name, value] of Object.entries(parameters)) location.searchParams.set(name, value)
     const headers: readonly HeaderPair[] = [['location', location.href], ['set-cookie', begun.setCookie], ...NO_STORE]
     return { status: 302, message: 'Please log in', headers }
@@ -184,13 +209,10 @@ export class OpenIdLogin {
     const redirectUri = callbackOf(head.authority)
     const tokens = await this.#provider.exchangeCode({ clientId, redirectUri, code, verifier })
     if (tokens === undefined) return err(noToken('the identity provider gave none'))
-    const { idToken, accessToken } = tokens
-    if (idToken === undefined) return err(noToken('its answer has no id_token'))
-    const findClaims = (subject: string) => this.#provider.findUserInfo(accessToken, subject)
-    const login = { clientId, nonce, findClaims }
-    const verdict = await this.#options.verify(idToken, { audience: clientId, mayBeScoped: false, login })
+    const fetchUserInfo = () => this.#provider.fetchUserInfo(tokens.accessToken)
+    const verdict = await this.#options.idTokens.verify(tokens.idToken, { clientId, nonce, fetchUserInfo })
     if (verdict.ok) return verdict
-    const { reason } = verdict.error
+    const reason = verdict.error
     this.#options.log.warn({ reason }, 'the identity provider let somebody in whom Waiter refuses (docs/security.md)')
     return err(noToken(reason))
   }
@@ -236,9 +258,4 @@ function badCallback(message: string): RequestError {
 
 function noToken(reason: string): RequestError {
   return { status: 401, message: 'Error in retrieving access token', details: { reason } }
-}
-
-function refusedByProvider(problem: string): RequestError {
-  const reason = PROVIDER_ERROR.test(problem) ? problem : 'for a reason that is none'
-  return { status: 401, message: 'The identity provider did not let you in', details: { reason } }
 }

@@ -1,5 +1,6 @@
-/** Key sets and answers of token endpoints are small. */
-const BODY_BYTES_MAX = 256 * 1024
+/** An ID token with thousands of groups fits. */
+export const PROVIDER_BODY_BYTES_MAX: number = 1024 * 1024
+const SHOWN_CHARS_MAX = 200
 
 export interface JsonRequest {
   readonly url: string
@@ -14,10 +15,31 @@ export interface JsonRequest {
 /** How identity providers are asked. */
 export type FetchJson = (request: JsonRequest) => Promise<unknown>
 
+/** An error response of a provider. The message has its `error` and `error_description`, and no other content. */
+export class ProviderError extends Error {
+  readonly status: number
+  /** The `error` of RFC 6749 §5.2 or RFC 6750 §3.1. */
+  readonly code: string | undefined
+
+  constructor(status: number, fields: Readonly<Record<string, unknown>>) {
+    const [code, description] = [toLogText(fields['error']), toLogText(fields['error_description'])]
+    super([`it answered ${status}`, code, description].filter(part => part !== undefined).join(': '))
+    this.status = status
+    this.code = code
+  }
+}
+
+/** Shortens a provider's text to one printable line. */
+export function toLogText(value: unknown): string | undefined {
+  return typeof value === 'string' ? value.slice(0, SHOWN_CHARS_MAX).replaceAll(/[^\x20-\x7e]/g, ' ') : undefined
+}
+
 /**
- * Asks an identity provider for JSON. Redirects are not followed: secrets and codes go only where the configuration says.
+ * Asks an identity provider for JSON. A signed response (`application/jwt`) is returned as a string. Redirects are not
+ * followed: secrets and codes go only where the configuration says.
  *
- * @throws {Error} that says what came instead, without anything of its content
+ * @throws {ProviderError} for an error response
+ * @throws {Error} if there is no usable response; the message has none of its content
  */
 export const fetchJson: FetchJson = async ({ url, method = 'GET', headers, body, timeoutMs, signal }) => {
   const timeout = AbortSignal.timeout(timeoutMs)
@@ -28,21 +50,37 @@ export const fetchJson: FetchJson = async ({ url, method = 'GET', headers, body,
     redirect: 'error',
     signal: signal === undefined ? timeout : AbortSignal.any([timeout, signal]),
   })
-  if (!response.ok) {
-    await response.body?.cancel()
-    throw new Error(`it answered ${response.status}`)
-  }
-  const text = new TextDecoder('utf-8', { fatal: true }).decode(await readLimited(response))
-  return JSON.parse(text) as unknown
+  if (!response.ok) throw new ProviderError(response.status, await readErrorFields(response))
+  const text = await readText(response)
+  return /^application\/jwt\b/i.test(response.headers.get('content-type') ?? '') ? text.trim() : parseJson(text)
 }
 
-async function readLimited(response: Response): Promise<Uint8Array> {
+/** Token endpoints explain an error in the body, UserInfo endpoints in `www-authenticate`. */
+async function readErrorFields(response: Response): Promise<Readonly<Record<string, unknown>>> {
+  const challenge = response.headers.get('www-authenticate') ?? ''
+  const inHeader = [...challenge.matchAll(/\b(error|error_description)="([^"]*)"/g)].map(match => match.slice(1))
+  const inBody = await readText(response)
+    .then(parseJson)
+    .catch(() => undefined)
+  return { ...Object.fromEntries(inHeader), ...(typeof inBody === 'object' ? inBody : {}) }
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    // The parser's own message quotes the text, which may contain a token.
+    throw new Error('its answer is not JSON')
+  }
+}
+
+async function readText(response: Response): Promise<string> {
   const pieces: Uint8Array[] = []
   let size = 0
   for await (const piece of response.body ?? []) {
     size += piece.length
-    if (size > BODY_BYTES_MAX) throw new Error(`its answer is longer than ${BODY_BYTES_MAX} bytes`)
+    if (size > PROVIDER_BODY_BYTES_MAX) throw new Error(`its answer is longer than ${PROVIDER_BODY_BYTES_MAX} bytes`)
     pieces.push(piece)
   }
-  return Buffer.concat(pieces)
+  return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces))
 }

@@ -1,10 +1,8 @@
+import { createPublicKey, type KeyObject } from 'node:crypto'
 import type { Logger } from '@waiter/base'
-import type { CryptoKey, JWK } from 'jose'
-import { importJWK } from 'jose/key/import'
+import type { JWK } from 'jose'
+import { algorithmsOf, type TokenAlgorithm } from './algorithms.ts'
 import type { FetchJson } from './fetch-json.ts'
-
-/** Algorithms that can be configured: all of them asymmetric, so that no public key can be taken for a secret. */
-export type TokenAlgorithm = 'EdDSA' | 'ES256' | 'RS256'
 
 /** A real provider has only a handful. */
 const KEYS_MAX = 100
@@ -32,19 +30,20 @@ export interface KeySetOptions {
 }
 
 interface TokenKey {
-  readonly algorithm: TokenAlgorithm
-  readonly key: CryptoKey
+  readonly id: string | undefined
+  readonly algorithms: readonly string[]
+  readonly key: KeyObject
   /** As it was fetched. */
   readonly text: string
 }
 
 /**
- * The public keys of an identity provider (JWKS), by id. They are fetched every so often, and when a token names one
+ * The public keys of an identity provider (JWKS). They are fetched every so often, and when a token names one
  * that is not known; while the provider does not answer, the keys from before remain.
  */
 export class KeySet {
   readonly #options: KeySetOptions
-  #keyById: ReadonlyMap<string, TokenKey> = new Map()
+  #keys: readonly TokenKey[] = []
   #generation = 0
   #triedAtMs = Number.NEGATIVE_INFINITY
   #fetchedAtMs: number | undefined
@@ -65,7 +64,7 @@ export class KeySet {
   }
 
   start(): void {
-    void this.#refresh()
+    void this.refresh()
   }
 
   stop(): void {
@@ -73,14 +72,20 @@ export class KeySet {
     this.#cancelTimer?.()
   }
 
-  /** The key for a token's header; asks the provider when it is unknown, unless it was asked a moment ago. */
-  async find(keyId: string, algorithm: string): Promise<CryptoKey | undefined> {
-    if (!this.#keyById.has(keyId)) {
+  /** Returns the key of a bearer token. If its id is unknown, the provider is asked, unless it was asked a moment ago. */
+  async find(keyId: string, algorithm: string): Promise<KeyObject | undefined> {
+    if (!this.#keys.some(({ id }) => id === keyId)) {
       const isTooSoon = this.#options.monotonicMs() < this.#triedAtMs + REFETCH_MS_MIN
-      if (this.#running !== undefined || !isTooSoon) await this.#refresh()
+      if (this.#running !== undefined || !isTooSoon) await this.refresh()
     }
-    const found = this.#keyById.get(keyId)
-    return found?.algorithm === algorithm ? found.key : undefined
+    return this.#keys.find(({ id, algorithms }) => id === keyId && algorithms.includes(algorithm))?.key
+  }
+
+  /** Returns the cached keys that may have signed an ID token. Both the token and the key may lack an id. */
+  findAll(keyId: string | undefined, algorithm: string): readonly KeyObject[] {
+    return this.#keys
+      .filter(({ id = keyId, algorithms }) => (keyId === undefined || id === keyId) && algorithms.includes(algorithm))
+      .map(({ key }) => key)
   }
 
   /** Resolves when the provider has answered, or failed to, if it is being asked now. */
@@ -92,14 +97,14 @@ export class KeySet {
   state(): Readonly<Record<string, unknown>> {
     return {
       url: this.#url ?? null,
-      'key-ids': [...this.#keyById.keys()],
+      'key-ids': [...new Set(this.#keys.flatMap(({ id }) => id ?? []))],
       'last-update-time': this.#fetchedAtMs === undefined ? null : new Date(this.#fetchedAtMs).toISOString(),
       ...(this.#problem === undefined ? {} : { problem: this.#problem }),
     }
   }
 
-  /** One at a time; never rejects. */
-  #refresh(): Promise<void> {
+  /** Fetches the keys now, or joins a running fetch. Never rejects. */
+  refresh(): Promise<void> {
     if (this.#end.signal.aborted) return Promise.resolve()
     this.#running ??= this.#fetch().finally(() => {
       this.#running = undefined
@@ -115,8 +120,7 @@ export class KeySet {
       const url = await findUrl(this.#end.signal)
       this.#url = url
       const answer = await this.#options.fetchJson({ url, timeoutMs, signal: this.#end.signal })
-      const keys = await readKeys(answer, this.#options.algorithms)
-      this.#replace(keys)
+      this.#replace(readKeys(answer, this.#options.algorithms))
       this.#fetchedAtMs = nowMs()
       this.#failures = 0
       this.#problem = undefined
@@ -125,18 +129,17 @@ export class KeySet {
       this.#failures += 1
       this.#problem = `could not fetch the keys: ${reasonOf(error)}`
       log.warn(
-        { url: this.#url, err: error, keys: this.#keyById.size },
+        { url: this.#url, err: error, keys: this.#keys.length },
         'could not fetch the keys of the identity provider',
       )
     }
   }
 
   /** The same keys again change nothing. */
-  #replace(keys: ReadonlyMap<string, TokenKey>): void {
-    const isSame =
-      keys.size === this.#keyById.size && [...keys].every(([id, key]) => this.#keyById.get(id)?.text === key.text)
-    if (isSame) return
-    this.#keyById = keys
+  #replace(keys: readonly TokenKey[]): void {
+    const textOf = (list: readonly TokenKey[]): string => JSON.stringify(list.map(({ text }) => text).sort())
+    if (textOf(keys) === textOf(this.#keys)) return
+    this.#keys = keys
     this.#generation += 1
   }
 
@@ -146,7 +149,7 @@ export class KeySet {
     const { updateIntervalMs, after } = this.#options
     const retryMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** Math.min(this.#failures - 1, 10))
     const delayMs = this.#failures === 0 ? updateIntervalMs : Math.min(retryMs, updateIntervalMs)
-    this.#cancelTimer = after(delayMs, () => void this.#refresh())
+    this.#cancelTimer = after(delayMs, () => void this.refresh())
   }
 }
 
@@ -155,39 +158,27 @@ function reasonOf(error: unknown): string {
   return cause instanceof Error ? `${message} (${cause.message})` : message
 }
 
-/** Keys that cannot be used (other algorithms, no id, for encryption) are passed over: a provider may have such, too. */
-async function readKeys(
-  answer: unknown,
-  algorithms: readonly TokenAlgorithm[],
-): Promise<ReadonlyMap<string, TokenKey>> {
+/** Skips keys that cannot be used, such as those for encryption or for other algorithms. */
+function readKeys(answer: unknown, wanted: readonly TokenAlgorithm[]): readonly TokenKey[] {
   const list = (answer as { readonly keys?: unknown } | null)?.keys
   if (!Array.isArray(list)) throw new Error('its answer has no list `keys`')
   if (list.length > KEYS_MAX) throw new Error(`its answer has more than ${KEYS_MAX} keys`)
-  const keys = new Map<string, TokenKey>()
-  for (const jwk of list as readonly JWK[]) {
-    const algorithm = algorithmOf(jwk)
-    const id = jwk?.kid
-    if (algorithm === undefined || !algorithms.includes(algorithm)) continue
-    if (typeof id !== 'string' || id === '' || id.length > KEY_ID_CHARS_MAX || keys.has(id)) continue
-    const key = await importJWK(publicPartOf(jwk), algorithm).catch(() => undefined)
-    if (key instanceof CryptoKey) keys.set(id, { algorithm, key, text: JSON.stringify(publicPartOf(jwk)) })
-  }
-  if (keys.size === 0) throw new Error(`its answer has no key for ${algorithms.join(' or ')}`)
+  const keys = list.flatMap((jwk: JWK | null) => readKey(jwk ?? {}, wanted) ?? [])
+  if (keys.length === 0) throw new Error(`its answer has no key for ${wanted.join(' or ')}`)
   return keys
 }
 
-/** A key is for one algorithm only: whatever a token says, nothing else is tried with it. */
-function algorithmOf(jwk: JWK | null): TokenAlgorithm | undefined {
-  if (typeof jwk !== 'object' || jwk === null || (jwk.use !== undefined && jwk.use !== 'sig')) return undefined
-  const algorithm = algorithmByType(jwk)
-  const isMeant = jwk.alg === undefined || jwk.alg === algorithm || (jwk.alg === 'Ed25519' && algorithm === 'EdDSA')
-  return isMeant ? algorithm : undefined
-}
-
-function algorithmByType({ kty, crv }: JWK): TokenAlgorithm | undefined {
-  if (kty === 'RSA') return 'RS256'
-  if (kty === 'OKP' && crv === 'Ed25519') return 'EdDSA'
-  return kty === 'EC' && crv === 'P-256' ? 'ES256' : undefined
+function readKey(jwk: JWK, wanted: readonly TokenAlgorithm[]): TokenKey | undefined {
+  const algorithms = algorithmsOf(jwk).filter(algorithm => wanted.includes(algorithm))
+  const id = typeof jwk.kid === 'string' && jwk.kid !== '' ? jwk.kid : undefined
+  if (algorithms.length === 0 || (id?.length ?? 0) > KEY_ID_CHARS_MAX) return undefined
+  const publicPart = publicPartOf(jwk)
+  try {
+    const key = createPublicKey({ format: 'jwk', key: { ...publicPart } })
+    return { id, algorithms, key, text: JSON.stringify([id, algorithms, publicPart]) }
+  } catch {
+    return undefined
+  }
 }
 
 /** Only what makes a public key: a provider that publishes private parts by mistake must not put them here. */

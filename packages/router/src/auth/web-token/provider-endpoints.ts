@@ -14,15 +14,32 @@ export interface EndpointSettings extends Endpoints {
   readonly discoveryIssuer?: string | undefined
 }
 
+/** What a provider supports, by its discovery document. A list is undefined if the provider does not say. */
+export interface ProviderFeatures {
+  readonly clientAuthMethods?: readonly string[] | undefined
+  readonly clientAuthAlgorithms?: readonly string[] | undefined
+  readonly idTokenAlgorithms?: readonly string[] | undefined
+  readonly userInfoAlgorithms?: readonly string[] | undefined
+  readonly pkceMethods?: readonly string[] | undefined
+  readonly scopes?: readonly string[] | undefined
+  /** The `iss` of every callback, if the provider promises to send it (RFC 9207). */
+  readonly callbackIssuer?: string | undefined
+  /** Where to send the parameters of a login, if the provider refuses them from a browser (RFC 9126). */
+  readonly requiredPushUri?: string | undefined
+}
+
+type Document = Readonly<Record<string, unknown>>
+
 const DOCUMENT_PATH = '/.well-known/openid-configuration'
 const SHOWN_CHARS_MAX = 200
 
-/** The addresses of an identity provider, as configured or as its discovery document says (OpenID Connect Discovery §4). */
+/** The addresses and features of a provider, as configured or as its discovery document says (OpenID Connect Discovery §4). */
 export class ProviderEndpoints {
   readonly #settings: EndpointSettings
   readonly #fetchJson: FetchJson
   readonly #timeoutMs: number
   #known: Endpoints
+  #features: ProviderFeatures = {}
 
   constructor(settings: EndpointSettings, { fetchJson, timeoutMs }: { fetchJson: FetchJson; timeoutMs: number }) {
     this.#settings = settings
@@ -36,6 +53,10 @@ export class ProviderEndpoints {
     return this.#known
   }
 
+  get features(): ProviderFeatures {
+    return this.#features
+  }
+
   /**
    * Where the keys are; reads the provider's document before, if there is need of one.
    *
@@ -46,7 +67,9 @@ export class ProviderEndpoints {
     if (discoveryIssuer !== undefined) {
       const url = discoveryIssuer.replace(/\/$/, '') + DOCUMENT_PATH
       const answer = await this.#fetchJson({ url, timeoutMs: this.#timeoutMs, signal })
-      this.#known = { ...readDocument(answer, discoveryIssuer), ...withoutAbsent(configured) }
+      const document = readDocument(answer, discoveryIssuer)
+      this.#known = readEndpoints(document, configured)
+      this.#features = readFeatures(document, discoveryIssuer)
     }
     const { keysUrl } = this.#known
     if (keysUrl === undefined) throw new Error('its discovery document has no jwks_uri')
@@ -54,8 +77,8 @@ export class ProviderEndpoints {
   }
 }
 
-function readDocument(answer: unknown, issuer: string): Endpoints {
-  const document = (typeof answer === 'object' && answer !== null ? answer : {}) as Readonly<Record<string, unknown>>
+function readDocument(answer: unknown, issuer: string): Document {
+  const document = (typeof answer === 'object' && answer !== null ? answer : {}) as Document
   const named = document['issuer']
   if (named !== issuer) {
     const shown = String(JSON.stringify(named)).slice(0, SHOWN_CHARS_MAX)
@@ -63,21 +86,41 @@ function readDocument(answer: unknown, issuer: string): Endpoints {
       `its discovery document is of the issuer ${shown}: if that is the right one, write it as \`issuer\``,
     )
   }
-  const read = (name: string): string | undefined => {
-    const address = document[name]
-    if (address === undefined) return undefined
-    const problem = typeof address === 'string' ? findEndpointProblem(address) : 'not a text'
-    if (problem !== undefined) throw new Error(`the ${name} of its discovery document is wrong: ${problem}`)
-    return address as string
-  }
+  return document
+}
+
+/** A configured address replaces that of the document, which then need not be usable. */
+function readEndpoints(document: Document, configured: Endpoints): Endpoints {
   return {
-    keysUrl: read('jwks_uri'),
-    authorizeUri: read('authorization_endpoint'),
-    tokenUri: read('token_endpoint'),
-    userInfoUri: read('userinfo_endpoint'),
+    keysUrl: configured.keysUrl ?? readAddress(document, 'jwks_uri'),
+    authorizeUri: configured.authorizeUri ?? readAddress(document, 'authorization_endpoint'),
+    tokenUri: configured.tokenUri ?? readAddress(document, 'token_endpoint'),
+    userInfoUri: configured.userInfoUri ?? readAddress(document, 'userinfo_endpoint'),
   }
 }
 
-function withoutAbsent(settings: Endpoints): Endpoints {
-  return Object.fromEntries(Object.entries(settings).filter(([, address]) => address !== undefined))
+function readFeatures(document: Document, issuer: string): ProviderFeatures {
+  const list = (name: string): readonly string[] | undefined => {
+    const values = document[`${name}_supported`]
+    return Array.isArray(values) ? values.filter(value => typeof value === 'string') : undefined
+  }
+  const mustPush = document['require_pushed_authorization_requests'] === true
+  return {
+    clientAuthMethods: list('token_endpoint_auth_methods'),
+    clientAuthAlgorithms: list('token_endpoint_auth_signing_alg_values'),
+    idTokenAlgorithms: list('id_token_signing_alg_values'),
+    userInfoAlgorithms: list('userinfo_signing_alg_values'),
+    pkceMethods: list('code_challenge_methods'),
+    scopes: list('scopes'),
+    callbackIssuer: document['authorization_response_iss_parameter_supported'] === true ? issuer : undefined,
+    requiredPushUri: mustPush ? readAddress(document, 'pushed_authorization_request_endpoint') : undefined,
+  }
+}
+
+function readAddress(document: Document, name: string): string | undefined {
+  const address = document[name] ?? undefined
+  if (address === undefined) return undefined
+  const problem = typeof address === 'string' ? findEndpointProblem(address) : 'not a text'
+  if (problem !== undefined) throw new Error(`the ${name} of its discovery document is wrong: ${problem}`)
+  return address as string
 }

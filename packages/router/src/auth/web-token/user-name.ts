@@ -8,6 +8,8 @@ export interface UserNameRules {
   readonly subjectKeys: readonly string[]
   /** The pattern that the name matches as a whole. */
   readonly subjectPattern: string
+  /** A name that matches this pattern is preferred, even if a later claim has it. */
+  readonly preferredSubjectPattern?: string | undefined
   /** Accept an `email` that the provider has not verified. */
   readonly isUnverifiedEmailTaken: boolean
 }
@@ -21,18 +23,27 @@ export type UserName =
       readonly isIncomplete: boolean
     }
 
-/** A name goes into headers and logs. */
-const PRINCIPAL = /^[\x21-\x7e]{1,256}$/
+export type UserNaming = (claims: Claims) => UserName
+
+/** A name goes into headers and logs. A lone `*` means every user. */
+const PRINCIPAL = /^(?!\*$)[\x21-\x7e]{1,256}$/
 /** Some providers write `email_verified` as text. */
 const VERIFIED: ReadonlySet<unknown> = new Set([true, 'true'])
 
-/** @throws RangeError for a pattern that is none; the configuration is checked before */
-export function createUserNaming(rules: UserNameRules): (claims: Claims) => UserName {
-  const pattern = compile(rules.subjectPattern)
+/**
+ * Returns the ways to name a user, in the order in which to try them.
+ *
+ * @throws RangeError for an invalid pattern; the configuration is checked before
+ */
+export function createUserNamings(rules: UserNameRules): readonly UserNaming[] {
+  const patterns = [rules.preferredSubjectPattern ?? [], rules.subjectPattern].flat()
+  return patterns.map(source => createUserNaming(rules, compile(source)))
+}
 
+function createUserNaming(rules: UserNameRules, pattern: Pattern): UserNaming {
   const readClaim = (claims: Claims, key: string): UserName => {
     const value = Object.hasOwn(claims, key) ? claims[key] : undefined
-    if (value === undefined) return unnamed(`it has no \`${key}\``, true)
+    if (value === undefined || value === null) return unnamed(`it has no \`${key}\``, true)
     if (typeof value !== 'string' || !PRINCIPAL.test(value) || !pattern.matches(value))
       return unnamed(`its \`${key}\` is not of the form that \`subject-regex\` wants`, false)
     if (key !== 'email' || rules.isUnverifiedEmailTaken || VERIFIED.has(claims['email_verified']))

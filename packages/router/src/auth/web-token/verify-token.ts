@@ -2,10 +2,11 @@ import { err, ok, type Result } from '@waiter/base'
 import type { JWTPayload } from 'jose'
 import * as errors from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
-import type { KeySet, TokenAlgorithm } from './key-set.ts'
-import { type Claims, compile, createUserNaming, type UserName, type UserNameRules } from './user-name.ts'
+import type { TokenAlgorithm } from './algorithms.ts'
+import type { KeySet } from './key-set.ts'
+import { compile, createUserNamings, type UserNameRules } from './user-name.ts'
 
-/** A longer token is refused: it would not fit into the heads of requests to backends either. */
+/** A longer bearer token is refused: it would not fit into the heads of requests to backends either. */
 export const TOKEN_CHARS_MAX = 8_192
 /** What `typ` says when a token is no particular one. Then it may as well say nothing (RFC 7519 §5.1). */
 const PLAIN_TYPE = 'application/jwt'
@@ -31,16 +32,6 @@ export interface VerifyOptions {
   readonly audience: string | readonly string[]
   /** Tokens with a `scope` are for something else, unless the service takes them. */
   readonly mayBeScoped: boolean
-  /** It is the ID token of an OpenID login. */
-  readonly login?: LoginOfToken
-}
-
-export interface LoginOfToken {
-  readonly clientId: string
-  /** The token repeats it. */
-  readonly nonce: string
-  /** Fetches further claims, if the token does not name the user. */
-  readonly findClaims: (subject: string) => Promise<Claims | undefined>
 }
 
 /** A token that is believed. */
@@ -60,24 +51,21 @@ export interface TokenRefusal {
 
 export type VerifyToken = (token: string, options: VerifyOptions) => Promise<Result<VerifiedToken, TokenRefusal>>
 
-/** @throws RangeError for a pattern that is none; the configuration is checked before */
+/**
+ * Verifies bearer tokens. Any client can send them, so the provider's discovery document changes none of these rules.
+ *
+ * @throws RangeError for an invalid pattern; the configuration is checked before
+ */
 export function createTokenVerifier(
   rules: TokenRules,
   keys: Pick<KeySet, 'find'>,
   nowMs: () => number = Date.now,
 ): VerifyToken {
   const isIssuer = createIssuerTest(rules)
-  const nameUser = createUserNaming(rules)
-  const isType = createTypeTest(rules.tokenType)
+  const namings = createUserNamings(rules)
+  const wantedType = fullType(rules.tokenType)
 
-  const findName = async (claims: Claims, subject: string, login: LoginOfToken | undefined): Promise<UserName> => {
-    const name = nameUser(claims)
-    if (name.kind !== 'unnamed' || !name.isIncomplete || login === undefined) return name
-    const more = await login.findClaims(subject)
-    return more === undefined ? name : nameUser(more)
-  }
-
-  return async (token, { audience, mayBeScoped, login }) => {
+  return async (token, { audience, mayBeScoped }) => {
     if (token.length > TOKEN_CHARS_MAX) return refuse('the token is too long')
     let claims: JWTPayload
     let type: unknown
@@ -94,14 +82,12 @@ export function createTokenVerifier(
     } catch (error) {
       return refuse(reasonOf(error), isForNow(error))
     }
-    if (!isType(type, login !== undefined)) return refuse('the token is of another type')
+    if (!isType(type, wantedType)) return refuse('the token is of another type')
     if (!isIssuer(claims.iss)) return refuse('the issuer of the token is not known')
     const expiresAtMs = Number(claims.exp) * MS_PER_S
     if (expiresAtMs > nowMs() + rules.expiryMsMax + rules.clockSkewMs) return refuse('the token lasts too long', true)
     if (typeof claims.sub !== 'string' || claims.sub.trim() === '') return refuse('the token has no subject')
-    const fault = login === undefined ? undefined : findLoginFault(claims, login)
-    if (fault !== undefined) return refuse(fault)
-    const name = await findName(claims, claims.sub, login)
+    const name = namings.map(nameUser => nameUser(claims)).reduce((best, next) => (best.kind === 'named' ? best : next))
     if (name.kind === 'unnamed') return refuse(`the token names no user: ${name.reason}`)
     if (Object.hasOwn(claims, 'scope') && !mayBeScoped)
       return err({ status: 403, reason: 'Tokens with a scope are not accepted here' })
@@ -109,26 +95,12 @@ export function createTokenVerifier(
   }
 }
 
-/** Why a token does not belong to a login; undefined: it does. */
-function findLoginFault(
-  claims: JWTPayload,
-  { nonce, clientId }: { readonly nonce: string; readonly clientId: string },
-): string | undefined {
-  if (claims['nonce'] !== nonce) return 'the token is not of this login'
-  // OpenID Connect Core §3.1.3.7: several clients may be its audience, one has asked for it.
-  const wasGivenToAnother = claims['azp'] !== undefined && claims['azp'] !== clientId
-  return wasGivenToAnother ? 'the token was given to another client' : undefined
-}
-
-/** Is it a token of the type that is wanted? ID tokens are plain ones, whatever type other tokens have. */
-function createTypeTest(wanted: string): (type: unknown, isIdToken: boolean) => boolean {
-  const full = fullType(wanted)
-  return (type = PLAIN_TYPE, isIdToken) =>
-    typeof type === 'string' && (fullType(type) === full || (isIdToken && fullType(type) === PLAIN_TYPE))
+function isType(type: unknown, wanted: string): boolean {
+  return type === undefined ? wanted === PLAIN_TYPE : typeof type === 'string' && fullType(type) === wanted
 }
 
 /** `application/` may be left out (RFC 7515 §4.1.9). */
-function fullType(type: string): string {
+export function fullType(type: string): string {
   const lower = type.toLowerCase()
   return lower.includes('/') ? lower : `application/${lower}`
 }
@@ -141,7 +113,7 @@ export function createIssuerTest(rules: Pick<TokenRules, 'issuers' | 'issuerPatt
     typeof issuer === 'string' && (issuers.has(issuer) || patterns.some(pattern => pattern.matches(issuer)))
 }
 
-class UnknownKey extends Error {}
+export class UnknownKey extends Error {}
 
 async function findKey(keys: Pick<KeySet, 'find'>, header: { readonly kid?: unknown; readonly alg?: unknown }) {
   const { kid, alg } = header
@@ -151,7 +123,7 @@ async function findKey(keys: Pick<KeySet, 'find'>, header: { readonly kid?: unkn
 }
 
 /** In our own words: what a library says of hostile input belongs into no answer. */
-function reasonOf(error: unknown): string {
+export function reasonOf(error: unknown): string {
   if (error instanceof UnknownKey) return 'the key of the token is not known'
   if (error instanceof errors.JWTExpired) return 'the token has expired'
   if (error instanceof errors.JOSEAlgNotAllowed) return 'the algorithm of the token is not accepted'

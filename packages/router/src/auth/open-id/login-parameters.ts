@@ -1,0 +1,32 @@
+import { createHash } from 'node:crypto'
+import type { ProviderFeatures } from '../web-token/provider-endpoints.ts'
+
+export interface ScopeSettings {
+  /** What the provider is asked for, separated by blanks. */
+  readonly scopes: string
+  /** The operator changed `scopes`. They are then sent as they are, because a provider need not list all of its own. */
+  readonly areScopesChosen?: boolean
+}
+
+/** Returns the `scope` of a login. Some providers refuse a login that asks for a scope that they lack. */
+export function chooseScopes({ scopes, areScopesChosen }: ScopeSettings, features: ProviderFeatures): string {
+  const offered = features.scopes
+  if (areScopesChosen || offered === undefined) return scopes
+  return scopes
+    .split(' ')
+    .filter(scope => scope === 'openid' || offered.includes(scope))
+    .join(' ')
+}
+
+/** Returns the PKCE method. Many providers support S256 without listing any method, and the others ignore it. */
+export function choosePkceMethod({ pkceMethods = ['S256'] }: ProviderFeatures): string | undefined {
+  return ['S256', 'plain'].find(method => pkceMethods.includes(method))
+}
+
+/** Returns the PKCE parameters of a login (RFC 7636 §4.3). */
+export function pkceParameters(verifier: string, features: ProviderFeatures): Readonly<Record<string, string>> {
+  const method = choosePkceMethod(features)
+  if (method === undefined) return {}
+  const challenge = method === 'plain' ? verifier : createHash('sha256').update(verifier).digest('base64url')
+  return { code_challenge: challenge, code_challenge_method: method }
+}
