@@ -1,4 +1,5 @@
 import {
+  eventually,
   kitchenCommand,
   makeCertificate,
   request,
@@ -7,6 +8,7 @@ import {
   type TestResponse,
 } from '@waiter/testkit'
 import t from 'tap'
+import { readRequestLog } from './support/request-log.ts'
 import { describeService } from './support/services.ts'
 
 /** A Waiter whose users are those of an identity provider: programs show web tokens, people log in. */
@@ -95,6 +97,23 @@ t.test('a person with a browser logs in', async t => {
   t.equal(served.status, 200, served.text)
   t.match(toldOf(served), { 'x-waiter-authenticated-principal': 'alice@example.com', 'x-waiter-jwt': /^ey/ })
   t.notMatch(toldOf(served).cookie ?? '', 'x-waiter-auth')
+})
+
+t.test('a name with signs of shells, URLs and markup stays text', async t => {
+  const user = "o'neil+$HOME`id`&%41#{x}|~"
+  const sub = `${user}@example.com`
+  const as = (host: string) => ({ authorization: `Bearer ${provider.token(host, { claims: { sub } })}` })
+  const description = describeService(kitchenCommand(), { 'run-as-user': user, 'permitted-user': user })
+  const posted = await send('waiter.example', '/token?token=signs', as('waiter.example'), JSON.stringify(description))
+  t.equal(posted.status, 200, posted.text)
+  const get = async (path: string) =>
+    JSON.parse((await send('waiter.example', path, { ...as('waiter.example'), 'x-waiter-token': 'signs' })).text)
+  const { headers } = await get('/request-info')
+  t.strictSame([headers['x-waiter-auth-principal'], headers['x-waiter-authenticated-principal']], [user, sub])
+  t.equal((await get('/environment')).USER, user)
+  const listed = await send('waiter.example', `/tokens?owner=${encodeURIComponent(user)}`, as('waiter.example'))
+  t.match(JSON.parse(listed.text), [{ token: 'signs', owner: user }])
+  await eventually(() => readRequestLog(waiter).find(line => line['principal'] === sub), 'the name in the request log')
 })
 
 t.test('settings show no secret', async t => {

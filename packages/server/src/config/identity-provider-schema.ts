@@ -19,8 +19,11 @@ export const ALGORITHMS = {
 } as const
 export const DEFAULT_ALGORITHMS = ['eddsa', 'rs256'] as const
 export const DEFAULT_SCOPES = 'openid profile email'
-/** Addresses of RFC 5322 §3.2.3, but without `/`: it ends the user name, so `ada/x@example.com` would be `ada`. */
-export const DEFAULT_SUBJECT_PATTERN = "[a-zA-Z0-9.!#$%&'*+=?^_`{|}~-]+@[a-zA-Z0-9.-]+"
+/**
+ * Addresses of RFC 5322 §3.2.3, but without `/`: it ends the user name, so `ada/x@example.com` would be `ada`. The range
+ * `^-~` holds the lower-case letters and seven signs.
+ */
+export const DEFAULT_SUBJECT_PATTERN = "[A-Z0-9!#$%&'*+=?^-~.-]+@[a-zA-Z0-9.-]+"
 
 const endpoint = z
   .string()
