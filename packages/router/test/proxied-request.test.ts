@@ -420,30 +420,32 @@ t.test('what the leader hears of use on instances that were taken away', async t
   t.equal(w.table.collectLoads(true).length, 1)
 })
 
-t.test('a storm: when every instance refuses, retries add a quarter to the attempts and no more', async t => {
-  const w = world(t, { 'max-queue-length': 100_000 })
-  const names = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`i${index}`, 10]))
-  w.assign(names)
-  const REQUESTS = 2_000
-  const all: FakeExchange[] = []
-  for (let i = 0; i < REQUESTS; i++) all.push(w.request({ queueTimeoutMs: 60_000 }))
-  // Every attempt is refused at once; who waits gets his turn when an instance is tried again.
-  for (let turn = 0; turn < 200 && all.some(fake => fake.answers.length === 0); turn++) {
-    for (const fake of all) if (fake.isForwarding) fake.end(notSent())
-    w.pass(1_000)
-  }
-  const attempts = all.reduce((sum, fake) => sum + fake.targets.length, 0)
-  const { granted, denied } = w.runtime.retries.counts(w.nowMs)
-  const seconds = (w.nowMs - 1_000) / 1_000
-  t.ok(
-    all.every(fake => fake.answers.length === 1),
-    'everybody is told',
-  )
-  t.ok(attempts <= REQUESTS + 20 + REQUESTS / 4 + 2 * seconds, `${attempts} attempts for ${REQUESTS} requests`)
-  t.ok(granted > 0 && denied > 0)
-  t.equal(w.runtime.machine.slotsInUse, 0)
-  t.equal(w.counts.outstanding, 0)
-})
+t.test(
+  'a storm: when every instance refuses connections, each request is answered after a limited number of attempts',
+  async t => {
+    const w = world(t, { 'max-queue-length': 100_000 })
+    const names = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`i${index}`, 10]))
+    w.assign(names)
+    const REQUESTS = 2_000
+    const all: FakeExchange[] = []
+    for (let i = 0; i < REQUESTS; i++) all.push(w.request({ queueTimeoutMs: 60_000 }))
+    // Every attempt is refused at once. Waiting requests get their turn when an instance is tried again.
+    for (let turn = 0; turn < 200 && all.some(fake => fake.answers.length === 0); turn++) {
+      for (const fake of all) if (fake.isForwarding) fake.end(notSent())
+      w.pass(1_000)
+    }
+    const attempts = Math.max(...all.map(fake => fake.targets.length))
+    const { granted, denied } = w.runtime.retries.counts(w.nowMs)
+    t.ok(
+      all.every(fake => fake.answers.length === 1),
+      'everybody is told',
+    )
+    t.ok(attempts <= 11, `${attempts} attempts`)
+    t.strictSame({ granted, denied }, { granted: 0, denied: 0 })
+    t.equal(w.runtime.machine.slotsInUse, 0)
+    t.equal(w.counts.outstanding, 0)
+  },
+)
 
 t.test('the budget also ends the second try of what got no answer', async t => {
   const w = world(t)
@@ -558,8 +560,8 @@ t.test('each phase has a time-out and an error of its own', async t => {
   for (const [outcome, status, code] of rows) {
     const w = world(t)
     w.assign({ a: 1 })
-    while (w.runtime.retries.take(w.nowMs));
-    const fake = w.request()
+    const fake = w.request({ queueTimeoutMs: 1_000 })
+    w.pass(1_000)
     fake.end(outcome)
     w.settle()
     t.match(fake.answers, [{ status }], code)

@@ -2,6 +2,11 @@ import type { InstanceId } from '@waiter/base'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
+import type { AsyncWork } from '../async/async-requests.ts'
+import { debugHeadersOf } from '../client/request-context.ts'
+import type { RequestError } from '../errors/error-response.ts'
+import { isBusyStatus } from '../errors/grpc.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import {
   isBrokenOff,
   isOwnProblem,
@@ -13,13 +18,8 @@ import {
   unsentError,
 } from '../services/request-errors.ts'
 import { answeredRequest } from './answered-request.ts'
-import type { AsyncWork } from '../async/async-requests.ts'
-import type { RequestError } from '../errors/error-response.ts'
-import { debugHeadersOf } from '../client/request-context.ts'
-import type { HeaderPair } from '../http/headers.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { afterFailureNews } from './failure-news.ts'
-import { isBusyStatus } from '../errors/grpc.ts'
 import { hasLocation, locationForClient } from './instance-location.ts'
 import { LoggedRequest, NEVER } from './logged-request.ts'
 import { grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
@@ -27,6 +27,8 @@ import type { ProxiedRequestParts, RequestEnvironment } from './request-environm
 
 /** Connections that nothing was sent on may be replaced this often: an instance that just died is gone within that. */
 const UNSENT_ATTEMPTS_MAX = 10
+/** A connection attempt that fails only after this time has met a host that drops packets. */
+const SILENT_CONNECT_MS = 1_000
 /** Served before requests that came later: it has waited already. */
 const RETRY_PRIORITY = 1
 const SWITCHING_PROTOCOLS = 101
@@ -337,27 +339,38 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   /** Nothing reached a backend: any other instance may have it, whatever the method. */
   #retryUnsent(slot: Slot, outcome: Extract<Outcome, { kind: 'not-sent' }>): void {
     this.#unsentAttempts += 1
-    if (!this.#mayRetry(this.#unsentAttempts <= UNSENT_ATTEMPTS_MAX)) {
-      const status = isOwnProblem(outcome) ? 'unused' : 'connect-failed'
+    const status = this.#judgeUnsent(outcome)
+    if (!this.#mayRetry(this.#unsentAttempts <= UNSENT_ATTEMPTS_MAX, outcome.reason === 'unprocessed')) {
       this.backendFailure = outcome.code
       this.#endWithError(slot, status, unsentError(outcome, this.#unsentAttempts, this.parts.runtime.id))
       return
     }
     this.#slot = undefined
     const { runtime } = this.parts
-    if (isOwnProblem(outcome)) {
+    if (status === 'unused') {
       // The instance is well: queued first, this request gets the slot that it gives back.
       this.#wait(RETRY_PRIORITY)
       runtime.release(slot, 'unused')
       return
     }
-    // An instance that refuses streams is busy. One that refuses connections is not listening.
-    runtime.release(slot, outcome.reason === 'unprocessed' ? 'instance-busy' : 'connect-failed')
+    runtime.release(slot, status)
     this.#wait(RETRY_PRIORITY)
   }
 
+  /**
+   * An instance that refuses streams is busy, and one that refuses connections is not listening. A silent one needs the
+   * long ejection: the short one would end while the request waits for the next silent instance.
+   */
+  #judgeUnsent(outcome: Extract<Outcome, { kind: 'not-sent' }>): ReleaseStatus {
+    if (isOwnProblem(outcome)) return 'unused'
+    if (outcome.reason === 'unprocessed') return 'instance-busy'
+    const isSlowError =
+      outcome.reason === 'connect-error' && this.environment.nowMs() - this.grantedAtMs >= SILENT_CONNECT_MS
+    return outcome.reason === 'connect-timeout' || isSlowError ? 'instance-error' : 'connect-failed'
+  }
+
   #retryUnanswered(slot: Slot, outcome: Extract<Outcome, { kind: 'failed-before-response' }>): void {
-    if (this.#mayRetry(outcome.retryable && !this.isRepeated)) {
+    if (this.#mayRetry(outcome.retryable && !this.isRepeated, true)) {
       this.isRepeated = true
       this.#slot = undefined
       this.parts.runtime.release(slot, 'instance-error')
@@ -375,10 +388,13 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     )
   }
 
-  /** @param isAllowed by the rules for one request; the service's budget has the last word */
-  #mayRetry(isAllowed: boolean): boolean {
+  /**
+   * @param isAllowed by the rules for one request
+   * @param wasSent only a request that was sent adds load, so only its retry needs the service's budget
+   */
+  #mayRetry(isAllowed: boolean, wasSent: boolean): boolean {
     const nowMs = this.environment.nowMs()
-    if (!isAllowed || nowMs >= this.#deadlineMs || !this.parts.runtime.retries.take(nowMs)) return false
+    if (!isAllowed || nowMs >= this.#deadlineMs || (wasSent && !this.parts.runtime.retries.take(nowMs))) return false
     this.retries += 1
     return true
   }

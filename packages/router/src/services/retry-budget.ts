@@ -17,8 +17,8 @@ export interface RetryCounts {
 }
 
 /**
- * How many retries a service may have, so that they cannot multiply its load: when every instance refuses, N requests
- * make at most N + N / 4 + what was saved up (never more than 500) attempts, however often each may try by itself.
+ * Limits the retries of requests that were sent, so that they cannot multiply a service's load. When every instance
+ * fails, N requests are sent at most N + N / 4 times, plus the saved retries (at most 500).
  */
 export class RetryBudget {
   #tokens = FLOOR
