@@ -47,8 +47,9 @@ export async function createContext(io: Io, options: GlobalOptions): Promise<Com
     return new WaiterApi(createClient({ cluster, http: config.http, trace }))
   }
   const { WAITER_URL: url = '' } = io.environment
-  const isNamed = options.url !== undefined || options.cluster !== undefined || url === ''
-  const clusters = isNamed ? chooseClusters(config, options) : [clusterAt(config, url, 'WAITER_URL')]
+  // Flags beat the variable. A file that has only credentials or time-outs names no cluster.
+  const isNamed = (options.url ?? options.cluster) !== undefined || (options.config !== undefined && config.hasClusters)
+  const clusters = isNamed || url === '' ? chooseClusters(config, options) : [clusterAt(config, url, 'WAITER_URL')]
   return { io, config, apis: clusters.map(connect), connect, isOriginal: wantsOriginal(io, options) }
 }
 

@@ -17,9 +17,9 @@ export function addInstanceCommands(add: AddCommand): void {
     .option('-c, --container-name <name>', 'accepted for compatibility; it has no effect')
     .option('-a, --active', 'include running instances', true)
     .option('--no-active', 'ignore running instances')
-    .option('-f, --failed', 'include failed instances', false)
+    .option('-f, --failed', 'include failed instances (default with -i)')
     .option('--no-failed', 'ignore failed instances')
-    .option('-k, --killed', 'include stopped instances', false)
+    .option('-k, --killed', 'include stopped instances (default with -i)')
     .option('--no-killed', 'ignore stopped instances')
     .passThroughOptions()
 }

@@ -156,6 +156,9 @@ t.test('WAITER_URL names a Waiter where no flag does', async t => {
   const config = file('named.json', { clusters: [{ name: 'named', url: 'http://127.0.0.1:1' }] })
   const byName = ['--config', config, '--cluster', 'named', 'tokens']
   t.match(await run(byName, { url: '', env }), { code: 1, stderr: /named .*ECONNREFUSED/ })
+  t.match(await run(['--config', config, 'tokens'], { url: '', env }), { code: 1, stderr: /named .*ECONNREFUSED/ })
+  const onlyHttp = ['--config', file('only-http.json', { http: { retries: 0 } }), 'tokens']
+  t.match(await run(onlyHttp, { url: '', env: { WAITER_URL: 'ftp://x' } }), { code: 2, stderr: /WAITER_URL must/ })
 })
 
 t.test('cluster logs: what Waiter itself logs, as text', async t => {

@@ -116,6 +116,11 @@ t.test('a service that cannot start: ping says why', async t => {
       /Ping failed: the answer was 503\.\n.*Invalid startup command\nThe command exited with code 3\. .*\n {2}no such flag\n/,
   })
   t.match(await run(['logs', 'broken', '--file', 'stderr']), { code: 0, stdout: 'no such flag\n', stderr: /has ended/ })
+  const [{ 'service-id': serviceId }] = await waiter.api('/apps?token=broken')
+  const [{ id }] = (await waiter.api(`/apps/${serviceId}`)).instances['failed-instances']
+  const visit = (...flags: string[]) => run(['ssh', ...flags, '-i', id], { env: { WAITER_SSH: 'true' } })
+  t.match(await visit(), { code: 0 }, 'ssh finds a failed instance by its id')
+  t.match(await visit('--no-failed'), { code: 1, stdout: /no instance/ })
   t.match(await run(['ping', 'nothing']), { code: 1, stdout: /neither a token nor a service "nothing"/ })
   t.match(await run(['ping', 'nothing', '-s']), { code: 1, stdout: /no service "nothing"/ })
   await run(['delete', 'broken', '--force'])

@@ -50,19 +50,25 @@ export async function skipForeignCopies(
 
 /** Pings one cluster after the other. Each has the whole time-out. */
 export async function pingAll(
-  { io }: CommandContext,
+  { io, isOriginal }: CommandContext,
   targets: readonly Destination[],
   options: PingOptions,
 ): Promise<number> {
   const format = formatOf(options)
   const progress = format === 'text' ? io : { ...io, out: () => undefined, err: () => undefined }
-  const results = await tryEach(io, targets, target => pingOne(progress, target, options))
+  const tellFailure = (text: string): void => (isOriginal ? progress.err(text) : progress.out(text))
+  const results = await tryEach(io, targets, target => pingOne(progress, target, options, tellFailure))
   const success = results.filter(result => result['success']).length === targets.length
   if (format !== 'text') await print(io, { ...results[0], success, ...(targets.length > 1 ? { results } : {}) }, format)
   return success ? EXIT.ok : EXIT.failed
 }
 
-async function pingOne(io: Io, found: Destination, options: PingOptions): Promise<Json> {
+async function pingOne(
+  io: Io,
+  found: Destination,
+  options: PingOptions,
+  tellFailure: (text: string) => void,
+): Promise<Json> {
   const { api } = found
   const what = `${found.kind} ${found.kind === 'token' ? found.token : found.serviceId} in ${labelOf(api.cluster)}`
   io.out(`Pinging ${what} …`)
@@ -77,7 +83,8 @@ async function pingOne(io: Io, found: Destination, options: PingOptions): Promis
   const isAnswered = isSuccess(response) || servesWithoutPage(answer)
   const isPending = !options.wait && hasTimedOut(answer)
   if (isAnswered) io.out(io.style('green', 'Ping successful.'))
-  else io.out(isPending ? 'The service has not answered yet.' : renderFailure(response))
+  else if (isPending) io.out('The service has not answered yet.')
+  else tellFailure(renderFailure(response))
   let status = textOf(state, 'status')
   if (isAnswered && options.wait && serviceId !== '') status = await waitForRunning(api, serviceId, status, deadlineMs)
   const success = isPending || (isAnswered && (!options.wait || status === 'Running'))

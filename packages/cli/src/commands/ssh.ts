@@ -10,8 +10,8 @@ export interface SshOptions {
   readonly serviceId?: boolean
   readonly instanceId?: boolean
   readonly active: boolean
-  readonly failed: boolean
-  readonly killed: boolean
+  readonly failed?: boolean
+  readonly killed?: boolean
 }
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/
@@ -26,7 +26,10 @@ export async function ssh(
   words: readonly string[],
   options: SshOptions,
 ): Promise<number> {
-  const wanted: InstanceChoice['states'] = (['active', 'failed', 'killed'] as const).filter(state => options[state])
+  // An id names one instance, so it is looked for in every state that no flag excludes.
+  const wanted: InstanceChoice['states'] = (['active', 'failed', 'killed'] as const).filter(
+    state => options[state] ?? options.instanceId,
+  )
   if (wanted.length === 0) throw cliError('usage', 'no state of instances is left to look for')
   const { api, instance } = await chooseInstance(context, name, {
     isServiceId: options.serviceId === true,

@@ -34,6 +34,8 @@ export interface CliConfig {
   readonly clusters: readonly Cluster[]
   /** These are used only if a command names them. */
   readonly disabled: readonly Cluster[]
+  /** The files list clusters. Otherwise `clusters` has only the Waiter of this machine. */
+  readonly hasClusters: boolean
   /** For `--url`. */
   readonly credentials: Credentials | undefined
   /** For messages; undefined: there is no file. */

@@ -22,7 +22,10 @@ const LOCAL = { name: 'local', url: LOCAL_URL }
 export async function loadConfig(wanted: string | undefined, io: ConfigIo): Promise<CliConfig> {
   const { file, config = {} } = (await readConfigFiles(wanted, io)) ?? {}
   const credentials = toCredentials(config.http?.auth)
-  return { http: toHttp(config.http), ...toClusters(file, config, credentials), credentials, file }
+  const { clusters, 'additional-clusters': additional } = config
+  const hasClusters = clusters !== undefined || additional !== undefined
+  const entries = hasClusters ? [...(additional ?? []), ...(clusters ?? [])] : [LOCAL]
+  return { http: toHttp(config.http), ...toClusters(file, entries, credentials), hasClusters, credentials, file }
 }
 
 function toHttp(http: ConfigFile['http']): HttpSettings {
@@ -36,12 +39,12 @@ function toHttp(http: ConfigFile['http']): HttpSettings {
 
 function toClusters(
   file: string | undefined,
-  config: ConfigFile,
+  entries: NonNullable<ConfigFile['clusters']>,
   shared: Credentials | undefined,
 ): Pick<CliConfig, 'clusters' | 'disabled'> {
   const clusters: Cluster[] = []
   const disabled: Cluster[] = []
-  for (const entry of listEntries(config)) {
+  for (const entry of entries) {
     const { name, auth, 'default-for-create': isDefaultForCreate = false, 'sync-group': syncGroup } = entry
     const url = parseClusterUrl(entry.url)
     if (!url.ok && entry.disabled) continue
@@ -53,10 +56,6 @@ function toClusters(
     else clusters.push(cluster)
   }
   return { clusters, disabled }
-}
-
-function listEntries({ clusters, 'additional-clusters': additional }: ConfigFile): NonNullable<ConfigFile['clusters']> {
-  return clusters === undefined && additional === undefined ? [LOCAL] : [...(additional ?? []), ...(clusters ?? [])]
 }
 
 function toCredentials(auth: AuthSection | undefined): Credentials | undefined {

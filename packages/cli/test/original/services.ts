@@ -99,6 +99,9 @@ async function testPing(t: Test, { apart, east, running }: TwoClusters): Promise
   await eventually(async () => (await running('slow')).join() === '1,0' || undefined, 'a service in east only')
   await apart('-c east stop slow later')
   t.match(await apart('ping slow -n'), { code: 1, stdout: /Ping failed.*\nlater\n/ })
+  const failed = await apart('ping slow -n --original')
+  t.match(failed, { code: 1, stderr: /Ping failed.*\nlater\n/ })
+  t.notMatch(failed.stdout, /Ping failed/)
 }
 
 async function testInstances(t: Test, { apart, grouped, deploy, east, west }: TwoClusters): Promise<void> {
