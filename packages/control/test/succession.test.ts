@@ -92,6 +92,21 @@ t.test('a new version is started at the size of the load of the old one, and tak
   t.ok(router.services.get(newService.id), 'the router was told')
 })
 
+t.test('a version whose health page passes takes over only when it listens, as its predecessor does', async t => {
+  const { w, request, state } = await world(t, { load: 1, isHealthy: false })
+  const definition = service('new', { ports: 2, 'health-check-port-index': 1 })
+  w.leader.succeed({ ...request, definition })
+  await w.quiesce()
+  const { instanceId, port } = w.scheduler.running(definition.id)[0] ?? fail()
+  const check = { path: '/status', port, status: null, problem: 'refused' } as const
+  w.scheduler.setState(instanceId, 'healthy', { findings: { check } })
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'pending' })
+  w.scheduler.setState(instanceId, 'healthy', { findings: { check: { ...check, status: 200, problem: null } } })
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'ready' })
+})
+
 t.test('a version that does not become large enough takes over after a minute', async t => {
   const { w, newService, request, state } = await world(t, { load: 7, isHealthy: false })
   w.leader.succeed(request)

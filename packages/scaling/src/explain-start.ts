@@ -153,18 +153,33 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   if (endedAtMs !== null && !flags.includes('never-passed-health-checks')) return undefined
   const check = lastCheckOf(instance, definition)
   const otherPorts = findings?.otherPorts ?? []
-  if (check.problem === 'refused' && !flags.includes('has-connected'))
+  if (check.problem !== 'refused') return explainCheck(check, definition)
+  // A check of a page with its own port ends at the service's port only if the page has answered.
+  const { portIndex } = computeHealthCheckTarget(definition.effective)
+  const hasPageAnswered = portIndex !== 0 && check.port === instance.port
+  const wanted = { port: check.port, variable: `$PORT${hasPageAnswered ? 0 : portIndex}` }
+  if (!flags.includes('has-connected'))
     return otherPorts.length > 0
-      ? explainOtherPort(otherPorts, check.port, definition)
-      : explainNothingListens(instance, check.port, definition)
-  return explainCheck(check, definition)
+      ? explainOtherPort(otherPorts, wanted)
+      : explainNothingListens(instance, wanted, definition)
+  if (!hasPageAnswered) return explainCheck(check, definition)
+  return {
+    text: `The health page answers, but nothing listens on $PORT0 (${check.port}).`,
+    advice: 'Make the service listen on the port in PORT0: Waiter sends requests there.',
+    isCertain: false,
+  }
 }
 
-function explainOtherPort(ports: readonly number[], wanted: number, definition: ServiceDefinition): StartCause {
+interface NamedPort {
+  readonly port: number
+  /** Such as `$PORT0`. */
+  readonly variable: string
+}
+
+function explainOtherPort(ports: readonly number[], { port, variable }: NamedPort): StartCause {
   const list = new Intl.ListFormat('en').format(ports.map(String))
-  const variable = variableOf(definition)
   return {
-    text: `The process listens on port${ports.length > 1 ? 's' : ''} ${list}, not on ${variable} (${wanted}).`,
+    text: `The process listens on port${ports.length > 1 ? 's' : ''} ${list}, not on ${variable} (${port}).`,
     advice: `Make the service listen on the port in the environment variable ${variable.slice(1)}.`,
     isCertain: true,
   }
@@ -172,10 +187,9 @@ function explainOtherPort(ports: readonly number[], wanted: number, definition: 
 
 function explainNothingListens(
   { host, endedAtMs }: InstanceFacts,
-  port: number,
+  { port, variable }: NamedPort,
   definition: ServiceDefinition,
 ): StartCause {
-  const variable = variableOf(definition)
   const where = IS_LOOPBACK.test(host) ? `${variable} (${port})` : `${host}, port ${port} (${variable})`
   const asProcess = IS_LOOPBACK.test(host)
     ? `listen on the port in ${variable.slice(1)}`
@@ -264,9 +278,4 @@ function problemOf(flags: readonly string[]): HealthCheckFinding['problem'] {
   if (flags.includes('ssl-exception')) return 'tls-error'
   if (flags.includes('timeout-exception')) return 'timeout'
   return flags.includes('has-connected') ? 'hangup' : 'refused'
-}
-
-/** The variable with the port that health checks ask: `$PORT0`. */
-function variableOf({ effective }: ServiceDefinition): string {
-  return `$PORT${computeHealthCheckTarget(effective).portIndex}`
 }

@@ -132,10 +132,45 @@ t.test('clients are sent to where the service listens, wherever its health page 
   const [instance] = await view.untilHealthy('s', 1)
   const [assigned] = view.history.flatMap(event => (event.kind === 'instance' ? [event.instance] : []))
   t.equal(instance?.host, assigned?.host)
-  const pageOnly = createExampleDefinition('page', nodeCommand(serve('PORT1', '"::1"')), apart)
-  await scheduler.create(pageOnly, 1, FENCE)
-  await view.until('its page answers, and nothing is there for clients', () =>
-    view.inState('page', 'starting').some(({ port, findings }) => findings?.check?.port === port),
+})
+
+t.test('a health page on its own port makes an instance healthy, also if nothing listens on $PORT0', async t => {
+  const { scheduler, view, timers } = await openScheduler(t)
+  // Listens on $PORT0 while the file `open` exists.
+  const cmd = nodeCommand(
+    'const fs=require("node:fs"),serve=()=>require("node:http").createServer((q,r)=>r.end()),app=serve();' +
+      'serve().listen(process.env.PORT1);let was=false;setInterval(()=>{const is=fs.existsSync("open");' +
+      'if(is&&!was)app.listen(process.env.PORT0,"127.0.0.1");if(was&&!is)app.close();was=is},10)',
+  )
+  const changes = {
+    ports: 2,
+    'health-check-port-index': 1,
+    'grace-period-secs': 3,
+    'health-check-max-consecutive-failures': 2,
+  }
+  await scheduler.create(createExampleDefinition('s', cmd, changes), 1, FENCE)
+  const waiting = await view.until('its page answers, and Waiter waits for $PORT0', () =>
+    view.inState('s', 'starting').find(({ port, findings }) => findings?.check?.port === port),
+  )
+  timers.advance(5_000)
+  const [worker] = await view.untilHealthy('s', 1)
+  assert.ok(worker?.logDirectory)
+  t.equal(worker.instanceId, waiting.instanceId, 'the end of its grace period does not stop it')
+  t.equal(worker.healthCheckStatus, 200)
+  t.hasStrict(worker.findings?.check, { port: worker.port, problem: 'refused' })
+
+  const open = join(worker.logDirectory, 'open')
+  writeFileSync(open, '')
+  const listening = await view.until('the port opens', () =>
+    view.inState('s', 'healthy').find(({ findings }) => findings?.check?.problem === null),
+  )
+  t.equal(listening.host, '127.0.0.1', 'clients are sent to where it opened')
+  rmSync(open)
+  timers.fastForward(t, 2_000)
+  t.match(
+    await view.untilEnded('s', worker.instanceId),
+    { state: 'failed' },
+    'a port that has been open must stay open',
   )
 })
 

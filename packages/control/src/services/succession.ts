@@ -169,7 +169,8 @@ export class Succession {
   }
 
   #reviewPending(settings: SuccessionSettings, nowMs: Millis): boolean {
-    const healthy = this.successor.healthyCount
+    // A version without an open port can take over only from another one without.
+    const healthy = countListening(this.predecessor) > 0 ? countListening(this.successor) : this.successor.healthyCount
     this.#baseline = this.predecessor.traffic.recent(settings.judge.samplesMin)
     this.#healthySinceMs = healthy === 0 ? null : (this.#healthySinceMs ?? nowMs)
     const decision = decideTakeover({
@@ -213,3 +214,11 @@ export class Succession {
 }
 
 const NO_TRAFFIC: TrafficFigures = { finished: 0, failed: 0, latencyCounts: [] }
+
+/** Counts the healthy instances that accept connections. One whose health page has its own port may not do so yet. */
+function countListening(service: ManagedService): number {
+  if (service.definition.effective['health-check-port-index'] === 0) return service.healthyCount
+  return service
+    .staying()
+    .filter(({ state, findings }) => state === 'healthy' && findings?.check?.problem !== 'refused').length
+}

@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost } from '@waiter/services'
+import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost, judgeHealthStatus } from '@waiter/services'
 import type { InstanceFlag, InstanceState } from '../scheduler.ts'
 import type { Timer, Timers } from '../timers.ts'
 import { HealthJudge, type HealthRules } from './health-judge.ts'
@@ -41,6 +41,9 @@ const ANSWER_MS_MAX = 5000
 /** A slow check is reported after this time, so that the listener can still mark the instance as busy. */
 const LATE_MS = 1000
 
+/** An instance whose health page passes has this long to open `$PORT0`. Then it is healthy anyway: a worker may never open it. */
+const PORT_WAIT_MS = 5_000
+
 /** The options of a monitor. */
 export interface HealthMonitorOptions {
   readonly rules: () => HealthRules
@@ -81,6 +84,8 @@ interface Checked {
   readonly result: ProbeResult
   readonly port: number
   readonly host: string | null
+  /** The health page answered 2xx on its own port, and the service's port has not accepted a connection yet. */
+  readonly isPortClosed?: boolean
 }
 
 /** Checks one instance for as long as it lives: quickly until it is healthy, then at the configured interval. */
@@ -92,6 +97,9 @@ export class HealthMonitor {
   #hosts: readonly string[]
   #pageHosts: readonly string[]
   #timeouts = 0
+  /** Whether the service's port has accepted a connection. From then on, a check fails if it does not. */
+  #hasListened = false
+  #portAwaitedUntilMs: Millis | undefined
   #unhealthySinceMs: Millis
   #timer: Timer | undefined
   #dueAtMs: Millis = 0
@@ -161,16 +169,24 @@ export class HealthMonitor {
     if (result.kind !== 'not-tried') {
       const wasHealthy = this.#judge.state === 'healthy'
       const isBusy = endedAtMs < this.#busyUntilMs
-      this.#judge.observe({ result, beganAtMs, endedAtMs, isBusy }, this.#options.rules())
+      if (!this.#awaitsPort(checked, endedAtMs))
+        this.#judge.observe({ result, beganAtMs, endedAtMs, isBusy }, this.#options.rules())
       if (result.kind === 'response') this.#busyUntilMs = Number.NEGATIVE_INFINITY
       if (wasHealthy && this.#judge.state !== 'healthy') this.#unhealthySinceMs = endedAtMs
       this.#learn(result)
       this.#report(checked)
     }
-    this.#schedule(this.#chooseDelayMs(result))
+    this.#schedule(this.#chooseDelayMs(checked))
   }
 
-  /** Requests the health page. If that has its own port, the service's port must also accept connections. */
+  /** While Waiter waits for the service's port, a check neither passes nor fails. */
+  #awaitsPort({ isPortClosed }: Checked, nowMs: Millis): boolean {
+    if (!isPortClosed || this.#judge.state !== 'starting') return false
+    this.#portAwaitedUntilMs ??= nowMs + PORT_WAIT_MS
+    return nowMs < this.#portAwaitedUntilMs
+  }
+
+  /** Requests the health page. If that has its own port, it also looks where the service's port accepts connections. */
   async #probe(): Promise<Checked> {
     const { rules, port, page, password } = this.#options
     const { effective } = rules()
@@ -191,9 +207,15 @@ export class HealthMonitor {
     if (page === undefined) return { result, port, host: 'host' in result ? result.host : null }
     if (result.kind !== 'response') return { result, port: page.port, host: null }
     const listener = await findListener({ hosts: this.#hosts, port, timeoutMs }, signal)
-    if (listener.kind !== 'found') return { result: listener, port, host: null }
-    this.#pageHosts = [result.host]
-    return { result, port: page.port, host: listener.host }
+    if (listener.kind === 'found') {
+      this.#hasListened = true
+      this.#pageHosts = [result.host]
+      return { result, port: page.port, host: listener.host }
+    }
+    if (judgeHealthStatus(result.status, rules()) === 'failed') return { result, port: page.port, host: null }
+    const isPortClosed =
+      listener.kind === 'refused' && !this.#hasListened && result.status >= 200 && result.status < 300
+    return { result: isPortClosed ? result : listener, port, host: null, isPortClosed }
   }
 
   /** A starting instance may not have accepted the connection yet, so an early retry is worthwhile. */
@@ -218,20 +240,23 @@ export class HealthMonitor {
     this.#report({ result: { kind: 'timeout', host: null }, port: page?.port ?? port, host: null })
   }
 
-  #report({ result, port, host }: Checked): void {
+  #report({ result, port, host, isPortClosed }: Checked): void {
     if (result.kind === 'not-tried') return
     const { state, isGivenUp } = this.#judge
     if (state === 'healthy' && host !== null) this.#hosts = [host] // the address that clients are sent to
     const status = result.kind === 'response' ? result.status : null
     const problem = result.kind === 'response' ? null : result.kind
-    const check = { path: this.#options.rules().effective['health-check-url'], port, status, problem }
+    const found = isPortClosed ? { status: null, problem: 'refused' as const } : { status, problem }
+    const check = { path: this.#options.rules().effective['health-check-url'], port, ...found }
     this.#options.onReport({ state, isGivenUp, host, status, flags: [...this.#flags], check })
   }
 
-  #chooseDelayMs(result: ProbeResult): number {
+  #chooseDelayMs({ result, isPortClosed }: Checked): number {
     const { timers, startedAtMs } = this.#options
     const intervalMs = this.#intervalMs()
-    if (this.#judge.state === 'healthy') return this.#chooseHealthyDelayMs(intervalMs)
+    // The port may still open, and perhaps at another address than the assigned one.
+    const isWatched = isPortClosed && (timers.nowMs() - startedAtMs) * PROBE_DISTANCE_PART < intervalMs
+    if (this.#judge.state === 'healthy' && !isWatched) return this.#chooseHealthyDelayMs(intervalMs)
     const isStarting = this.#judge.state === 'starting'
     const waitedMs = timers.nowMs() - (isStarting ? startedAtMs : this.#unhealthySinceMs)
     const floorMs = isStarting ? this.#startingFloorMs(result, waitedMs) : RECOVERY_PROBE_MS_MIN
