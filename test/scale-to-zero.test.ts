@@ -25,6 +25,14 @@ t.test('by default a new token scales to zero and back; one with a time-out keep
   t.equal((await ask('tuned')).headers['x-waiter-backend-id'], tuned.headers['x-waiter-backend-id'])
   t.notOk('scaling-policy' in (await waiter.api('/token?token=new')), 'the token is stored as it was written')
 
+  for (const [token, policy, minimum] of [
+    ['new', 'adaptive', 0],
+    ['tuned', 'waiter', 1],
+  ] as const) {
+    const [app] = await waiter.api(`/apps?token=${token}&effective-parameters=true`)
+    t.hasStrict(app['effective-parameters'], { 'scaling-policy': policy, 'min-instances': minimum }, token)
+  }
+
   const demand = await waiter.api('/token-demand?token=new')
   t.match(demand, { 'interval-secs': 1, 'start-seconds': Number, intervals: [{ arrivals: Number }] })
   t.equal((await waiter.request({ path: '/token-demand?token=absent' })).status, 404)

@@ -54,7 +54,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NO_SUCH_INSTANCE: '404. There is no such instance.',
     WTR_NO_SUCH_NODE: '404. No router of that node answers. `waiter cluster members` lists nodes.',
     WTR_NO_SUCH_MEMBER: '404. That node is no control node. `waiter cluster members` lists them.',
-    WTR_NO_SUCH_STATE: '404. This section of `/state` exists only in the original Waiter.',
+    WTR_NO_SUCH_STATE: '404. The name is neither a section of `/state` nor a service id.',
     WTR_NO_SUCH_SIGNAL: '400. Signals are `expire`, `soft-kill` and `force-kill`.',
     WTR_NO_SUCH_PAGE_FILE: '404. The dashboard has no such file. Reload the page.',
     WTR_NO_SUCH_IMAGE: '404. There is no such image.',

@@ -67,7 +67,10 @@ t.test('what is not there, and what may not be done', async t => {
     ['POST', '/state/leader', 405, 'Invalid request method'],
     ['PATCH', `/apps/${ID}`, 405, 'Invalid request method'],
     ['TRACE', '/apps', 405, 'Invalid request method'],
-    ['GET', '/state/gc-services', 404, 'Not found: this Waiter has no gc-services'],
+    ['GET', '/state/gc-services', 404, 'Not found: neither a part of the state nor a service'],
+    ['GET', '/state/leadr', 404, 'Not found: neither a part of the state nor a service'],
+    ['GET', '/state/constructor', 404, 'Not found: neither a part of the state nor a service'],
+    ['GET', '/state/waiter-service-shop', 404, 'Not found: neither a part of the state nor a service'],
     ['GET', `/apps/${ID}`, 404, 'Service not found'],
     ['GET', `/apps/${ID}/logs?instance-id=a&host=b`, 404, 'Service not found'],
     ['GET', `/apps/${ID}/logs?host=b`, 400, 'Instance id is missing: give both instance-id and host'],
@@ -347,7 +350,7 @@ t.test('the state', async t => {
   t.match(state['request-counts'], { total: 1, outstanding: 0, 'generic-error': 1 })
   t.match(state.retries, { available: 20, granted: 0, denied: 0 })
   t.same(keys((await get({ path: '/state/local-usage' })).state), [id])
-  t.equal((await get({ path: '/state/constructor' })).state['responder-state'], null)
+  t.equal((await get({ path: `/state/waiter-service-gone-${'0f'.repeat(16)}` })).state['responder-state'], null)
   link.failure = new Error('away')
   t.same((await get({ path: '/state' })).routers, {}, 'without a leader, what this router knows')
 })

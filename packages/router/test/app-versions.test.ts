@@ -129,6 +129,8 @@ t.test('a service that does not run can be looked at and overridden once somebod
     'resource-usage': { cpus: 0, mem: 0 },
     'last-request-time': '',
   })
+  const byDefault = await get({ path: `/apps/${id}?include=effective-parameters` })
+  t.hasStrict(byDefault['effective-parameters'], { 'scaling-policy': 'adaptive', 'min-instances': 0 })
   const override = `/apps/${id}/override`
   t.equal((await call({ method: 'POST', path: override, body: '{"min-instances":3}' })).status, 200)
   const overridden = await get({ path: `/apps/${id}?include=effective-parameters` })

@@ -1,11 +1,11 @@
 import { type Clocks, wallTimeOf } from '@waiter/base'
 import type { ServiceView } from '../agent/leader-link.ts'
-import { recordOf } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
+import { recordOf } from './tracked-instance.ts'
 
 /** A service in full, with times by the wall clock. */
 export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
-  const { lastDecision, expireRequests } = service
+  const { lastDecision, expireRequests, scaler } = service
   const removals = [...service.removals].map(([id, { sinceMs, drainUntilMs, ...removal }]) => [
     id,
     {
@@ -24,18 +24,21 @@ export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
       .map(record =>
         expireRequests.has(record.instanceId) ? { ...record, flags: [...record.flags, 'expired' as const] } : record,
       ),
-    scaling:
-      lastDecision === undefined
-        ? {}
-        : {
-            policy: service.scaler.policyName,
-            target: lastDecision.target,
-            scaleTo: lastDecision.to,
-            amount: lastDecision.to - lastDecision.from,
-            label: lastDecision.label,
-            reason: lastDecision.reason,
-            atMs: wallTimeOf(lastDecision.atMs, clocks),
-            removals: Object.fromEntries(removals),
-          },
+    scaling: {
+      ...(scaler.isChosen && {
+        policy: scaler.policyName,
+        scalesToZero: scaler.choice.scalesToZero,
+      }),
+      ...(lastDecision && {
+        policy: scaler.policyName,
+        target: lastDecision.target,
+        scaleTo: lastDecision.to,
+        amount: lastDecision.to - lastDecision.from,
+        label: lastDecision.label,
+        reason: lastDecision.reason,
+        atMs: wallTimeOf(lastDecision.atMs, clocks),
+        removals: Object.fromEntries(removals),
+      }),
+    },
   }
 }

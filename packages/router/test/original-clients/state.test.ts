@@ -36,7 +36,7 @@ t.test('the state of a service lists unhealthy instances, and exists for any id'
   const listed = (await stateOf(ID))['responder-state']['id->instance']
   t.same(Object.keys(listed), [`${ID}.1`, `${ID}.2`])
   t.equal(listed[`${ID}.2`]['healthy?'], false)
-  t.hasStrict(await stateOf('unknown'), {
+  t.hasStrict(await stateOf(`waiter-service-unknown-${'0'.repeat(32)}`), {
     'autoscaler-state': null,
     'service-maintainer-state': { 'maintainer-chan-available': false },
   })
@@ -44,7 +44,9 @@ t.test('the state of a service lists unhealthy instances, and exists for any id'
 })
 
 t.test('token-watch-maintainer', async t => {
-  t.same(Object.keys(await stateOf('token-watch-maintainer')), ['last-update-time', 'watch-count'])
+  const state = await stateOf('token-watch-maintainer')
+  t.strictSame(Object.keys(state), ['last-update-time', 'synced?', 'token-count', 'watch-count'])
+  t.strictSame([state['synced?'], state['token-count']], [true, (await stateOf('kv-store')).cache.count])
   const [entry] = await get('/tokens?include=metadata')
   const hello = { ...entry, 'last-update-time': Date.parse(entry['last-update-time']) }
   t.strictSame((await stateOf('token-watch-maintainer?include=token-%3Eindex'))['token->index'], { hello })

@@ -310,7 +310,8 @@ const DECLARATIONS: Declarations = {
     // `validateDescription` checks that the scaling policy allows 0.
     check: (value, name) => (value === 0 ? undefined : checkInstanceCount(value, name)),
     default: 1,
-    about: 'There are never fewer instances while the service runs. With `adaptive` and `kpa` the default is 0.',
+    about:
+      'The fewest instances of a running service. The default is 1 only with `waiter`, and 0 with `adaptive` and `kpa`.',
   },
   name: { ...TEXT, check: checkName, about: 'A name for people. It is part of the service id.' },
   namespace: {

@@ -1,5 +1,5 @@
 import type { ServiceView } from '@waiter/control'
-import { computeEffectiveDescription } from '@waiter/services'
+import { chooseScaling, computeEffectiveDescription } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 
 /**
@@ -11,8 +11,13 @@ export async function viewInactive(parts: ApiParts, id: string): Promise<Service
   const core = descriptions.find(id) ?? ((await descriptions.learn(id)) ? descriptions.find(id) : undefined)
   if (core === undefined) return undefined
   const overrides = (await parts.overrides.read(id))?.overrides
+  const definition = { id, core, effective: computeEffectiveDescription(core, options.services, overrides) }
+  const otherReferences = await descriptions.gatherReferences(id)
+  const records = otherReferences.flat().flatMap(({ token }) => parts.tokens.find(token)?.record ?? [])
+  const tokens = records.filter(record => record.deleted !== true)
+  const { policy, scalesToZero } = chooseScaling({ definition, overrides, tokens, config: options.services })
   return {
-    definition: { id, core, effective: computeEffectiveDescription(core, options.services, overrides) },
+    definition,
     summary: {
       status: 'Inactive',
       healthy: 0,
@@ -30,7 +35,7 @@ export async function viewInactive(parts: ApiParts, id: string): Promise<Service
       lastRequestMs: 0,
     },
     instances: [],
-    otherReferences: await descriptions.gatherReferences(id),
-    scaling: { target: 0, reason: 'Nothing has asked for it since it was described or deleted.' },
+    otherReferences,
+    scaling: { policy, scalesToZero, target: 0, reason: 'Nothing has asked for it since it was described or deleted.' },
   }
 }

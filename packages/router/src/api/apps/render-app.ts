@@ -1,10 +1,10 @@
 import type { ServiceView } from '@waiter/control'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDescription, Withdrawal } from '@waiter/services'
+import { deploymentMessage, type Messages } from '../../errors/messages.ts'
 import { startFacts, visibleDetails } from '../../errors/visible-details.ts'
 import { renderReferences, renderVersionFields, tokenSetsOf } from './render-versions.ts'
 import { visibleDescription } from './visible-description.ts'
-import { deploymentMessage, type Messages } from '../../errors/messages.ts'
 
 /** What rendering a service needs beside the leader's view of it. */
 export interface RenderAppContext {
@@ -92,7 +92,12 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
         }),
     ...visibleDetails(startFacts(summary), isInsider),
     ...(context.hasEffectiveParameters
-      ? { 'effective-parameters': visibleDescription(definition.effective, isInsider) }
+      ? {
+          'effective-parameters': {
+            ...visibleDescription(definition.effective, isInsider),
+            ...scalingInForce(service),
+          },
+        }
       : {}),
     'last-request-time': isoTime(summary.lastRequestMs),
     ...(context.include.has('references') ? { references: renderReferences(service) } : {}),
@@ -104,6 +109,16 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
     status: summary.status,
     ...(fallback === undefined ? {} : { 'token-fallback': { 'service-id': fallback } }),
     ...renderVersionFields(service, context.findWithdrawals(definition.id)),
+  }
+}
+
+/** The defaults of these parameters depend on the service's tokens. A leader of an earlier release may not report them. */
+function scalingInForce({ definition, scaling: { policy, scalesToZero } }: ServiceView): Json {
+  return {
+    ...(scalesToZero !== undefined && {
+      'min-instances': scalesToZero ? 0 : Math.max(1, definition.effective['min-instances']),
+    }),
+    ...(policy !== undefined && { 'scaling-policy': policy }),
   }
 }
 

@@ -29,9 +29,9 @@ export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void 
           })
           return takenOver()
         }
-        const { serviceId, core } = resolution.value
-        // From now on the id alone names the service (`x-waiter-token: ^SERVICE-ID#…`).
-        parts.descriptions.remember(serviceId, core)
+        const { serviceId, core, tokens } = resolution.value
+        // From now on the id alone names the service (`x-waiter-token: ^SERVICE-ID#…`). Its tokens decide how it scales.
+        parts.descriptions.remember(serviceId, core, tokens.length === 0 ? [] : [tokens])
         addHeaders(call, debugHeadersOf(context, serviceId))
         return answerText(call, serviceId)
       },

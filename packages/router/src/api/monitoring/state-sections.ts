@@ -1,15 +1,15 @@
 import type { ClusterView, ServiceView } from '@waiter/control'
 import type { BorrowedUse } from '@waiter/slots'
-import type { InstanceWatch } from '../../cluster/instance-watch.ts'
 import { usageOf } from '../../cluster/answers.ts'
+import type { InstanceWatch } from '../../cluster/instance-watch.ts'
 import { renderGossip } from '../../gossip/render-gossip.ts'
 import { askRouters, type UsageRow } from '../../questions/questions.ts'
 import type { TokenWatchers } from '../../tokens/token-watchers.ts'
 import type { ApiParts } from '../api-context.ts'
-import { renderMembers } from '../cluster/cluster-routes.ts'
 import { renderInstance } from '../apps/render-app.ts'
-import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from './tracker-states.ts'
+import { renderMembers } from '../cluster/cluster-routes.ts'
 import type { SectionRequest } from './section-request.ts'
+import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from './tracker-states.ts'
 
 type Json = Record<string, unknown>
 
@@ -123,6 +123,8 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
         read: ({ include }) => ({
           'last-update-time': isoOrNull(tokens.updatedAtMs),
           ...(include.has('token->index') && { 'token->index': renderTokenIndex(tokens) }),
+          'synced?': tokens.isSynced,
+          'token-count': tokens.size,
           'watch-count': watches.tokens.size,
         }),
       },

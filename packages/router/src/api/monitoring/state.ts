@@ -3,21 +3,12 @@ import { type ApiCall, type ApiParts, baseUrlOf, mayLookInside } from '../api-co
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
 import { stateIndexSchema, stateSchema } from '../schemas/state.ts'
+import type { SectionRequest } from './section-request.ts'
 import { renderServiceState } from './service-state.ts'
 import { createSections, type Watches } from './state-sections.ts'
-import type { SectionRequest } from './section-request.ts'
 
-/** Sections of the original Waiter that have no counterpart. Any other name is taken as a service id. */
-const ABSENT_SECTIONS: ReadonlySet<string> = new Set([
-  'autoscaling-multiplexer',
-  'codahale-reporters',
-  'custom-components',
-  'gc-broken-services',
-  'gc-services',
-  'gc-transient-metrics',
-  'start-new-services-maintainer',
-  'token-validator',
-])
+/** A prefix, an optional name and an MD5. */
+const SERVICE_ID = /^[a-z0-9-]{1,129}[0-9a-f]{32}$/
 
 /** `/state`: what this router and the leader know and believe, for people who ask why. */
 export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: Watches): void {
@@ -82,18 +73,19 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
     },
     async ({ call, param }) => {
       const id = param('service-id')
-      if (ABSENT_SECTIONS.has(id))
-        throw new WaiterError(`Not found: this Waiter has no ${id}`, {
-          code: 'WTR_NO_SUCH_STATE',
-          status: 404,
-          details: { supported: [...sections.keys()] },
-        })
       const runtime = parts.table.get(id)
       const view = await parts
         .leader()
         ?.viewServices(id)
         .catch(() => undefined)
       const service = view?.services[0]
+      // A service that does not run has an empty state. Any other unknown name is a mistake.
+      if (runtime === undefined && service === undefined && !SERVICE_ID.test(id))
+        throw new WaiterError('Not found: neither a part of the state nor a service', {
+          code: 'WTR_NO_SUCH_STATE',
+          status: 404,
+          details: { supported: [...sections.keys()] },
+        })
       return call.json({
         'router-id': routerId,
         state: renderServiceState(runtime, service, requestOf(call, new Set())),
