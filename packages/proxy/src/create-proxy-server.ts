@@ -7,6 +7,8 @@ import type { ExchangeSide } from './client/exchange-side.ts'
 import { DEFAULT_LIMITS } from './contract/limits.ts'
 import { ClientRoom } from './engine/client-room.ts'
 import { EngineContext } from './engine/engine-context.ts'
+import { FastPaths } from './engine/fast-paths.ts'
+import { VanishedClients } from './engine/vanished-clients.ts'
 import { Http1Exchange } from './exchanges/http1-exchange.ts'
 import { countForward } from './exchanges/max-forwards.ts'
 import { compilePolicy } from './h1/compiled-policy.ts'
@@ -15,8 +17,7 @@ import { Http2Client } from './h2-client/http2-client.ts'
 import type { Http2Exchange } from './h2-client/http2-exchange.ts'
 import type { ListenOptions, ProxyServer, ProxyServerOptions, ProxyStats, RenderError } from './proxy-server.ts'
 import type { ClientSocket } from './sockets/client-socket.ts'
-import { findDirectWrites } from './sockets/direct-writes.ts'
-import { supportsStaticReads } from './sockets/static-reads.ts'
+import { enableKeepAlive } from './sockets/keep-alive.ts'
 import { systemClock } from './time/clock.ts'
 import { TimerWheel } from './time/timer-wheel.ts'
 import { type Certificates, TlsListener, type TlsTerms } from './tls/tls-listener.ts'
@@ -48,6 +49,8 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
   readonly #servers = new Set<Server>()
   readonly #tlsListeners = new Set<TlsListener>()
   readonly #connections = new Set<ClientPeer>()
+  readonly #fastPaths: FastPaths
+  readonly #vanishedClients: VanishedClients
   #onEmpty: (() => void) | null = null
 
   constructor(options: ProxyServerOptions) {
@@ -74,15 +77,12 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       clock,
       log,
     })
+    this.#fastPaths = new FastPaths(this.context)
+    this.#vanishedClients = new VanishedClients(this.context, this.#connections)
   }
 
   async listen(options: ListenOptions): Promise<{ readonly port: number }> {
-    const { context } = this
-    const [hasStaticReads, directWrites] = await Promise.all([supportsStaticReads(), findDirectWrites()])
-    context.hasStaticReads = hasStaticReads
-    context.directWrites = directWrites
-    if (directWrites === null) context.log.warn({}, 'sockets are written the slower way: this Node has no other')
-    if (!context.hasStaticReads) context.log.warn({}, 'client sockets read the slower way: this Node has no other')
+    await this.#fastPaths.detect()
     const createServer = this.#acceptorsOf(options.tls)
     const port = await this.#listenOnce(createServer(), options)
     const count = options.reusePort === true ? ACCEPTORS : 1
@@ -106,6 +106,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     )
     await promise
     server.off('error', reject)
+    enableKeepAlive(server, this.context.limits.clientKeepAliveMs)
     server.on('error', error => this.context.log.error({ error: error.message }, 'listening socket failed'))
     this.#servers.add(server)
     const address = server.address()
@@ -224,7 +225,9 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
 
   forget(peer: ClientPeer): void {
     this.#connections.delete(peer)
-    if (this.#connections.size === 0) this.#onEmpty?.()
+    if (this.#connections.size > 0) return
+    this.#vanishedClients.stop()
+    this.#onEmpty?.()
   }
 
   #createPlainServer(): Server {
@@ -264,6 +267,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       socket.destroy()
       return
     }
+    this.#vanishedClients.start()
     if (protocol === 'h2') this.#connections.add(new Http2Client(this, socket))
     else this.#connections.add(new ClientConnection(this, socket, readsStatically))
   }

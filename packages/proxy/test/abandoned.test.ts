@@ -1,7 +1,9 @@
 import t from 'tap'
 import type { ForwardTarget, Outcome } from '../src/index.ts'
+import { standsStill } from './relay/support.ts'
 import { createHarness, get, type Harness, ok } from './support/harness.ts'
 import type { RawPeer } from './support/raw-peer.ts'
+import { until } from './support/until.ts'
 
 const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn++) await new Promise(resolve => setImmediate(resolve))
@@ -115,4 +117,124 @@ t.test('without onBackendFree the connection is closed at once', async t => {
   client.socket.resetAndDestroy()
   t.same(await outcome, { kind: 'client-gone', phase: 'waiting' })
   t.equal(harness.proxy.stats().upstreamConnections, 0)
+})
+
+const CHUNKED = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
+const TIME_OUTS = [
+  { kind: 'response-timeout', head: '', rest: ok('too late') },
+  { kind: 'failed-mid-response', head: CHUNKED, rest: '0\r\n\r\n' },
+] as const
+
+for (const { kind, head, rest } of TIME_OUTS)
+  t.test(`after ${kind} the backend is busy until it has answered, or until abandonedTimeoutMs`, async t => {
+    const harness = await createHarness(t)
+    for (const end of ['answer', 'limit', 'no limit given'] as const) {
+      const told: string[] = []
+      const { client, outcome, upstream } = await harness.forwarded(get('/'), {
+        onBackendFree: () => told.push('free'),
+        ...(end === 'no limit given' ? {} : { abandonedTimeoutMs: 30_000 }),
+      })
+      upstream.write(head)
+      if (head !== '') await client.until('\r\n\r\n')
+      harness.clock.advance(5_500)
+      const found = await outcome
+      t.equal(found.kind, kind)
+      t.equal('isBackendBusy' in found, end !== 'no limit given', end)
+      if (end === 'no limit given') continue
+      await upstream.ended()
+      harness.clock.advance(20_000)
+      if (head === '') upstream.write('HTTP/1.1 102 Processing\r\n\r\n')
+      await turns()
+      t.strictSame(told, [])
+      if (end === 'answer') upstream.write(rest)
+      else harness.clock.advance(10_500)
+      await until(() => told.length > 0)
+      t.strictSame(told, ['free'], end)
+    }
+    t.equal(harness.proxy.stats().upstreamConnections, 0)
+  })
+
+const UPLOAD = 'x'.repeat(24 * 1024 * 1024)
+
+/** Forwards an upload that the backend does not read. */
+async function stalledUpload(harness: Harness, overrides: Partial<ForwardTarget>) {
+  const head = `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${UPLOAD.length}\r\n\r\n`
+  const { client, outcome, upstream } = await harness.forwarded(`${head}x`, overrides)
+  upstream.socket.removeAllListeners('data').pause()
+  client.write(UPLOAD.slice(1))
+  await standsStill(() => harness.proxy.stats().bufferedBytes)
+  return { outcome, upstream }
+}
+
+t.test('a backend that stopped reading an upload is busy until it has answered', async t => {
+  const harness = await createHarness(t)
+  const free = Promise.withResolvers<void>()
+  const overrides = { abandonedTimeoutMs: 30_000, onBackendFree: free.resolve }
+  const { outcome, upstream } = await stalledUpload(harness, overrides)
+  harness.clock.advance(10_000)
+  t.match(await outcome, { kind: 'failed-before-response', reason: 'request-stalled', isBackendBusy: true })
+  upstream.write(ok('too late'))
+  await free.promise
+})
+
+t.test('an upload without a time limit may stall, and the response time-out still follows it', async t => {
+  const harness = await createHarness(t)
+  const { outcome, upstream } = await stalledUpload(harness, { streamIdleTimeoutMs: Number.POSITIVE_INFINITY })
+  harness.clock.advance(200_000)
+  t.equal(harness.proxy.stats().upstreamConnections, 1)
+  upstream.socket.resume()
+  await until(() => upstream.socket.bytesRead > UPLOAD.length)
+  harness.clock.advance(12_000)
+  t.equal((await outcome).kind, 'response-timeout')
+})
+
+t.test('a response without time limits may be late and silent', async t => {
+  const harness = await createHarness(t)
+  const { client, outcome, upstream } = await harness.forwarded(get('/'), {
+    responseTimeoutMs: Number.POSITIVE_INFINITY,
+    streamIdleTimeoutMs: Number.POSITIVE_INFINITY,
+  })
+  harness.clock.advance(7_200_000)
+  upstream.write(CHUNKED)
+  await client.until('\r\n\r\n')
+  harness.clock.advance(7_200_000)
+  upstream.write('0\r\n\r\n')
+  t.equal((await outcome).kind, 'completed')
+})
+
+const EMPTY_SETTINGS = '\x00\x00\x00\x04\x00\x00\x00\x00\x00'
+const SETTINGS_ACK = '\x00\x00\x00\x04\x01\x00\x00\x00\x00'
+
+t.test('an HTTP/2 backend is busy until it has read the reset, has closed, or has had its time', async t => {
+  type Row = readonly [name: string, isGreeted: boolean, end: (upstream: RawPeer, harness: Harness) => void]
+  const rows: readonly Row[] = [
+    ['acknowledged', true, upstream => upstream.write(SETTINGS_ACK)],
+    ['blocked before its greeting', false, upstream => upstream.write(EMPTY_SETTINGS + SETTINGS_ACK)],
+    ['closed', true, upstream => upstream.socket.end()],
+    ['had its time', true, (_, harness) => harness.clock.advance(30_000)],
+  ]
+  for (const [name, isGreeted, end] of rows) {
+    const harness = await createHarness(t)
+    const told: string[] = []
+    const { outcome, upstream } = await harness.forwarded(get('/'), {
+      protocol: 'h2c',
+      responseTimeoutMs: 20_000,
+      abandonedTimeoutMs: 120_000,
+      onBackendFree: () => told.push('free'),
+    })
+    if (isGreeted) {
+      upstream.write(EMPTY_SETTINGS + SETTINGS_ACK)
+      await upstream.until(SETTINGS_ACK)
+    }
+    harness.clock.advance(20_500)
+    t.strictSame(await outcome, { kind: 'response-timeout', isBackendBusy: true }, name)
+    if (isGreeted) await upstream.until(EMPTY_SETTINGS)
+    harness.clock.advance(100_000)
+    await turns()
+    t.strictSame(told, [], name)
+    end(upstream, harness)
+    await until(() => told.length > 0)
+    harness.clock.advance(60_000)
+    t.strictSame(told, ['free'], name)
+  }
 })

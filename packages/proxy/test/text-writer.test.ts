@@ -33,7 +33,7 @@ async function readAll(peer: Socket): Promise<string> {
 }
 
 const ways: readonly (readonly [string, WriteRequestConstructor | null])[] = [
-  ['straight', await findDirectWrites()],
+  ['straight', (await findDirectWrites()) ?? null],
   ['through the stream', null],
 ]
 

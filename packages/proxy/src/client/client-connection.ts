@@ -98,6 +98,14 @@ export class ClientConnection implements SocketListener {
     return this.#side === null && this.#input.length === 0
   }
 
+  get oldestRequest(): object | null {
+    return this.#side
+  }
+
+  get socket(): ClientSocket {
+    return this.#socket
+  }
+
   writeText(text: string): void {
     // Before the response there are interim ones: signs of life from the backend.
     if (!this.hasResponseStarted) this.body.noteLife()

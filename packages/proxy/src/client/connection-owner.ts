@@ -10,6 +10,9 @@ export interface ClientPeer {
   readonly bufferedBytes: number
   /** No request is in progress on this connection. */
   readonly isIdle: boolean
+  /** The request that has been in progress longest, only for comparing by identity. Null: there is none. */
+  readonly oldestRequest: object | null
+  readonly socket: ClientSocket
   /** Ends a resting connection, lets a busy one finish. */
   drain(): void
   destroy(): void

@@ -56,7 +56,7 @@ export interface ForwardTarget {
   /** Lines made by `renderHeader`, appended to the response's head. */
   readonly extraResponseHead: string
   readonly connectTimeoutMs: number
-  /** From the last request byte sent to the response head. */
+  /** From the last request byte sent to the response head. For this and the idle time-outs, `Infinity` means no limit. */
   readonly responseTimeoutMs: number
   /** Longest silence while bodies stream, in either direction. */
   readonly streamIdleTimeoutMs: number
@@ -67,6 +67,12 @@ export interface ForwardTarget {
   readonly eventStreamIdleTimeoutMs?: number
   /** Longest silence of an upgraded connection; `streamIdleTimeoutMs` when absent. */
   readonly tunnelIdleTimeoutMs?: number
+  /**
+   * The longest wait for `onBackendFree`. If it is set, the engine also waits after its own time-outs, and for HTTP/2
+   * backends. If it is absent, the engine waits only for HTTP/1.1 backends whose client or owner gave up, at most
+   * `responseTimeoutMs`.
+   */
+  readonly abandonedTimeoutMs?: number
   /** An earlier `forward()` may have reached a backend, and a request is repeated once: the engine does not do it again. */
   readonly isRepeated?: boolean
   /** Called when a connection to the backend is ready, before the head is sent. */
@@ -93,7 +99,7 @@ export interface ForwardTarget {
   onOutcome(outcome: Outcome): void
   /**
    * Called after an outcome with `isBackendBusy`, when the backend has answered all the same, or has closed its side of the
-   * connection; at the latest after `responseTimeoutMs`. Without this method the connection is cut at once, and nobody learns how
+   * connection; at the latest after `abandonedTimeoutMs`. Without this method the connection is cut at once, and nobody learns how
    * long the backend works on.
    */
   onBackendFree?(): void

@@ -49,16 +49,16 @@ export type Outcome =
    * `retryable`: `forward()` may be called once more, with `isRepeated`. The method is idempotent, the body is untouched, not a
    * byte of a response came, and the request has not been repeated before.
    */
-  | {
+  | ({
       readonly kind: 'failed-before-response'
       readonly reason: FailureReason
       readonly detail: string
       readonly retryable: boolean
-    }
+    } & Abandoned)
   /** No response head within `responseTimeoutMs` of the last request byte sent. */
-  | { readonly kind: 'response-timeout' }
+  | ({ readonly kind: 'response-timeout' } & Abandoned)
   /** The response broke off. The engine has already broken the client's connection visibly (no clean end). */
-  | { readonly kind: 'failed-mid-response'; readonly status: number; readonly detail: string }
+  | ({ readonly kind: 'failed-mid-response'; readonly status: number; readonly detail: string } & Abandoned)
   | ({ readonly kind: 'client-gone'; readonly phase: ClientPhase } & Abandoned)
   /** The client neither sends nor accepts bytes; answered 408 if no response had begun, and cut. */
   | ({ readonly kind: 'client-stalled'; readonly phase: ClientPhase } & Abandoned)
@@ -67,8 +67,5 @@ export type Outcome =
   /** The owner called `abort()`, or the server was closed. */
   | ({ readonly kind: 'aborted' } & Abandoned)
 
-/** Outcomes that leave a backend with an abandoned request. */
-export type AbandonedOutcome = Extract<
-  Outcome,
-  { readonly kind: 'client-gone' | 'client-stalled' | 'client-malformed' | 'aborted' }
->
+/** Outcomes that may leave a backend with an abandoned request. */
+export type AbandonedOutcome = Exclude<Outcome, { readonly kind: 'completed' | 'not-sent' }>

@@ -48,6 +48,10 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     return this.client.localPort
   }
 
+  get hasClientVanished(): boolean {
+    return this.client.socket.hasVanished
+  }
+
   get isSecure(): boolean {
     return this.client.isSecure
   }

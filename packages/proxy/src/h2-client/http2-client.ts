@@ -73,6 +73,16 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     return this.#connection.streamCount === 0
   }
 
+  get oldestRequest(): object | null {
+    let oldest: Http2Stream | null = null
+    for (const stream of this.#connection.streams) if (oldest === null || stream.id < oldest.id) oldest = stream
+    return oldest
+  }
+
+  get socket(): ClientSocket {
+    return this.#clientSocket
+  }
+
   /** Lets streams finish and takes no new ones; WebSockets, which would not finish by themselves, are closed. */
   drain(): void {
     this.#connection.shutdown()

@@ -17,6 +17,7 @@ export interface Http2Peer {
   readonly remoteAddress: string
   readonly localPort: number
   readonly isSecure: boolean
+  readonly socket: { readonly hasVanished: boolean }
 }
 
 /** The exchange of an HTTP/2 client: one stream. */
@@ -46,6 +47,10 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner {
 
   get localPort(): number {
     return this.#peer.localPort
+  }
+
+  get hasClientVanished(): boolean {
+    return this.#peer.socket.hasVanished
   }
 
   get isSecure(): boolean {

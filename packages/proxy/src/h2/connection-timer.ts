@@ -51,6 +51,11 @@ export class ConnectionTimer {
     }
   }
 
+  /** Starts the idle time again. */
+  extendIdle(): void {
+    this.#rest(0)
+  }
+
   onDrainAnnounced(): void {
     this.#enter(Phase.DRAIN_GRACE, this.#limits.goawayGraceMs)
   }

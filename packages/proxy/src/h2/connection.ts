@@ -18,6 +18,7 @@ import type { Http2Clock, Http2Io } from './io.ts'
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './limits.ts'
 import { Outbound } from './outbound.ts'
 import { Http2RequestHead } from './request-head.ts'
+import { SettingsAcks } from './settings-acks.ts'
 import { Http2Stream, type Http2StreamHandler, type StreamHost, type StreamReset } from './stream.ts'
 import { StreamTable } from './stream-table.ts'
 import type { TurnScheduler } from './turn-scheduler.ts'
@@ -84,6 +85,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
   readonly limits: Http2Limits
   readonly closedStreams: ClosedStreams = new ClosedStreams()
   readonly outbound: Outbound
+  readonly settingsAcks: SettingsAcks
   readonly #io: Http2Io
   readonly #owner: Http2ConnectionOwner
   readonly #peer: PeerSettings
@@ -97,7 +99,6 @@ export class Http2Connection implements InboundOwner, StreamHost {
   /** The highest that may have had an effect: GOAWAY's last stream. */
   #lastProcessedId = 0
   #nextStreamId = 1
-  #unackedSettings = 0
   #draining: number = Draining.NO
   #hasPeerGoaway = false
   #isOver = false
@@ -114,6 +115,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#allowsConnectProtocol = isServer && options.allowsConnectProtocol === true
     this.#peer = new PeerSettings({ isPeerServer: !isServer })
     this.outbound = new Outbound({ io, scheduler, peer: this.#peer, limits: this.limits })
+    this.settingsAcks = new SettingsAcks(this.outbound, options.clock)
     this.#guard = new FloodGuard(this.limits, () => options.clock.nowMs())
     this.#inbound = new Inbound(this)
     this.#reader = new FrameReader(this.#inbound, {
@@ -181,7 +183,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     const { limits } = this
     const { output } = this.outbound
     if (this.role === 'client') output.writeRaw(PREFACE)
-    output.writeSettings([
+    this.settingsAcks.send([
       ...(limits.decoderTableBytes === 4096 ? [] : [[SettingId.HEADER_TABLE_SIZE, limits.decoderTableBytes] as const]),
       ...(this.role === 'client' ? [[SettingId.ENABLE_PUSH, 0] as const] : []),
       [SettingId.MAX_CONCURRENT_STREAMS, limits.concurrentStreamsMax],
@@ -190,7 +192,6 @@ export class Http2Connection implements InboundOwner, StreamHost {
       [SettingId.MAX_HEADER_LIST_SIZE, limits.headerListBytesMax],
       ...(this.#allowsConnectProtocol ? [[SettingId.ENABLE_CONNECT_PROTOCOL, 1] as const] : []),
     ])
-    this.#unackedSettings += 1
     const widening = limits.connectionWindowBytes - INITIAL_WINDOW_BYTES
     if (widening > 0) output.writeWindowUpdate(0, widening)
     this.outbound.schedule()
@@ -264,7 +265,9 @@ export class Http2Connection implements InboundOwner, StreamHost {
   // Callbacks from the timer.
 
   onHandshakeTimeout(): void {
-    this.fail(ErrorCode.SETTINGS_TIMEOUT, 'no SETTINGS or no acknowledgement in time')
+    // A server that does one thing at a time acknowledges only after its work. Requests have time-outs of their own.
+    if (this.role === 'client' && (this.#streams.size > 0 || this.settingsAcks.hasWaiters)) this.#timer.start()
+    else this.fail(ErrorCode.SETTINGS_TIMEOUT, 'no SETTINGS or no acknowledgement in time')
   }
 
   onBlockTimeout(): void {
@@ -272,7 +275,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
   }
 
   onIdleTimeout(): void {
-    this.shutdown()
+    if (this.settingsAcks.hasWaiters) this.#timer.extendIdle()
+    else this.shutdown()
   }
 
   /** Time to look whether anything that waits makes progress. */
@@ -281,6 +285,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
       this.destroy('the peer takes no bytes')
       return
     }
+    // The owner of a request decides how long a server may leave its body unread.
+    if (this.role === 'client') return
     for (const stream of this.#streams.snapshot()) {
       const { sending } = stream
       const isStalled = sending.bytes > 0 && sending.watchedBytes === sending.sentBytes
@@ -383,12 +389,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
   }
 
   onSettingsAck(): void {
-    if (this.#unackedSettings === 0) {
-      this.fail(ErrorCode.PROTOCOL_ERROR, 'acknowledgement of SETTINGS that were not sent')
-      return
-    }
-    this.#unackedSettings -= 1
-    this.#timer.onHandshakeDone(this.#streams.size)
+    if (this.settingsAcks.receive()) this.#timer.onHandshakeDone(this.#streams.size)
+    else this.fail(ErrorCode.PROTOCOL_ERROR, 'acknowledgement of SETTINGS that were not sent')
   }
 
   onPing(isAck: boolean, bytes: Buffer, start: number): void {
@@ -583,5 +585,6 @@ export class Http2Connection implements InboundOwner, StreamHost {
     const reset: StreamReset = { cause: 'connection', code: end.code, detail: end.detail, isUnprocessed: false }
     for (const stream of this.#streams.snapshot()) stream.abort(reset)
     this.#owner.onClosed(end)
+    this.settingsAcks.close()
   }
 }

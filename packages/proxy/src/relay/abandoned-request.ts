@@ -1,4 +1,5 @@
 import type { EngineContext } from '../engine/engine-context.ts'
+import type { ResponseHead } from '../h1/response-head.ts'
 import type { UpstreamConnection, UpstreamHandler } from '../upstream/upstream-connection.ts'
 
 export interface AbandonedRequestOptions {
@@ -41,9 +42,9 @@ export class AbandonedRequest implements UpstreamHandler {
     this.#answerUntilMs = clock.nowMs() + limits.lingerTimeoutMs
   }
 
-  /** A proxy asks whether we only finished sending. */
-  onInterim(): void {
-    this.#finish()
+  /** With 100, a proxy asks whether we only finished sending. With 102 or 103, the backend is still working. */
+  onInterim({ status }: ResponseHead): void {
+    if (status === 100) this.#finish()
   }
 
   onBody(_bytes: Buffer, start: number, end: number): void {

@@ -117,13 +117,12 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     this.#detach()?.destroy()
   }
 
-  abandon(isAnswering: boolean, onFree: () => void): boolean {
+  abandon(isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
     // A part of the head that waits for the body's beginning has not been sent.
     if (this.#writes === 0) return false
     const connection = this.#detach()
     if (connection === null) return false
-    const { context, target } = this
-    new AbandonedRequest(connection, { context, isAnswering, timeoutMs: target.responseTimeoutMs, onFree })
+    new AbandonedRequest(connection, { context: this.context, isAnswering, timeoutMs, onFree })
     return true
   }
 

@@ -145,9 +145,20 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     stream?.reset(ErrorCode.CANCEL)
   }
 
-  /** RST_STREAM cancels the request, and ends the stream on both sides at once. */
-  abandon(): boolean {
-    return false
+  /** RST_STREAM cancels the request and has no reply. The backend counts as busy until it has read that frame. */
+  abandon(_isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
+    const acks = this.#upstream?.connection.settingsAcks
+    if (this.#target.abandonedTimeoutMs === undefined || this.#stream === null || acks === undefined) return false
+    this.destroy()
+    const finish = (): void => {
+      timer.release()
+      acks.stopWaiting(finish)
+      onFree()
+    }
+    const timer = new WheelTimer(this.#context.wheel, finish)
+    if (!acks.wait(finish)) return false
+    timer.arm(timeoutMs)
+    return true
   }
 
   writeTunnel(bytes: Buffer, start: number, end: number): void {

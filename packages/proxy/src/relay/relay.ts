@@ -35,12 +35,20 @@ const CONTINUE_PATIENCE_MS = 300
 /** How often the owner is notified that a body goes on. */
 const PROGRESS_MS = 10_000
 
+/** How often an upload without a time limit is checked for its end, at which the response time-out begins. */
+const UPLOAD_CHECK_MS = 1_000
+
+/** The longest wait for a backend whose event stream has lost its client's network. It may never write or close. */
+const VANISHED_STREAM_WAIT_MS = 15_000
+
 const Stage = { CONNECTING: 0, WAITING: 1, STREAMING: 2, TUNNEL: 3, OVER: 4 } as const
 
 /** What a relay needs of the exchange it serves. */
 export interface RelayOwner {
   readonly head: { readonly method: string }
   readonly context: EngineContext
+  /** The client stopped acknowledging packets without closing its connection. */
+  readonly hasClientVanished: boolean
   /** The relay is over; told before its outcome. */
   onForwardingOver(isExchangeOver: boolean): void
 }
@@ -149,8 +157,13 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       this.#isUploadWatched = pendingBytes > 0
       this.#lastPendingBytes = pendingBytes
     }
-    this.#upstream.arm(isWaiting && pendingBytes === 0 ? this.#target.responseTimeoutMs : this.#streamIdleTimeoutMs)
+    if (!isWaiting) this.#upstream.arm(this.#streamIdleTimeoutMs)
+    else this.#upstream.arm(pendingBytes === 0 ? this.#target.responseTimeoutMs : this.#uploadCheckMs())
     this.#noteProgress()
+  }
+
+  #uploadCheckMs(): number {
+    return Number.isFinite(this.#streamIdleTimeoutMs) ? this.#streamIdleTimeoutMs : UPLOAD_CHECK_MS
   }
 
   #noteProgress(): void {
@@ -358,12 +371,15 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     const { responseTimeoutMs, streamIdleTimeoutMs } = this.#target
     const { pendingBytes } = this.#upstream
     if (pendingBytes > 0) {
-      if (pendingBytes === this.#lastPendingBytes) {
-        this.#failBeforeResponse('request-stalled', 'the backend stopped reading the request body')
+      if (pendingBytes === this.#lastPendingBytes && Number.isFinite(streamIdleTimeoutMs)) {
+        const detail = 'the backend stopped reading the request body'
+        const retryable = this.#isRetryable()
+        this.#client.closeBody()
+        this.#timeOut({ kind: 'failed-before-response', reason: 'request-stalled', detail, retryable }, false)
         return
       }
       this.#lastPendingBytes = pendingBytes
-      this.#upstream.arm(streamIdleTimeoutMs)
+      this.#upstream.arm(this.#uploadCheckMs())
       return
     }
     if (this.#isUploadWatched || !this.#client.isRequestComplete) {
@@ -374,7 +390,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       return
     }
     this.#client.closeBody()
-    this.#report({ kind: 'response-timeout' }, false)
+    this.#timeOut({ kind: 'response-timeout' }, false)
   }
 
   #onStreamTimer(): void {
@@ -388,7 +404,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
         return
       }
       const detail = `no bytes from the backend for ${silentMs} ms`
-      this.#failMidResponse({ kind: 'closed', detail, code: ErrorCode.INTERNAL_ERROR })
+      this.#timeOut({ kind: 'failed-mid-response', status: this.#status, detail }, true)
+      this.#breakOff({ kind: 'closed', code: ErrorCode.INTERNAL_ERROR })
       return
     }
     const { pendingBytes } = this.#client
@@ -431,13 +448,20 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
 
   #failBeforeResponse(reason: FailureReason, detail: string): void {
     this.#client.closeBody()
-    const isUnanswered = this.#upstream.responseBytes === 0 && reason !== 'malformed-response'
-    const retryable = isUnanswered && !this.#client.hasBodyBeenTaken && this.#mayRepeat()
+    const retryable = reason !== 'malformed-response' && this.#isRetryable()
     this.#report({ kind: 'failed-before-response', reason, detail, retryable }, false)
   }
 
-  #failMidResponse({ kind, detail, code }: Pick<RelayFailure, 'kind' | 'detail' | 'code'>): void {
-    this.#report({ kind: 'failed-mid-response', status: this.#status, detail }, true)
+  #isRetryable(): boolean {
+    return this.#upstream.responseBytes === 0 && !this.#client.hasBodyBeenTaken && this.#mayRepeat()
+  }
+
+  #failMidResponse(failure: RelayFailure): void {
+    this.#report({ kind: 'failed-mid-response', status: this.#status, detail: failure.detail }, true)
+    this.#breakOff(failure)
+  }
+
+  #breakOff({ kind, code }: Pick<RelayFailure, 'kind' | 'code'>): void {
     // A backend that is gone is another thing than one that breaks off a response by itself, or sends a wrong one.
     const isGone = kind === 'closed' || kind === 'gone-away'
     if (isGone && this.#client.endAsUnavailable?.('the backend is gone') === true) return
@@ -451,6 +475,12 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     else this.#client.refuse(status, message)
   }
 
+  /** Gives up on a slow backend. Only a target with `abandonedTimeoutMs` expects `onBackendFree` after that. */
+  #timeOut(outcome: AbandonedOutcome, isExchangeOver: boolean): void {
+    if (this.#target.abandonedTimeoutMs === undefined) this.#report(outcome, isExchangeOver)
+    else this.#abandon(outcome, isExchangeOver)
+  }
+
   /** Nobody wants the response any more; the backend may still work on it. */
   #abandon(outcome: AbandonedOutcome, isExchangeOver: boolean): void {
     if (this.#isOver()) return
@@ -460,8 +490,17 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     const isBusy =
       isAtWork &&
       target.onBackendFree !== undefined &&
-      this.#upstream.abandon(isAnswering, () => target.onBackendFree?.())
+      this.#upstream.abandon(isAnswering, this.#abandonedTimeoutMs(), () => target.onBackendFree?.())
     this.#report(isBusy ? { ...outcome, isBackendBusy: true } : outcome, isExchangeOver)
+  }
+
+  #abandonedTimeoutMs(): number {
+    const timeoutMs = this.#target.abandonedTimeoutMs ?? this.#target.responseTimeoutMs
+    const isLostStream =
+      this.#owner.hasClientVanished &&
+      this.#stage === Stage.STREAMING &&
+      isEventStream(this.#upstream.get('content-type'))
+    return isLostStream ? Math.min(timeoutMs, VANISHED_STREAM_WAIT_MS) : timeoutMs
   }
 
   /** The one place where a relay ends. */

@@ -130,9 +130,10 @@ export interface RelayUpstream {
   destroy(): void
   /**
    * Signals to the backend that the response is no longer needed, and waits until it has noticed. Returns false if that
-   * cannot be detected, or the backend has nothing to do.
+   * cannot be detected, or the backend has nothing to do. Otherwise `onFree` is called once, at the latest after
+   * `timeoutMs`.
    */
-  abandon(isAnswering: boolean, onFree: () => void): boolean
+  abandon(isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean
   writeTunnel(bytes: Buffer, start: number, end: number): void
   endTunnel(): void
   finishTunnel(isClean: boolean): void

@@ -1,7 +1,11 @@
+import { fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { WriteRequestConstructor } from './direct-writes.ts'
 import { TextWriter } from './text-writer.ts'
+
+/** The errors with which the kernel gives up on a peer that does not answer. */
+const VANISHED_CODES: ReadonlySet<string | undefined> = new Set(['ETIMEDOUT', 'EHOSTUNREACH', 'ENETUNREACH'])
 
 /** Callbacks from a client's socket to its connection. */
 export interface SocketListener {
@@ -29,6 +33,8 @@ export class ClientSocket {
   readonly localPort: number
   /** TLS. */
   readonly isSecure: boolean
+  /** The client stopped acknowledging packets without closing the connection. */
+  hasVanished = false
   readonly #socket: Socket
   readonly #writer: TextWriter
   /** The current listener. `handOver` replaces it. */
@@ -51,7 +57,10 @@ export class ClientSocket {
     this.localPort = socket.localPort ?? 0
     this.isSecure = socket instanceof TLSSocket
     socket.on('end', () => this.#listener.onEndOfInput())
-    socket.on('error', () => this.#listener.onGone())
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      if (VANISHED_CODES.has(error.code)) this.hasVanished = true
+      this.#listener.onGone()
+    })
     socket.on('close', () => this.#listener.onGone())
     if (readBuffer === null) {
       socket.on('data', (chunk: Buffer) => this.#listener.onBytes(chunk, chunk.length))
@@ -77,6 +86,12 @@ export class ClientSocket {
 
   get isPaused(): boolean {
     return this.#isPaused
+  }
+
+  /** Returns the number by which the kernel's tables name this socket, or undefined once it is closed. */
+  readInode(): number | undefined {
+    const fd = (this.#socket as unknown as { readonly _handle: { readonly fd?: number } | null })._handle?.fd ?? -1
+    return fd < 0 ? undefined : fstatSync(fd).ino
   }
 
   /** Short text is written at the end of the turn. */
@@ -138,6 +153,13 @@ export class ClientSocket {
     // libuv refuses it, and Node would leave the descriptor open.
     if (this.isSecure || this.#socket.writableEnded) this.#socket.destroy()
     else this.#socket.resetAndDestroy()
+  }
+
+  /** Closes the socket of a client that has lost its network, and tells the listener. */
+  cutVanished(): void {
+    this.hasVanished = true
+    this.reset()
+    this.#listener.onGone()
   }
 
   destroy(): void {

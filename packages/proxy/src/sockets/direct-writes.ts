@@ -1,6 +1,7 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { getSystemErrorName } from 'node:util'
 import { crc32 } from 'node:zlib'
+import { cacheAnswer } from './feature-probe.ts'
 
 /** Node's record of a write that the kernel did not accept at once. */
 export interface WriteRequest {
@@ -37,17 +38,13 @@ const FILL_BYTES = 16_000
 const FILLS_MAX = 4_096
 const PING = 'ping'
 
-let result: Promise<WriteRequestConstructor | null> | undefined
-
 /**
  * Whether this Node lets us write to a handle past the machinery of streams, which costs a small request two
  * microseconds. It is not documented, so one real connection tries all that we need of it: bytes that arrive, a request
- * used again, the order of what waits, the end of waiting, an error. Null: use `socket.write`. Asked once per process.
+ * used again, the order of what waits, the end of waiting, an error. Null: use `socket.write`.
+ * Undefined: the probe did not finish.
  */
-export function findDirectWrites(): Promise<WriteRequestConstructor | null> {
-  result ??= probe().catch(() => null)
-  return result
-}
+export const findDirectWrites: () => Promise<WriteRequestConstructor | null | undefined> = cacheAnswer(probe)
 
 async function probe(): Promise<WriteRequestConstructor | null> {
   const { promise, resolve, reject } = Promise.withResolvers<WriteRequestConstructor | null>()
@@ -58,7 +55,7 @@ async function probe(): Promise<WriteRequestConstructor | null> {
     accepted.resolve(peer)
     peer.on('error', () => undefined)
   })
-  const timer = setTimeout(() => resolve(null), PROBE_MS_MAX)
+  const timer = setTimeout(() => reject(new Error('the probe timed out')), PROBE_MS_MAX)
   try {
     server.listen({ host: '127.0.0.1', port: 0 }, () => {
       const { port } = server.address() as { port: number }
@@ -68,8 +65,8 @@ async function probe(): Promise<WriteRequestConstructor | null> {
       socket.on('connect', () => {
         try {
           tryWrites(socket, accepted.promise, resolve)
-        } catch (error) {
-          reject(error)
+        } catch {
+          resolve(null)
         }
       })
     })

@@ -1,22 +1,18 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { withStaticReads } from './client-socket.ts'
+import { cacheAnswer } from './feature-probe.ts'
 
 /** A connection to ourselves takes a millisecond. */
 const PROBE_MS_MAX = 2_000
 const PROBE_BUFFER_BYTES = 64
 const PING = 'ping'
 
-let result: Promise<boolean> | undefined
-
 /**
  * Whether this Node lets an accepted connection read into memory of ours (saves about a tenth of a small request). It
  * is not documented for accepted ones, so one real connection tries all that we need of it: bytes in both directions,
- * pause and resume, the end of input, the close. Asked once per process.
+ * pause and resume, the end of input, the close. Undefined: the probe did not finish.
  */
-export function supportsStaticReads(): Promise<boolean> {
-  result ??= probe().catch(() => false)
-  return result
-}
+export const supportsStaticReads: () => Promise<boolean | undefined> = cacheAnswer(probe)
 
 async function probe(): Promise<boolean> {
   const { promise, resolve, reject } = Promise.withResolvers<boolean>()
@@ -24,11 +20,11 @@ async function probe(): Promise<boolean> {
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, accepted => {
     try {
       sockets.push(echo(accepted, resolve))
-    } catch (error) {
-      reject(error)
+    } catch {
+      resolve(false)
     }
   })
-  const timer = setTimeout(() => resolve(false), PROBE_MS_MAX)
+  const timer = setTimeout(() => reject(new Error('the probe timed out')), PROBE_MS_MAX)
   try {
     server.listen({ host: '127.0.0.1', port: 0 }, () => {
       const { port } = server.address() as { port: number }

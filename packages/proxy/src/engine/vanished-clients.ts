@@ -1,0 +1,114 @@
+import type { ClientSocket } from '../sockets/client-socket.ts'
+import { readTcpTable, type Unacknowledged, type UnacknowledgedSockets } from '../sockets/tcp-table.ts'
+import { WheelTimer } from '../time/timer-wheel.ts'
+import type { EngineContext } from './engine-context.ts'
+
+/** A client is cut when this many checks in a row find no progress. */
+const CHECKS_MIN = 3
+/** The kernel must also have tried this often, so that a lost packet or two never cut a client. */
+const ATTEMPTS_MIN = 3
+
+/** The part of a client's connection that the check needs. */
+export interface WatchedClient {
+  readonly oldestRequest: object | null
+  readonly socket: Pick<ClientSocket, 'remoteAddress' | 'readInode' | 'cutVanished'>
+}
+
+interface Suspect extends Unacknowledged {
+  readonly checks: number
+}
+
+type Context = Pick<EngineContext, 'wheel' | 'log' | 'limits'>
+
+/**
+ * Cuts clients that have lost their network while data is on its way to them.
+ *
+ * TCP keep-alive probes only a connection without such data. With a heartbeat, Linux retransmits for 15 minutes, and
+ * Node cannot set `TCP_USER_TIMEOUT`. So this class looks at the kernel's retransmission counters. It reads them only
+ * while some request has lasted from one check to the next. A slow or silent client still acknowledges, and stays.
+ */
+export class VanishedClients {
+  readonly #context: Context
+  readonly #clients: ReadonlySet<WatchedClient>
+  readonly #readTable: typeof readTcpTable
+  readonly #timer: WheelTimer
+  /** The oldest request of each client at the last check. */
+  #requests = new WeakSet<object>()
+  #suspects = new WeakMap<WatchedClient, Suspect>()
+  #isReading = false
+  #hasWarned = false
+
+  constructor(context: Context, clients: ReadonlySet<WatchedClient>, readTable: typeof readTcpTable = readTcpTable) {
+    this.#context = context
+    this.#clients = clients
+    this.#readTable = readTable
+    this.#timer = new WheelTimer(context.wheel, () => {
+      this.start()
+      if (!this.#isReading) void this.#check()
+    })
+  }
+
+  /** Starts the periodic check, unless it runs. */
+  start(): void {
+    if (!this.#timer.isArmed) this.#timer.arm(this.#context.limits.clientAckCheckMs)
+  }
+
+  /** Call it when the last client has gone, so that an idle server has no timer. */
+  stop(): void {
+    this.#timer.release()
+  }
+
+  async #check(): Promise<void> {
+    const lasting = this.#findLasting()
+    const before = this.#suspects
+    this.#suspects = new WeakMap()
+    this.#isReading = true
+    try {
+      for (const name of ['tcp', 'tcp6'] as const) {
+        const clients = lasting.filter(({ socket }) => socket.remoteAddress.includes(':') === (name === 'tcp6'))
+        if (clients.length > 0) this.#judge(clients, await this.#readTable(name), before)
+      }
+    } catch (error) {
+      const message = 'cannot read the TCP table; a client that vanishes during a stream is noticed late'
+      if (!this.#hasWarned) this.#context.log.warn({ error: String(error) }, message)
+      this.#hasWarned = true
+    } finally {
+      this.#isReading = false
+    }
+  }
+
+  #findLasting(): readonly WatchedClient[] {
+    const lasting: WatchedClient[] = []
+    const requests = new WeakSet<object>()
+    for (const client of this.#clients) {
+      const request = client.oldestRequest
+      if (request === null) continue
+      requests.add(request)
+      if (this.#requests.has(request)) lasting.push(client)
+    }
+    this.#requests = requests
+    return lasting
+  }
+
+  #judge(
+    clients: readonly WatchedClient[],
+    table: UnacknowledgedSockets,
+    before: WeakMap<WatchedClient, Suspect>,
+  ): void {
+    if (table.size === 0) return
+    for (const client of clients) {
+      const { socket } = client
+      const row = table.get(socket.readInode() ?? -1)
+      if (row === undefined) continue
+      const last = before.get(client)
+      const isStuck = last !== undefined && row.attempts >= last.attempts && row.queuedBytes >= last.queuedBytes
+      const checks = isStuck ? last.checks + 1 : 1
+      if (checks < CHECKS_MIN || row.attempts < ATTEMPTS_MIN) {
+        this.#suspects.set(client, { ...row, checks })
+        continue
+      }
+      this.#context.log.debug({ client: socket.remoteAddress, ...row }, 'cut a client that acknowledges no data')
+      socket.cutVanished()
+    }
+  }
+}

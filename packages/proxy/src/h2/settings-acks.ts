@@ -1,0 +1,78 @@
+import type { Http2Clock } from './io.ts'
+import type { Outbound } from './outbound.ts'
+import { TokenBucket } from './token-bucket.ts'
+
+/** The rate of the empty SETTINGS frames, well below what servers treat as a flood. */
+const SYNCS_BURST = 20
+const SYNCS_PER_SECOND = 2
+
+/**
+ * Tracks the acknowledgements of our SETTINGS frames, and uses them to learn when the peer has read all that was sent.
+ *
+ * A PING would do the same, but gRPC servers close the connection after three of those (`too_many_pings`).
+ */
+export class SettingsAcks {
+  readonly #outbound: Outbound
+  readonly #clock: Http2Clock
+  /** At most one frame is unacknowledged at a time. */
+  #isPending = false
+  #isClosed = false
+  /** Both are created on first use. */
+  #waiters: Set<() => void> | null = null
+  #syncs: TokenBucket | null = null
+
+  constructor(outbound: Outbound, clock: Http2Clock) {
+    this.#outbound = outbound
+    this.#clock = clock
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiters !== null && this.#waiters.size > 0
+  }
+
+  /** Sends a SETTINGS frame. */
+  send(settings: readonly (readonly [id: number, value: number])[]): void {
+    this.#isPending = true
+    this.#outbound.output.writeSettings(settings)
+    this.#outbound.schedule()
+  }
+
+  /** Takes an acknowledgement. Returns false if none was due. */
+  receive(): boolean {
+    if (!this.#isPending) return false
+    this.#isPending = false
+    this.#callWaiters()
+    return true
+  }
+
+  /**
+   * Calls back at the next acknowledgement, or when the connection ends. Returns false, and does not call back, if the
+   * connection is over or the rate limit is reached.
+   */
+  wait(callback: () => void): boolean {
+    if (this.#isClosed) return false
+    if (!this.#isPending) {
+      this.#syncs ??= new TokenBucket(SYNCS_BURST, SYNCS_PER_SECOND)
+      if (!this.#syncs.take(this.#clock.nowMs())) return false
+      this.send([])
+    }
+    this.#waiters ??= new Set()
+    this.#waiters.add(callback)
+    return true
+  }
+
+  stopWaiting(callback: () => void): void {
+    this.#waiters?.delete(callback)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#callWaiters()
+  }
+
+  #callWaiters(): void {
+    const waiters = this.#waiters
+    this.#waiters = null
+    for (const callback of waiters ?? []) callback()
+  }
+}
