@@ -250,6 +250,22 @@ t.test('after ten such attempts the client is told', async t => {
   t.equal(w.runtime.machine.slotsInUse, 0)
 })
 
+t.test('if the health page has its own port, a request waits a grace period for $PORT0 to open', async t => {
+  const w = world(t, { ports: 2, 'health-check-port-index': 1, 'grace-period-secs': 60 })
+  w.assign({ a: 1 })
+  const fake = w.request()
+  const refuseFor = (seconds: number): void => {
+    for (let second = 0; second < seconds; second++) {
+      if (fake.isForwarding) fake.end(notSent())
+      w.pass(1_000)
+    }
+  }
+  refuseFor(59)
+  t.strictSame(fake.answers, [])
+  refuseFor(5)
+  t.match(w.errors[0]?.error, { status: 502, details: { cause: 'Nothing listens on $PORT0' } })
+})
+
 t.test('an idempotent request that got no answer is tried once more', async t => {
   const w = world(t)
   w.assign({ a: 1, b: 1 })

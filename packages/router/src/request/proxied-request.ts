@@ -340,7 +340,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #retryUnsent(slot: Slot, outcome: Extract<Outcome, { kind: 'not-sent' }>): void {
     this.#unsentAttempts += 1
     const status = this.#judgeUnsent(outcome)
-    if (!this.#mayRetry(this.#unsentAttempts <= UNSENT_ATTEMPTS_MAX, outcome.reason === 'unprocessed')) {
+    const isAllowed = this.#unsentAttempts <= UNSENT_ATTEMPTS_MAX || this.#mayOpenPort(outcome)
+    if (!this.#mayRetry(isAllowed, outcome.reason === 'unprocessed')) {
       this.backendFailure = outcome.code
       this.#endWithError(slot, status, unsentError(outcome, this.#unsentAttempts, this.parts.runtime.id))
       return
@@ -355,6 +356,14 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
     runtime.release(slot, status)
     this.#wait(RETRY_PRIORITY)
+  }
+
+  /** An instance whose health page has its own port may be healthy before it listens. Requests give it a grace period. */
+  #mayOpenPort({ reason }: Extract<Outcome, { kind: 'not-sent' }>): boolean {
+    const { runtime, exchange } = this.parts
+    const { 'health-check-port-index': portIndex, 'grace-period-secs': graceSecs } = runtime.definition.effective
+    if (reason !== 'refused' || portIndex === 0) return false
+    return graceSecs === 0 || this.environment.nowMs() - exchange.arrivedAtMs < graceSecs * 1_000
   }
 
   /**

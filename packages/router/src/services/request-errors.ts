@@ -65,7 +65,8 @@ export function unsentError(
     const message = 'This router cannot open another connection: it may need to open more files (ulimit -n)'
     return { status: 503, message, details }
   }
-  return { status: 502, message: 'Request failed to connect to service backend', details }
+  const cause = outcome.code === 'ECONNREFUSED' ? { cause: 'Nothing listens on $PORT0 of the instance.' } : {}
+  return { status: 502, message: 'Request failed to connect to service backend', details: { ...details, ...cause } }
 }
 
 /** The request took as long as it may in all. */
