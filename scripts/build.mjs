@@ -1,21 +1,41 @@
-// Runs a program of scripts/package on the pinned Node, also in a fresh clone: `node scripts/build.mjs NAME [ARGUMENTS]`.
-//
-// `npm pack` comes here through the script `prepack`. An installation from Git runs only `prepare`, but so does every
-// `npm install` in a checkout, which needs no build. npm sets _PACOTE_NO_PREPARE_ only while it prepares a Git dependency.
+// Builds packages on the pinned Node, also in a fresh clone. npm runs this file for the scripts that `STEPS` names.
 import { spawnSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { isInGitClone, markGitClone, repairGlobalInstallation } from './lib/git-installation.mjs'
 import { ensureInstalled, pinnedNode, ROOT } from './lib/install.mjs'
+import { ensureBuilt } from './lib/programs.mjs'
 
-// npm passes its options on. With these two it would not install the compiler here.
-delete process.env.npm_config_global
-delete process.env.npm_config_dry_run
-// An installation from here runs `prepare` again, which must not build.
-delete process.env._PACOTE_NO_PREPARE_
-ensureInstalled({ dev: true })
-const [name, ...args] = process.argv.slice(2)
-// The compiler runs briefly and allocates much. These flags save a third of its processor time.
-const flags = ['--no-opt', '--single-threaded-gc', '--min-semi-space-size=128', '--max-semi-space-size=128']
-const { status } = spawnSync(pinnedNode(), [...flags, join(ROOT, 'scripts/package', `${name}.ts`), ...args], {
-  stdio: 'inherit',
-})
-process.exit(status ?? 1)
+const STEPS = {
+  prepack: buildAnew,
+  // An installation from Git runs only `prepare`, twice. Every `npm install` in a checkout runs it too, and needs nothing.
+  prepare() {
+    if (isInGitClone()) {
+      buildAnew()
+      markGitClone()
+    } else repairGlobalInstallation()
+  },
+  'pack:libraries'() {
+    install({ dev: true })
+    // The compiler runs briefly and allocates much. These flags save a third of its CPU time.
+    const flags = ['--no-opt', '--single-threaded-gc', '--min-semi-space-size=128', '--max-semi-space-size=128']
+    const args = [...flags, join(ROOT, 'scripts/package/pack-libraries.ts'), ...process.argv.slice(3)]
+    process.exitCode = spawnSync(pinnedNode(), args, { stdio: 'inherit' }).status ?? 1
+  },
+}
+
+STEPS[process.argv[2]]()
+
+/** A package must not contain the chunks of earlier builds. */
+function buildAnew() {
+  install({ dev: false })
+  rmSync(join(ROOT, 'dist'), { recursive: true, force: true })
+  if (!ensureBuilt()) process.exit(1)
+}
+
+function install(options) {
+  // npm passes its options on. With these, the tools of the build would not be installed here, or `prepare` would build again.
+  for (const name of ['npm_config_global', 'npm_config_location', 'npm_config_dry_run', '_PACOTE_NO_PREPARE_'])
+    delete process.env[name]
+  ensureInstalled(options)
+}

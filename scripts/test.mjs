@@ -1,37 +1,27 @@
-// `npm test [-- --jobs=N --timeout=SECONDS --sources files or folders]`: installs what is missing, runs the tests on the pinned
-// Node, prints one line a file and, of a failing file, its whole report. The last line is `N passed, N failed`.
+// `npm test`: installs and builds what is missing, and runs tests on the pinned Node. It prints one line for each process,
+// the report of each failed test, and `N passed, N failed`.
 //
-// A test file is a program that prints TAP, and is run as one. The `tap` command would load its records of what reads
-// which file into every Node that a test starts, Waiter's own processes included: that is for coverage (`npm run
-// coverage`), and costs a third of the processor's time.
-import { readdirSync, statSync } from 'node:fs'
-import { cpus } from 'node:os'
-import { join, relative } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+// Each test file is an ordinary tap program. The `tap` command is only used for `npm run coverage`: it loads its coverage
+// hooks into every Node that a test starts, which costs a third of the CPU time.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { fillCompileCache } from './lib/fill-compile-cache.mjs'
 import { ensureInstalled, ROOT } from './lib/install.mjs'
-import { buildTestBundles, runTestFile, takeCpuSeconds } from './lib/run-test-file.mjs'
+import { ensureBuilt } from './lib/programs.mjs'
+import { findTests, listDefaultTests, listEndToEndTests, planProcesses } from './lib/test-plan.mjs'
+import { runTestProcess, takeCpuSeconds } from './lib/test-process.mjs'
 
-/** More than there are cores here (2): many tests wait for other processes, or for time to pass. */
+/** This suits two cores, because many tests wait for other processes or for time to pass. */
 const JOBS = 5
-/** With the files that start because a core is idle. */
-const JOBS_MAX = 7
-const IDLE_CORES_MIN = 0.3
-const IDLE_CHECK_MS = 100
-/** Their tests start processes and wait for them, as the end-to-end tests do. */
-const SLOW_PACKAGES = ['cli', 'schedulers']
-/** These files start Waiter's programs from their sources, as users do. The others start bundles of them. */
-const FROM_SOURCES = ['test/documents.test.ts', 'test/reload.test.ts', 'test/package.test.ts']
-/** This catches a file that hangs. On two slow cores, an end-to-end test can take three minutes beside the other jobs. */
-const TIMEOUT_SECS = 240
+/** This catches a process that hangs. On two slow cores, a test can take minutes beside the other jobs. */
+const TIMEOUT_SECS = 400
+const USAGE = 'It takes --e2e, --jobs=N, --timeout=SECONDS, files and folders.'
 
-const { options, wanted } = readArguments()
+const { files, jobs, timeoutSecs } = readArguments()
 ensureInstalled({ dev: true })
-const bundles = buildTestBundles()
-takeCpuSeconds() // the installation is not part of the first test
-fillCompileCache()
-const waiting = wanted.length === 0 ? listTests() : wanted.flatMap(findTests)
+takeCpuSeconds() // The installation does not count.
+if (!ensureBuilt()) fail('cannot build dist/. Is the checkout writable?')
+const waiting = planProcesses(files)
 const running = new Set()
 const interrupt = signal => {
   waiting.length = 0
@@ -41,10 +31,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => i
 
 let passed = 0
 let failed = 0
-let allCpuSeconds = 0
-const jobs = Array.from({ length: options.jobs ?? JOBS }, work)
-if (options.jobs === undefined) jobs.push(useIdleCores())
-await Promise.all(jobs)
+let allCpuSeconds = takeCpuSeconds()
+await Promise.all(Array.from({ length: jobs }, work))
 if (passed + failed === 0) {
   console.log('no test ran')
   failed += 1
@@ -57,47 +45,35 @@ async function work() {
   while (waiting.length > 0) await runAndReport(waiting.shift())
 }
 
-/** The tests at the front of the list often wait. This fills that time with unit tests from its end. */
-async function useIdleCores() {
-  const readIdleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0)
-  const runs = []
-  while (waiting.length > 0) {
-    const beforeMs = readIdleMs()
-    await delay(IDLE_CHECK_MS)
-    const isIdle = readIdleMs() - beforeMs >= IDLE_CHECK_MS * IDLE_CORES_MIN
-    if (isIdle && running.size < JOBS_MAX && waiting.length > 0) runs.push(runAndReport(waiting.pop()))
-  }
-  await Promise.all(runs)
-}
-
-async function runAndReport(file) {
-  const usesSources = options.sources || FROM_SOURCES.includes(file)
-  const run = runTestFile(file, { timeoutMs: options.timeout * 1000, bundles: usesSources ? undefined : bundles })
+async function runAndReport({ name, files }) {
+  const run = runTestProcess(files, { timeoutMs: timeoutSecs * 1000 })
   running.add(run)
   const { counts, report, problem, seconds, cpuSeconds } = await run.ended
   running.delete(run)
   const isGood = problem === undefined && counts.failed === 0
   allCpuSeconds += cpuSeconds
   passed += counts.passed
-  // A file that dies without a failed assertion is one failure of its own.
+  // A process that dies without a failed assertion counts as one failure.
   failed += isGood ? 0 : Math.max(1, counts.failed)
-  if (!isGood) console.log(`\n${report.join('\n')}${problem === undefined ? '' : `\n${problem}`}`)
-  console.log(`${isGood ? 'passed' : 'FAILED'} ${file} (${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU)`)
+  if (!isGood) console.log(`\n${report.join('\n')}${problem === undefined ? '' : `\n${name}: ${problem}`}`)
+  console.log(`${isGood ? 'passed' : 'FAILED'} ${name} (${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU)`)
 }
 
 function readArguments() {
   try {
     const { values, positionals } = parseArgs({
-      options: { jobs: { type: 'string' }, timeout: { type: 'string' }, sources: { type: 'boolean' } },
+      options: { e2e: { type: 'boolean' }, jobs: { type: 'string' }, timeout: { type: 'string' } },
       allowPositionals: true,
     })
+    for (const path of positionals) if (!existsSync(join(ROOT, path))) throw new Error(`there is no ${path}`)
+    const listAll = values.e2e ? listEndToEndTests : listDefaultTests
     return {
-      options: { ...values, jobs: readCount(values.jobs), timeout: readCount(values.timeout, TIMEOUT_SECS) },
-      wanted: positionals,
+      files: positionals.length > 0 ? [...new Set(positionals.flatMap(findTests))] : listAll(),
+      jobs: readCount(values.jobs, JOBS),
+      timeoutSecs: readCount(values.timeout, TIMEOUT_SECS),
     }
   } catch (error) {
-    console.error(`npm test: ${error.message}\nIt takes --jobs=N, --timeout=SECONDS, --sources, files and folders.`)
-    process.exit(2)
+    fail(`${error.message}\n${USAGE}`)
   }
 }
 
@@ -107,22 +83,7 @@ function readCount(text, byDefault) {
   return Number(text)
 }
 
-/** Those of the whole first: they take the longest, and short ones at the end leave no job waiting for another. */
-function listTests() {
-  const packages = [...new Set([...SLOW_PACKAGES, ...readdirSync(join(ROOT, 'packages')).sort()])]
-  return ['test', ...packages.map(name => `packages/${name}/test`)].flatMap(findTests)
-}
-
-/** A file as it is, or the test files below a folder, as paths from the root. */
-function findTests(path) {
-  const found = statSync(join(ROOT, path), { throwIfNoEntry: false })
-  if (found === undefined) {
-    console.error(`npm test: there is no ${path}`)
-    process.exit(2)
-  }
-  if (found.isFile()) return [path]
-  return readdirSync(join(ROOT, path), { recursive: true, withFileTypes: true })
-    .filter(entry => entry.isFile() && entry.name.endsWith('.test.ts'))
-    .map(entry => relative(ROOT, join(entry.parentPath ?? entry.path, entry.name)))
-    .sort()
+function fail(message) {
+  console.error(`npm test: ${message}`)
+  process.exit(2)
 }

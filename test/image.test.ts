@@ -1,11 +1,11 @@
 import { spawn, spawnSync } from 'node:child_process'
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { chmodSync, chownSync, cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { request, startGuard, within } from '@waiter/testkit'
 import t from 'tap'
-import { copyImageFiles, copyNode, readDockerfile } from './support/image-files.ts'
+import { readDockerfile, runBuildStage } from './support/image-files.ts'
 
 const START_MS_MAX = 90_000
 const isRoot = process.getuid?.() === 0
@@ -25,8 +25,8 @@ t.test('Waiter runs from the files of the image, as its user, and writes only in
     rmSync(scratch, { recursive: true, force: true })
     guard.dismiss()
   })
-  copyImageFiles(join(image, 'waiter'))
-  copyNode(join(image, 'bin'))
+  cpSync(process.execPath, join(image, 'bin/node'))
+  renameSync(runBuildStage(scratch), join(image, 'waiter'))
   symlinkSync(join(image, 'waiter/packages/cli/bin/waiter.mjs'), join(image, 'bin/waiter'))
   mkdirSync(data)
   if (isRoot) {

@@ -1,13 +1,14 @@
 /** Packs a copy of the checkout, and uses the result as another user on the machine's own Node. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { claimPorts, isOpenToAll, request, startGuard, waitForLine } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { readJson, writeJson } from '../scripts/package/workspaces.ts'
+import { borrowModules, copyCheckout } from './support/checkout-copy.ts'
 import { startLocalRegistry } from './support/local-registry.ts'
 import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { MAY_ISOLATE, OtherUser } from './support/other-user.ts'
@@ -19,15 +20,11 @@ t.setTimeout(timeout)
 
 const home = mkdtempSync(join(tmpdir(), 'waiter-package-'))
 startGuard(home, true)
-// This package is most of an installation, and only the Kubernetes scheduler loads it.
-const registry = await startLocalRegistry({
-  emptied: SKIPS_LONG_TESTS ? ['@kubernetes/client-node'] : [],
-  hasTypes: !SKIPS_LONG_TESTS,
-})
+const registry = await startLocalRegistry()
 t.teardown(() => registry.close())
 const { version } = readJson('package.json')
 const ports = await claimPorts()
-if (!SKIPS_LONG_TESTS) copyCheckout(join(home, 'source'))
+copySource(join(home, 'source'))
 writeJson(join(home, 'config.json'), { 'scheduler-config': { process: { 'port-range': [ports.first, ports.last] } } })
 writeJson(join(home, 'hello.json'), {
   token: 'hello',
@@ -49,39 +46,47 @@ const user = new OtherUser(home, {
   npm_config_update_notifier: 'false',
 })
 
-t.test('npm install git+file:, and npx', { timeout, skip: SKIPS_LONG_TESTS }, async t => {
+t.test('npm install -g git+file:', { timeout }, async t => {
   await user.run('cd source; git init -q; git add .; git -c user.name=t -c user.email=t@localhost commit -qm test')
+  await user.run('npm install -g --prefix from-git "git+file://$HOME/source"')
+  await serveHello(t, 'from-git/bin/waiter')
+})
+
+t.test('npm install git+file:, and npx', { timeout, skip: SKIPS_LONG_TESTS }, async t => {
   await user.run('mkdir project; cd project; echo {} > package.json; npm install "git+file://$HOME/source"')
   t.equal(await user.run('cd project; npx waiter --version'), `${version}\n`)
   await serveHello(t, 'project/node_modules/.bin/waiter')
 })
 
-t.test('npm pack makes one file, with compiled code and without tests', { timeout }, async t => {
+t.test('npm pack makes one file, with the build and without tests', { timeout }, async t => {
   // A copy of its own, which borrows the installed tools.
   const source = join(home, 'packed')
   copyCheckout(source)
-  symlinkSync(resolve('node_modules'), join(source, 'node_modules'))
+  borrowModules(source)
   t.equal(
     execFileSync('npm', ['pack', '--pack-destination', home], { cwd: source, encoding: 'utf8' }),
     `waiter-${version}.tgz\n`,
   )
-  t.notOk(existsSync(join(source, 'dist')), 'it leaves no compiled files behind')
   const files = (await user.run(`tar -tf waiter-${version}.tgz`)).split('\n')
-  for (const end of ['js', 'js.map', 'd.ts']) t.ok(files.includes(`package/dist/cli/src/main.${end}`), end)
+  for (const file of ['cli-main.js', 'LICENSES.txt']) t.ok(files.includes(`package/dist/${file}`), file)
   t.same(
-    files.filter(file => /\/(?:test|testkit|benchmarks|node\/simulator|node_modules)\/|(?<!\.d)\.ts$/.test(file)),
+    files.filter(file => /\/(?:test|testkit|benchmarks|node_modules)\/|\.ts$/.test(file)),
     [],
   )
 })
 
 t.test('npm install -g', { timeout }, async t => {
   await user.run(`npm install -g ./waiter-${version}.tgz`)
-  t.notOk(existsSync(join(home, 'prefix/lib/node_modules/waiter/node_modules/typescript')))
+  const libraries = readdirSync(join(home, 'prefix/lib/node_modules/waiter/node_modules'))
+  t.strictSame(
+    libraries.filter(name => !name.startsWith('.')),
+    [`node-linux-${process.arch}`],
+  )
   await serveHello(t, 'prefix/bin/waiter')
 })
 
 t.test(
-  'waiter setup copies an installed package with its dependencies',
+  'waiter setup copies an installed package',
   { timeout, skip: SKIPS_LONG_TESTS || !MAY_ISOLATE || missing('systemctl') },
   async t => {
     const root = join(home, 'image')
@@ -141,27 +146,22 @@ async function serveHello(t: Test, waiter: string): Promise<void> {
 
 async function checkDashboard(t: Test, port: number): Promise<void> {
   const page = await request({ port, headers: { accept: 'text/html' } })
-  const [, folder] = /src="([^"]+)\/main\.js"/.exec(page.text) ?? []
-  t.match(page.text, `href="${folder}/state/stream.js"`, 'the dashboard preloads its compiled modules')
-  for (const file of ['main.js', 'base.css', 'service/log.js', 'libraries/uplot.js'])
+  const [, folder] = /src="([^"]+)\/main\.ts"/.exec(page.text) ?? []
+  t.match(page.text, `href="${folder}/state/stream.ts"`, 'the dashboard preloads its modules')
+  for (const file of ['main.ts', 'base.css', 'service/log.ts', 'libraries/uplot.js'])
     t.equal((await request({ port, path: `${folder}/${file}` })).status, 200, file)
 }
 
-/** The copy has only those development tools that packing needs: installing all of them twice would take minutes. */
-function copyCheckout(target: string): void {
-  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
-    encoding: 'utf8',
-  })
-  for (const file of files.split('\0').filter(existsSync)) cpSync(file, join(target, file))
+/** The copy has no development tools: packing needs none, and npm would install them all in its clone. */
+function copySource(target: string): void {
+  copyCheckout(target)
   const manifest = readJson('package.json')
-  const { typescript, '@types/node': types } = manifest.devDependencies
-  const devDependencies = { typescript, '@types/node': types }
-  writeJson(join(target, 'package.json'), { ...manifest, devDependencies })
+  writeJson(join(target, 'package.json'), { ...manifest, devDependencies: {} })
   const lock = readJson('package-lock.json')
   for (const [path, entry] of Object.entries<{ dev?: boolean; integrity?: string }>(lock.packages)) {
     // The local registry packs its own archives.
     delete entry.integrity
-    if (entry.dev && !(path.replace('node_modules/', '') in devDependencies)) delete lock.packages[path]
+    if (entry.dev) delete lock.packages[path]
   }
   writeJson(join(target, 'package-lock.json'), lock)
 }

@@ -1,38 +1,41 @@
-/** `npm test` runs its own bundle of tap. No failure may get lost in it. */
 import { spawnSync } from 'node:child_process'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import t from 'tap'
+import { listDefaultTests, listEndToEndTests, planProcesses } from '../scripts/lib/test-plan.mjs'
+import { runTestProcess } from '../scripts/lib/test-process.mjs'
 
 const FILES = {
-  'failures.test.ts': `import t from 'tap'
-t.test('compares', async t => t.same({ a: 1 }, { a: 2 }))
-t.test('throws', t => {
-  t.teardown(() => console.log('# cleaned up'))
-  setImmediate(() => { throw new Error('from a timer') })
-})
-t.test('rejects', () => { Promise.reject(new Error('from a promise')) })
-t.test('passes', async t => t.pass())`,
-  'after-subtest.test.ts': `import t from 'tap'
-const { promise, resolve } = Promise.withResolvers()
-t.test('first', async () => { promise.then(() => { throw new Error('after its test') }) })
-t.test('second', t => { resolve(); setImmediate(() => t.end()) })`,
-  'after-all.test.ts': `import t from 'tap'
-t.pass()
-t.end()
-setImmediate(() => { throw new Error('after all tests') })`,
+  'passes.ts': `import t from 'tap'
+t.test('is quiet', async t => t.equal(1, 1))`,
+  'fails.ts': `import t from 'tap'
+t.test('compares', async t => t.strictSame({ a: 1 }, { a: 2 }))
+t.test('throws', () => { setImmediate(() => { throw new Error('from a timer') }) })`,
+  'cannot-load.ts': `throw new Error('while loading')`,
+  'exits.ts': `import t from 'tap'
+t.test('exits', () => process.exit(0))`,
 }
 
-t.test('failed assertions and uncaught errors fail their test and their file', async t => {
-  const folder = relative('.', t.testdir(FILES))
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['scripts/test.mjs', folder], { encoding: 'utf8' })
-  t.equal(status, 1)
-  for (const name of Object.keys(FILES)) t.match(stdout, `FAILED ${join(folder, name)}`)
-  t.match(stdout, /fileName: \S+failures\.test\.ts\s+lineNumber: 2\n/, 'the report names the line of the test')
-  t.match(
-    stdout,
-    /^not ok 1 - compares.*from a timer.*^not ok 2 - throws.*from a promise.*^not ok 3 - rejects.*^ok 4/ms,
-  )
-  for (const text of ['\n# cleaned up', 'after its test', 'after all tests']) t.match(stdout + stderr, text)
+t.test('a shared process loses no failure', async t => {
+  const folder = t.testdir(FILES)
+  const run = (...names: string[]) =>
+    runTestProcess(
+      names.map(name => join(folder, name)),
+      { timeoutMs: 60_000 },
+    ).ended
+  const { counts, report } = await run('fails.ts', 'passes.ts')
+  t.strictSame(counts, { passed: 1, failed: 2 })
+  t.match(report.join('\n'), /fails\.ts\s+lineNumber: 2\n.*from a timer/s)
+  t.notMatch(report.join('\n'), 'is quiet')
+  t.match((await run('passes.ts', 'cannot-load.ts')).report.join('\n'), /not ok.*while loading/s)
+  t.type((await run('passes.ts', 'exits.ts')).problem, 'string')
 })
 
-await t.spawn(process.execPath, ['-p', '"1..1\\nok 1"'], 'a program can be a subtest')
+t.test('npm test and npm run test:e2e together run each test file once', async t => {
+  const planned = planProcesses([...listDefaultTests(), ...listEndToEndTests()]).flatMap(({ files }) => files)
+  const tracked = spawnSync('git', ['ls-files', '*.test.ts'], { encoding: 'utf8' }).stdout.trim().split('\n')
+  t.equal(new Set(planned).size, planned.length)
+  t.strictSame(
+    tracked.filter(file => !planned.includes(file)),
+    [],
+  )
+})

@@ -26,7 +26,7 @@ t.test('the waiter command keeps a compile cache without being told to', async t
     env,
     encoding: 'utf8',
   })
-  t.ok(stderr.includes('packages/cli/src/program.ts'))
+  t.ok(stderr.includes('dist/cli-main.js'))
 })
 
 /** What an import of this file loads, as paths within the checkout. */

@@ -1,11 +1,8 @@
 # docker build --tag waiter --file deploy/docker/Dockerfile .
-FROM node:24.21.0-trixie-slim AS packages
-WORKDIR /opt/waiter
-COPY package.json package-lock.json ./
-COPY scripts/lib scripts/lib
-COPY packages packages
-# The optional packages bring a Node, and the base image has one.
-RUN npm install --no-save --ignore-scripts --omit=dev --omit=optional
+FROM node:24.21.0-trixie-slim AS build
+WORKDIR /source
+COPY . .
+RUN npm pack && tar -xzf waiter-*.tgz
 
 FROM node:24.21.0-trixie-slim
 # tini is the first process. It collects ended processes, which Waiter does not do.
@@ -15,11 +12,11 @@ RUN apt-get update \
   && useradd --uid 65532 --user-group --home-dir /var/lib/waiter waiter \
   && install --directory --owner=waiter --group=waiter /var/lib/waiter /var/cache/waiter \
   && ln -s /opt/waiter/packages/cli/bin/waiter.mjs /usr/local/bin/waiter
-COPY --from=packages /opt/waiter /opt/waiter
+COPY --from=build /source/package /opt/waiter
 ENV NODE_COMPILE_CACHE=/var/cache/waiter
 WORKDIR /var/lib/waiter
 USER 65532:65532
-# The first start fills the cache of compiled files: later ones take half the time.
+# The first start fills the cache of compiled files: later starts are faster.
 RUN waiter up --nodes 1 --port 0 --data-dir /tmp/first --json >/tmp/ready & pid=$! \
   && until [ -s /tmp/ready ]; do kill -0 "$pid" && sleep 1 || exit 1; done \
   && kill "$pid" && wait "$pid" \

@@ -5,14 +5,10 @@ import { constants } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import { cachingEnvironment, pinnedNode } from './install.mjs'
 
-const RESOLVER = new URL('resolve-imports.mjs', import.meta.url).href
-/** Options of the pinned Node that shorten the start of a program. */
-export const NODE_FLAGS = [`--import=${RESOLVER}`]
-
 /**
  * Runs a program of this project on the pinned Node with the arguments of this process, and ends as it does.
  *
- * @param {string} program a TypeScript file
+ * @param {string} program the path of its file
  * @param {{ stdin: 'ignore' | 'inherit' }} options
  */
 export async function runInForeground(program, { stdin }) {
@@ -21,18 +17,16 @@ export async function runInForeground(program, { stdin }) {
 }
 
 async function runHere(program) {
-  // The processes that the program forks inherit both the variable and the options.
+  // The processes that the program forks inherit the variable.
   process.env.NODE_COMPILE_CACHE = cachingEnvironment().NODE_COMPILE_CACHE
-  process.execArgv.push(...NODE_FLAGS)
   process.getBuiltinModule('node:module').enableCompileCache()
-  await import(RESOLVER)
   await import(pathToFileURL(program).href)
 }
 
 function runAsChild(program, stdin) {
   // The IPC channel tells the child when this process dies, however it dies: a Waiter then ends as well, and the next
   // start adopts its instances.
-  const child = spawn(pinnedNode(), [...NODE_FLAGS, program, ...process.argv.slice(2)], {
+  const child = spawn(pinnedNode(), [program, ...process.argv.slice(2)], {
     env: cachingEnvironment(),
     stdio: [stdin, 'inherit', 'inherit', 'ipc'],
   })

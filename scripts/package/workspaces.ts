@@ -2,8 +2,6 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 export const ROOT = join(import.meta.dirname, '..', '..')
-/** The workspace of the `waiter` command. */
-export const COMMAND = '@waiter/cli'
 
 /** A folder of `packages`, with its package.json. */
 export interface Workspace {

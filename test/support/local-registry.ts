@@ -4,19 +4,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/**
- * An npm registry on loopback that serves what the checkout has installed. Installations need no network with it.
- *
- * @param emptied packages that are served without code and dependencies
- * @param hasTypes whether TypeScript files are served, which only a compiler reads
- */
-export async function startLocalRegistry({
-  emptied,
-  hasTypes,
-}: {
-  readonly emptied: readonly string[]
-  readonly hasTypes: boolean
-}): Promise<{ readonly url: string; close(): void }> {
+/** An npm registry on loopback that serves what the checkout has installed. Installations need no network with it. */
+export async function startLocalRegistry(): Promise<{ readonly url: string; close(): void }> {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
   // Workspaces are links. No real registry has them.
   const folders = Object.keys(packages).filter(path => packages[path].link !== true && existsSync(path))
@@ -26,19 +15,15 @@ export async function startLocalRegistry({
     response.setHeader('cache-control', 'max-age=3600')
     if (packed !== undefined) {
       const args = ['-c', '--hard-dereference', '--exclude=./node_modules', '--transform=s,^[.],package,']
-      const content = emptied.includes(packed.replace('node_modules/', '')) ? './package.json' : '.'
       // Thousands of C headers, source maps and types would only cost time.
-      const unused = ['./include', '*.map', ...(hasTypes ? [] : ['*.ts', '*.[cm]ts'])].map(
-        files => `--exclude=${files}`,
-      )
-      spawn('tar', [...args, ...unused, '-C', packed, content]).stdout.pipe(response)
+      const unused = ['./include', '*.map', '*.ts', '*.[cm]ts'].map(files => `--exclude=${files}`)
+      spawn('tar', [...args, ...unused, '-C', packed, '.']).stdout.pipe(response)
       return
     }
     const versions = folders
       .filter(folder => folder.endsWith(`node_modules/${name}`))
       .map(folder => {
         const manifest = JSON.parse(readFileSync(`${folder}/package.json`, 'utf8'))
-        if (emptied.includes(name)) manifest.dependencies = {}
         return [manifest.version, { ...manifest, dist: { tarball: `${url}/${folder}.tgz` } }]
       })
     response.writeHead(versions.length === 0 ? 404 : 200, { 'content-type': 'application/json' })

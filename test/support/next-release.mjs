@@ -1,6 +1,6 @@
 /**
- * With `--import`, today's programs act as a later release may: they have another version, and their messages have a field
- * that today's release does not know. On SIGUSR2 a control process moves the cluster to the next record format.
+ * With `--import`, today's build acts as a later release may: it has another version, and its messages have a field that
+ * today's release does not know. On SIGUSR2 a control process moves the cluster to the next record format.
  */
 import { registerHooks } from 'node:module'
 
@@ -10,20 +10,25 @@ const ADD_FIELD = [/return writer;/g, `return writer.uint32(${UNKNOWN_TAG}).stri
 const RAISE_FORMAT = "process.on('SIGUSR2', () => store.compareAndSet(RECORD_FORMAT_KEY, 0, '2').catch(() => {}))"
 
 const PATCHES = [
-  ['/group/record-format.ts', /void mirror\.run\(\)/, RAISE_FORMAT],
-  ['/server/src/version.ts', /(?<=const VERSION: string = ).*/, "'99.0.0'"],
+  ['/group/record-format.ts', /(?:void )?mirror\.run\(\)/, RAISE_FORMAT],
+  ['/server/src/version.ts', /(?<=const VERSION\S* = ).*/, "'99.0.0';"],
   ['/generated/waiter/v1/cluster.ts', ...ADD_FIELD],
   ['/generated/waiter/v1/coordinator.ts', ...ADD_FIELD],
   ['/generated/waiter/v1/key_value.ts', ...ADD_FIELD],
 ]
+/** In the build, the code of each source file follows a comment with its path. */
+const SOURCE_FILE = /^\/\/ (packages\/.*)\n(?:(?!\/\/ ).*\n)*/gm
 
 registerHooks({
   load(url, context, nextLoad) {
     const loaded = nextLoad(url, context)
-    const [, pattern, replacement] = PATCHES.find(([file]) => url.endsWith(file)) ?? []
-    if (pattern === undefined) return loaded
-    const source = String(loaded.source)
-    if (source.search(pattern) < 0) throw new Error(`${url} no longer contains ${pattern}`)
-    return { ...loaded, source: source.replace(pattern, replacement) }
+    return url.includes('/dist/') ? { ...loaded, source: String(loaded.source).replace(SOURCE_FILE, patch) } : loaded
   },
 })
+
+function patch(code, path) {
+  const [, pattern, replacement] = PATCHES.find(([file]) => path.endsWith(file)) ?? []
+  if (pattern === undefined) return code
+  if (code.search(pattern) < 0) throw new Error(`${path} does not contain ${pattern}`)
+  return code.replace(pattern, replacement)
+}

@@ -1,5 +1,15 @@
-import { once } from 'node:events'
-import { Worker } from 'node:worker_threads'
+import { hash } from 'node:crypto'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
+
+const ENTRY = 'main.ts'
+const LIBRARIES: Readonly<Record<string, string>> = {
+  preact: 'libraries/preact.js',
+  'preact/hooks': 'libraries/hooks.js',
+  uplot: 'libraries/uplot.js',
+}
+const STATIC_IMPORT = /\bfrom '([^']+)';?$/gm
 
 export interface PageFile {
   readonly type: string
@@ -19,9 +29,22 @@ export interface PageFiles {
   readonly preloads: readonly string[]
 }
 
-/** A thread prepares the files, so requests do not wait for it, and the type stripper's memory is freed afterwards. */
+/** Loads and compresses the files of the page. */
 export async function loadFiles(): Promise<PageFiles> {
-  const execArgv = ['--disable-warning=ExperimentalWarning']
-  const [files] = await once(new Worker(new URL('./prepare-main.ts', import.meta.url), { execArgv }), 'message')
-  return files
+  const { PAGE_TEXTS } = await import('./page-texts.ts')
+  const byPath = new Map<string, PageFile>()
+  for (const [path, text] of Object.entries(PAGE_TEXTS)) {
+    const type = `text/${path.endsWith('.css') ? 'css' : 'javascript'}; charset=utf-8`
+    byPath.set(path, { type, text, gzipped: new Uint8Array(await promisify(gzip)(text)) })
+  }
+  const version = hash('sha256', JSON.stringify(PAGE_TEXTS)).slice(0, 16)
+  return { version, byPath, libraries: LIBRARIES, entry: ENTRY, preloads: listPreloads(PAGE_TEXTS) }
+}
+
+function listPreloads(texts: Readonly<Record<string, string>>): string[] {
+  const found = new Set([ENTRY])
+  for (const path of found)
+    for (const [, name = ''] of texts[path]?.matchAll(STATIC_IMPORT) ?? [])
+      found.add(LIBRARIES[name] ?? join(dirname(path), name))
+  return [...found].slice(1)
 }

@@ -6,18 +6,18 @@ import { readMachineSize } from '@waiter/schedulers/machine'
 import { accessOf } from '../cluster-access.ts'
 import type { Settings } from '../config/schema.ts'
 import { showSettings } from '../config/show-settings.ts'
-import { ControlGroup } from './control-group.ts'
 import { countWorkers } from '../count-workers.ts'
-import type { DataDirectory } from './data-directory.ts'
-import { depart, moveMsOf } from './departure.ts'
 import { planNodePorts } from '../host.ts'
 import type { LogTarget } from '../logging.ts'
-import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
-import type { StartOptions } from './options.ts'
 import type { ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
 import type { Predecessor } from '../reload/protocol.ts'
 import type { Handover } from '../reload/supervisor-link.ts'
+import { ControlGroup } from './control-group.ts'
+import type { DataDirectory } from './data-directory.ts'
+import { depart, moveMsOf } from './departure.ts'
 import { createHandover, seatOffsetAfter } from './handover.ts'
+import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
+import type { StartOptions } from './options.ts'
 import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 
 /** What runs on a node that leaves may take so long to end. */
@@ -211,7 +211,7 @@ function createRouters(
   const count = countWorkers(options.workers ?? settings.workers, nodes, readMachineSize().cpus)
   const ports = planNodePorts(settings)
   const workers = new RouterWorkers({
-    entry: entry('router-main.ts'),
+    entry: fileURLToPath(new URL('../process/router-main.ts', import.meta.url)),
     count,
     bind: { host: settings.host, port: portOfNode(port, index) },
     securePort: securePort === undefined ? undefined : portOfNode(securePort, index),
@@ -258,8 +258,4 @@ function clusterSecretsOf({ settings, data }: ClusterSpec): ClusterSecrets {
 /** The nodes of this machine take ports one after the other. */
 function portOfNode(first: number, index: number): number {
   return first === 0 ? 0 : first + index
-}
-
-function entry(file: string): string {
-  return fileURLToPath(new URL(`../process/${file}`, import.meta.url))
 }

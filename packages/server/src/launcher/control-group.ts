@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Logger, WaiterError } from '@waiter/base'
 import type { AddressFile, Members } from '@waiter/cluster/host'
@@ -299,5 +298,5 @@ function toAddresses({ id, grpc, raft }: MemberAddress) {
 }
 
 function entry(): string {
-  return fileURLToPath(new URL(join('..', 'process', 'control-main.ts'), import.meta.url))
+  return fileURLToPath(new URL('../process/control-main.ts', import.meta.url))
 }

@@ -252,7 +252,7 @@ function createHandle({ ready, life, dataDirectory, removeOwn, guard }: HandlePa
     dataDirectory,
     stdout: life.stdout,
     log: life.stderr,
-    processes: role => findOwn(ready.pid, `${role}-main.ts`),
+    processes: role => findOwn(ready.pid, `/${role}-main.`),
     instanceProcesses: () => findInstances(dataDirectory),
     request: send,
     api: async (path, routerPort) => {
@@ -318,15 +318,15 @@ function signalGroup({ child }: Life, signal: NodeJS.Signals): void {
   }
 }
 
-/** Descendants of the launcher that run a file of this name. */
-function findOwn(launcherPid: number, file: string): ListedProcess[] {
+/** Descendants of the launcher that run this program, from a build or from sources. */
+function findOwn(launcherPid: number, program: string): ListedProcess[] {
   const all = listProcesses()
   const family = new Set([launcherPid])
   for (let size = 0; size !== family.size; ) {
     size = family.size
     for (const { pid, parentPid } of all) if (family.has(parentPid)) family.add(pid)
   }
-  return all.filter(({ pid, words }) => family.has(pid) && words.some(word => word.endsWith(file)))
+  return all.filter(({ pid, words }) => family.has(pid) && words.some(word => word.includes(program)))
 }
 
 function findInstances(dataDirectory: string): ListedProcess[] {

@@ -2,10 +2,9 @@ import { readFileSync } from 'node:fs'
 import type { ClientRequest } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { dirname } from 'node:path'
-import type { KubeConfig } from '@kubernetes/client-node'
+import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
 import { decodeText, WaiterError } from '@waiter/base'
 import { systemTimers, waitAtMost } from '../../timers.ts'
-import { loadKubeConfig } from './load-kubeconfig.ts'
 
 /** Certificates and tokens are read again after this: files are replaced while Waiter runs. */
 const CREDENTIALS_MS_MAX = 10_000
@@ -38,7 +37,7 @@ export interface Connection {
  * @throws WaiterError `WTR_CONFIG` when there is none, or it cannot be used
  */
 export async function openConnection(settings: ConnectionSettings): Promise<Connection> {
-  const config = new (await loadKubeConfig())()
+  const config = new KubeConfig()
   // `loadFromDefault` calls this method, too.
   config.loadFromFile = file => loadFile(config, file)
   try {

@@ -2,9 +2,6 @@
 import { flushCompileCache } from 'node:module'
 import { type Exit, type ShellSpawn, spawnShell, type Warn } from './spawn-shell.ts'
 
-/** The path of this program. */
-export const FORK_SERVER_PROGRAM: string = import.meta.filename
-
 export interface ForkRequest {
   readonly id: number
   readonly wanted: ShellSpawn
@@ -17,7 +14,7 @@ export type ForkReport =
   | { readonly kind: 'exited'; readonly id: number; readonly exit: Exit | null }
   | { readonly kind: 'warning'; readonly warning: Parameters<Warn> }
 
-if (import.meta.main) serve()
+serve()
 
 function serve(): void {
   const schedulerPid = process.ppid
@@ -26,7 +23,7 @@ function serve(): void {
     // Requests of a scheduler that has died are dropped: its successor would not know the processes.
     if (process.ppid === schedulerPid) void start(request)
   })
-  // Node writes the cache at a normal exit, but the server is killed. Stripping types takes most of a start without a cache.
+  // Node writes the cache at a normal exit, but the server is killed.
   flushCompileCache()
   report({ kind: 'ready' })
 }

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import type { Logger } from '@waiter/base'
-import { FORK_SERVER_PROGRAM, type ForkReport, type ForkRequest } from './fork-server-main.ts'
+import type { ForkReport, ForkRequest } from './fork-server-main.ts'
 import type { Child, Exit, ShellSpawn } from './spawn-shell.ts'
 
 /** A fork takes milliseconds. A server that is silent for so long is stuck if it owes an answer, and unused if it has no child. */
@@ -26,7 +26,7 @@ export class ForkServer {
 
   constructor(log: Logger) {
     this.#log = log
-    this.#process = fork(FORK_SERVER_PROGRAM, {
+    this.#process = fork(new URL('fork-server-main.ts', import.meta.url), {
       execArgv: ENGINE_FLAGS,
       env: { ...process.env, NODE_OPTIONS: '' },
       detached: true, // Ctrl-C does not reach it: it reports the exits of the instances that Waiter then stops

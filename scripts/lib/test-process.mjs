@@ -1,32 +1,24 @@
 // Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { NODE_FLAGS } from './foreground.mjs'
 import { pinnedNode, ROOT, toolEnvironment } from './install.mjs'
 
-/** For a file that is told that it took too long, to say what it was waiting for. */
+/** A process that has timed out gets this long to report what it was waiting for. */
 const LAST_WORDS_MS = 10_000
 const TICKS_PER_SECOND = 100
-const TEST_IMPORTS = new URL('test-imports.mjs', import.meta.url).href
-
-/** Call this once before `runTestFile`. @returns its option `bundles` */
-export function buildTestBundles() {
-  const options = { cwd: ROOT, env: toolEnvironment(), encoding: 'utf8' }
-  return execFileSync(pinnedNode(), ['scripts/lib/build-test-bundles.mjs'], options).trim()
-}
 
 /**
- * Runs one test file and reads the TAP that it prints.
+ * Runs test files in one process, and reads the TAP that it prints.
  *
- * @param {string} file from the root
- * @param {{ timeoutMs: number, bundles?: string }} options a file may set another timeout for itself (`t.setTimeout`)
+ * @param {string[]} files paths from the root
+ * @param {{ timeoutMs: number }} options a file may set another timeout for itself (`t.setTimeout`)
  */
-export function runTestFile(file, { timeoutMs, bundles }) {
+export function runTestProcess(files, { timeoutMs }) {
   const startedMs = performance.now()
-  const child = spawn(pinnedNode(), [...NODE_FLAGS, `--import=${TEST_IMPORTS}`, file], {
+  const child = spawn(pinnedNode(), files.length === 1 ? files : ['scripts/lib/test-suite.mjs', ...files], {
     cwd: ROOT,
-    env: { ...testEnvironment(), TEST_BUNDLES: bundles, TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
+    env: { ...testEnvironment(), TAP: '1', TAP_TIMEOUT: String(timeoutMs / 1000) },
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
   })
   let cpuSeconds = 0
@@ -38,7 +30,7 @@ export function runTestFile(file, { timeoutMs, bundles }) {
   const limit = ms => {
     timers.forEach(clearTimeout)
     lateMs = undefined
-    // It ends itself in time, unless it never lets its timers run.
+    // tap enforces the time-out itself, unless a test blocks the event loop.
     timers = [
       setTimeout(() => {
         lateMs = ms
@@ -56,9 +48,9 @@ export function runTestFile(file, { timeoutMs, bundles }) {
     const how = await end
     timers.forEach(clearTimeout)
     let problem
-    if (lateMs !== undefined) problem = `${file}: did not end within ${lateMs / 1000} s`
-    else if (how !== 0) problem = `${file}: ended with ${how}`
-    else if (!hasPlan) problem = `${file}: ended before it had said how many tests it has`
+    if (lateMs !== undefined) problem = `did not end within ${lateMs / 1000} s`
+    else if (how !== 0) problem = `ended with ${how}`
+    else if (!hasPlan) problem = 'ended without a test plan'
     return { counts, report, problem, cpuSeconds, seconds: (performance.now() - startedMs) / 1000 }
   }
   const end = new Promise((resolve, reject) => {
@@ -88,20 +80,23 @@ export function takeCpuSeconds() {
   return ticks / TICKS_PER_SECOND
 }
 
+/** Counts the assertions. The report leaves out the top-level tests that passed. */
 async function readTap(stream) {
   const counts = { passed: 0, failed: 0 }
   const report = []
+  let testStart = 0
+  let previous = ''
   let hasPlan = false
   for await (const line of createInterface({ input: stream })) {
     const assertion = /^ *(not )?ok \d+/.exec(line)
-    // Leaves only: a line that closes a subtest repeats what was counted inside it, and follows its plan line. One
-    // without any (`1..0`: its assertions throw) counts as one.
-    if (assertion && !/^ *1\.\.[1-9]/.test(report.at(-1) ?? '')) {
-      if (assertion[1]) counts.failed += 1
-      else counts.passed += 1
-    }
+    // A line that closes a subtest follows its plan, and repeats what was counted inside. A subtest without assertions
+    // (`1..0`: its checks throw) counts as one.
+    if (assertion && !/^ *1\.\.[1-9]/.test(previous)) counts[assertion[1] ? 'failed' : 'passed'] += 1
     if (/^1\.\.\d/.test(line)) hasPlan = true
-    report.push(line)
+    if (line.startsWith('# Subtest')) testStart = report.length
+    if (line !== '') report.push(line)
+    if (line.startsWith('ok ') && /^ +1\.\./.test(previous)) report.length = testStart
+    previous = line
   }
   return { counts, report, hasPlan }
 }

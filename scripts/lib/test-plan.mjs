@@ -1,0 +1,63 @@
+// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { ROOT } from './install.mjs'
+
+/** `npm test` runs these end-to-end tests, and `npm run test:e2e` runs the others. */
+const BASIC_END_TO_END = [
+  'test/control-failover.test.ts',
+  'test/crash.test.ts',
+  'test/first-request.test.ts',
+  'test/scale-to-zero.test.ts',
+  'test/token-api.test.ts',
+  'test/two-routers.test.ts',
+  'test/versions.test.ts',
+]
+/** The tests of these packages take longest, so they start first. */
+const SLOW_PACKAGES = ['schedulers', 'cli', 'raft-ts', 'server']
+const FILES_PER_PROCESS_MAX = 20
+/** Set-up outside of a test, mocked timers and changed variables would affect the other files of a process. */
+const AFFECTS_PROCESS = /^(?:const .* = )?(?:await |t\.(?!test\())|\bmock\.timers\b|\bprocess\.env\.\w+ = /m
+
+/** Lists the files of `npm test`. */
+export function listDefaultTests() {
+  const packages = new Set([...SLOW_PACKAGES, ...readdirSync(join(ROOT, 'packages')).sort()])
+  return [...[...packages].flatMap(name => findTests(`packages/${name}`)), ...BASIC_END_TO_END]
+}
+
+/** Lists the files of `npm run test:e2e`. */
+export function listEndToEndTests() {
+  return findTests('test').filter(file => !BASIC_END_TO_END.includes(file))
+}
+
+/** Returns the file itself, or the test files below a folder, as paths from the root. */
+export function findTests(path) {
+  if (statSync(join(ROOT, path)).isFile()) return [path]
+  return readdirSync(join(ROOT, path), { recursive: true, withFileTypes: true })
+    .filter(entry => entry.isFile() && entry.name.endsWith('.test.ts'))
+    .map(entry => relative(ROOT, join(entry.parentPath ?? entry.path, entry.name)))
+    .sort()
+}
+
+/**
+ * Divides test files among processes. The files of a package share a few processes. An end-to-end test, or a file that
+ * affects its whole process, gets its own.
+ *
+ * @returns {{ name: string, files: string[] }[]}
+ */
+export function planProcesses(files) {
+  const groups = new Map()
+  for (const file of files) {
+    const folder = /^packages\/[^/]+\/test\b/.exec(file)?.[0]
+    const name = folder === undefined || AFFECTS_PROCESS.test(readFileSync(join(ROOT, file), 'utf8')) ? file : folder
+    groups.set(name, [...(groups.get(name) ?? []), file])
+  }
+  return [...groups].flatMap(([name, group]) => {
+    if (group.length === 1) return [{ name: group[0], files: group }]
+    const count = Math.ceil(group.length / FILES_PER_PROCESS_MAX)
+    return Array.from({ length: count }, (_, part) => ({
+      name: count === 1 ? name : `${name}, part ${part + 1} of ${count}`,
+      files: group.filter((_, index) => index % count === part),
+    }))
+  })
+}

@@ -1,0 +1,69 @@
+/** Bundles the `waiter` command, the server and their libraries into `dist`. */
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import { build, type Plugin } from 'rolldown'
+import { renderLicenses } from './licenses.ts'
+import { ROOT } from './workspaces.ts'
+
+const DIST = join(ROOT, 'dist')
+/** A running Waiter loads the chunks of its own build on demand, so they outlive later builds for this long. */
+const OLD_CHUNKS_KEPT_MS = 7 * 24 * 3_600_000
+const PAGE_LIBRARIES = ['preact', 'uplot'].map(name => join(ROOT, 'node_modules', name, 'package.json'))
+const FILE_URL = /new URL\('([^']+)', import\.meta\.url\)/g
+
+/** Keeps `new URL('file', import.meta.url)` right. A TypeScript file that is named in this way becomes a program of its own. */
+const fileUrls: Plugin = {
+  name: 'file-urls',
+  transform: {
+    filter: { code: 'import.meta' },
+    handler(source, id) {
+      if (!id.startsWith(join(ROOT, 'packages'))) return null
+      if (source.replace(FILE_URL, '').includes('import.meta'))
+        this.error(`${id} uses import.meta. The build supports only new URL('file', import.meta.url).`)
+      return source.replace(FILE_URL, (_, path: string) => {
+        const file = resolve(dirname(id), path)
+        if (!file.endsWith('.ts')) return `new URL('${relative(DIST, file)}', import.meta.url)`
+        const fileName = basename(file).replace(/ts$/, 'js')
+        this.emitFile({ type: 'chunk', id: file, fileName })
+        return `new URL('${fileName}', import.meta.url)`
+      })
+    },
+  },
+}
+
+const pageTexts: Plugin = {
+  name: 'page-texts',
+  load: {
+    filter: { id: /\/page-texts\.ts$/ },
+    handler: async id => `export const PAGE_TEXTS = ${JSON.stringify((await import(id)).PAGE_TEXTS)}`,
+  },
+}
+
+const { output } = await build({
+  cwd: ROOT,
+  input: { 'cli-main': 'packages/cli/src/main.ts', 'server-main': 'packages/server/src/main.ts' },
+  platform: 'node',
+  plugins: [fileUrls, pageTexts],
+  // The Kubernetes client does not declare this. Without it, the bundle would have a class for each API of Kubernetes.
+  treeshake: { moduleSideEffects: [{ test: /\/@kubernetes\/client-node\/dist\//, sideEffects: false }] },
+  checks: { ineffectiveDynamicImport: false },
+  write: false,
+  output: { dir: DIST, keepNames: true, comments: false },
+})
+
+mkdirSync(DIST, { recursive: true })
+const chunks = output.filter(file => file.type === 'chunk')
+// Programs come last, so one that starts meanwhile finds all its chunks.
+for (const { fileName, code } of chunks.toSorted((a, b) => +a.isEntry - +b.isEntry)) replaceFile(fileName, code)
+replaceFile('LICENSES.txt', renderLicenses([...chunks.flatMap(chunk => chunk.moduleIds), ...PAGE_LIBRARIES]))
+for (const name of readdirSync(DIST)) {
+  const writtenMs = statSync(join(DIST, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
+  if (Date.now() - writtenMs > OLD_CHUNKS_KEPT_MS) rmSync(join(DIST, name), { recursive: true, force: true })
+}
+
+/** Another process may be reading or building the same file. */
+function replaceFile(name: string, content: string): void {
+  const draft = join(DIST, `.${name}.${process.pid}`)
+  writeFileSync(draft, content)
+  renameSync(draft, join(DIST, name))
+}

@@ -1,0 +1,19 @@
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+
+/** Copies the files that Git tracks or would track. */
+export function copyCheckout(target: string, isIgnored: (file: string) => boolean = () => false): void {
+  const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
+  for (const file of execFileSync('git', args, { encoding: 'utf8' }).split('\0'))
+    if (existsSync(file) && !isIgnored(file)) cpSync(file, join(target, file))
+}
+
+/** Lets a copy of the checkout use the installed libraries. Its workspaces remain its own. */
+export function borrowModules(target: string, folder = 'node_modules'): void {
+  mkdirSync(join(target, folder))
+  for (const path of readdirSync(folder).map(name => join(folder, name))) {
+    if (path.endsWith('/@waiter')) borrowModules(target, path)
+    else symlinkSync(lstatSync(path).isSymbolicLink() ? readlinkSync(path) : resolve(path), join(target, path))
+  }
+}
