@@ -4,7 +4,7 @@ import type { AdoptedClient } from './adopted-client.ts'
 import { ClientConnection } from './client/client-connection.ts'
 import type { ClientPeer, ConnectionOwner } from './client/connection-owner.ts'
 import type { ExchangeSide } from './client/exchange-side.ts'
-import { DEFAULT_LIMITS } from './contract/limits.ts'
+import { resolveLimits } from './contract/limits.ts'
 import { ClientRoom } from './engine/client-room.ts'
 import { EngineContext } from './engine/engine-context.ts'
 import { FastPaths } from './engine/fast-paths.ts'
@@ -56,7 +56,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
   constructor(options: ProxyServerOptions) {
     const clock = options.clock ?? systemClock
     this.context = new EngineContext({
-      limits: { ...DEFAULT_LIMITS, ...options.limits },
+      limits: resolveLimits(options.limits),
       policy: compilePolicy(options.headerPolicy),
       clock,
       wheel: new TimerWheel(clock),

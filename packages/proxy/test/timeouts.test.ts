@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
 import t from 'tap'
-import type { Outcome } from '../src/index.ts'
+import { DEFAULT_LIMITS, type Outcome, type ProxyLimits } from '../src/index.ts'
 import { createHarness, get, type Harness, ok } from './support/harness.ts'
 import type { RawPeer } from './support/raw-peer.ts'
 
@@ -118,6 +118,48 @@ t.test('a client that falls silent within its body is answered 408; one that is 
   t.same(await outcome, { kind: 'client-stalled', phase: 'request-body' })
   t.match(await client.until('\r\n\r\n'), /^HTTP\/1\.1 408 /)
   await upstream.ended()
+})
+
+t.test('a minimum rate of request bodies is enforced only if the owner sets it or its window', async t => {
+  const rows: [story: string, limits: Partial<ProxyLimits>, isCut: boolean][] = [
+    ['both', { bodyBytesPerSecondMin: 10, bodyRateWindowMs: 30_000 }, true],
+    ['the default rate', { bodyBytesPerSecondMin: DEFAULT_LIMITS.bodyBytesPerSecondMin }, true],
+    ['a window in a copy of the defaults', { ...DEFAULT_LIMITS, bodyRateWindowMs: 29_000 }, true],
+    ['a copy of the defaults', { ...DEFAULT_LIMITS }, false],
+    ['a rate of 0', { bodyBytesPerSecondMin: 0 }, false],
+  ]
+  for (const [story, limits, isCut] of rows) {
+    const harness = await createHarness(t, limits)
+    const { client, exchange, upstream } = await harness.forwarded(`${POST_1000}${'x'.repeat(600)}`, {
+      responseTimeoutMs: 600_000,
+    })
+    await upstream.until('x'.repeat(600))
+    harness.clock.advance(31_000)
+    t.notOk(exchange.isFinished, `${story}: the first window is fast enough`)
+    client.write('y')
+    await upstream.until('y')
+    harness.clock.advance(31_000)
+    t.equal(exchange.isFinished, isCut, story)
+    if (isCut) t.match(await client.until('\r\n\r\n'), /^HTTP\/1\.1 408 /)
+  }
+})
+
+t.test('the minimum rate also holds over HTTP/2, and ends with the body', async t => {
+  const harness = await createHarness(t, { bodyBytesPerSecondMin: 10, bodyRateWindowMs: 10_000 })
+  const session = connect(`http://127.0.0.1:${harness.port}`)
+  t.teardown(() => session.destroy())
+  for (const isComplete of [true, false]) {
+    const stream = session.request({ ':method': 'POST' }).on('error', () => undefined)
+    stream.write('x')
+    const exchange = await harness.nextExchange()
+    const outcome = harness.forward(exchange, { responseTimeoutMs: 600_000 })
+    const upstream = await harness.backend.next()
+    if (isComplete) stream.end()
+    await upstream.until(isComplete ? '0\r\n\r\n' : '1\r\nx\r\n')
+    harness.clock.advance(11_000)
+    if (isComplete) t.notOk(exchange.isFinished)
+    else t.match(await outcome, { kind: 'client-stalled', phase: 'request-body' })
+  }
 })
 
 t.test('the backend speaks while the client is silent: an interim response, then the response', async t => {

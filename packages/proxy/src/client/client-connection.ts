@@ -57,7 +57,7 @@ export class ClientConnection implements SocketListener {
     const { limits, wheel, readBuffer, directWrites } = this.context
     this.#timer = new WheelTimer(wheel, () => this.#onTimer())
     this.#timer.arm(limits.clientIdleTimeoutMs)
-    this.body = new RequestBody(limits, this.#timer)
+    this.body = new RequestBody(limits, wheel, this.#timer)
     this.#socket = new ClientSocket(socket, this, {
       readBuffer: readsStatically ? readBuffer : null,
       directWrites: readsStatically ? directWrites : null,

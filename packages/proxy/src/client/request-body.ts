@@ -2,17 +2,19 @@ import type { ProxyLimits } from '../contract/limits.ts'
 import { BodyDecoder, Framing } from '../h1/body-decoder.ts'
 import type { H1RequestHead } from '../h1/request-head.ts'
 import type { InputBuffer } from '../sockets/input-buffer.ts'
-import type { WheelTimer } from '../time/timer-wheel.ts'
+import type { TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
+import { BodyRateWatch, type WatchedBody } from './body-rate-watch.ts'
 import type { BodySink } from './body-sink.ts'
 
 /** The result of discarding unwanted input. */
 export type Discarded = 'more' | 'done' | 'too-much'
 
 /** The body of an HTTP/1.1 client's current request: how much has arrived, and its consumer. */
-export class RequestBody {
+export class RequestBody implements WatchedBody {
   readonly decoder: BodyDecoder
   readonly #limits: ProxyLimits
   readonly #timer: WheelTimer
+  readonly #rateWatch: BodyRateWatch | null
   #sink: BodySink | null = null
   #isHeld = false
   #discardedBytes = -1
@@ -28,10 +30,11 @@ export class RequestBody {
   patienceMs: number
 
   /** @param timer what the connection watches for silence with: begins anew with each read, stops when the body is whole */
-  constructor(limits: ProxyLimits, timer: WheelTimer) {
+  constructor(limits: ProxyLimits, wheel: TimerWheel, timer: WheelTimer) {
     this.#limits = limits
     this.patienceMs = limits.bodyIdleTimeoutMs
     this.#timer = timer
+    this.#rateWatch = limits.bodyBytesPerSecondMin > 0 ? new BodyRateWatch(limits, wheel, this) : null
     this.decoder = new BodyDecoder(limits.trailerBytesMax, limits.headFieldsMax, {
       relay: (bytes, start, end) => this.#sink?.onRequestBody(bytes, start, end),
     })
@@ -73,11 +76,17 @@ export class RequestBody {
     this.#sink = sink
     this.#isHeld = false
     this.noteLife()
+    if (!this.isComplete) this.#rateWatch?.start()
   }
 
   detach(): void {
     this.#sink = null
     this.#isHeld = false
+    this.#rateWatch?.stop()
+  }
+
+  onTooSlow(): void {
+    this.#sink?.onRequestStalled()
   }
 
   /** The sink gets nothing until `release`. */
@@ -132,6 +141,7 @@ export class RequestBody {
     if (isComplete) {
       this.isComplete = true
       this.#timer.disarm()
+      this.#rateWatch?.stop()
     }
     if (!sink.wantsPayload && rawEnd > rawStart) sink.onRequestBody(bytes, rawStart, rawEnd)
     if (error !== '') sink.onRequestMalformed(error)

@@ -23,10 +23,12 @@ export interface ProxyLimits {
   readonly bodyIdleTimeoutMs: number
   /** The same for gRPC, whose streams may wait for an event for as long as another request for its response. */
   readonly grpcBodyIdleTimeoutMs: number
-  /** @deprecated Has no effect: a slow client is served as long as it sends. See `bodyIdleTimeoutMs`. */
-  readonly bodyBytesPerSecondMin?: number
-  /** @deprecated Has no effect. */
-  readonly bodyRateWindowMs?: number
+  /**
+   * The lowest rate of a request body, measured over `bodyRateWindowMs`; below it 408. It is enforced only if the owner sets
+   * one of the two. A window that ends while the backend does not take the body does not count.
+   */
+  readonly bodyBytesPerSecondMin: number
+  readonly bodyRateWindowMs: number
   /**
    * Bytes kept for a request that is not being read yet (queued body, pipelined requests) before the socket is paused.
    */
@@ -89,6 +91,8 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   // The same as nginx's client_body_timeout. Real uploads have shorter pauses, and applications expect this value.
   bodyIdleTimeoutMs: 60_000,
   grpcBodyIdleTimeoutMs: 900_000,
+  bodyBytesPerSecondMin: 16,
+  bodyRateWindowMs: 30_000,
   clientInputBytesMax: 64 * KIB,
   discardBytesMax: 256 * KIB,
   lingerTimeoutMs: 2_000,
@@ -110,4 +114,16 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   // In the worst case a heartbeat comes just before the last probe, so both times add up: 55 s + 45 s.
   clientKeepAliveMs: 45_000,
   clientAckCheckMs: 15_000,
+}
+
+/**
+ * Fills in the defaults. The minimum rate of request bodies becomes 0 unless the owner has chosen it or its window. Values
+ * that merely come with a copy of `DEFAULT_LIMITS` are no choice.
+ */
+export function resolveLimits(given: Partial<ProxyLimits> = {}): ProxyLimits {
+  const isCopy = Object.keys(DEFAULT_LIMITS).every(name => name in given)
+  const isChosen = (name: keyof ProxyLimits): boolean =>
+    given[name] !== undefined && !(isCopy && given[name] === DEFAULT_LIMITS[name])
+  const hasRate = isChosen('bodyBytesPerSecondMin') || isChosen('bodyRateWindowMs')
+  return { ...DEFAULT_LIMITS, ...given, ...(hasRate ? {} : { bodyBytesPerSecondMin: 0 }) }
 }

@@ -1,3 +1,4 @@
+import { BodyRateWatch, type WatchedBody } from '../client/body-rate-watch.ts'
 import type { BodyPeek } from '../client/body-sink.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { FieldCode } from '../h1/field-table.ts'
@@ -22,7 +23,7 @@ export interface ClientStreamOwner {
 }
 
 /** A client's stream as the exchange and its relay use it: the request's body in order, the response's parts out. */
-export class Http2ClientStream implements RelayClient, Http2StreamHandler {
+export class Http2ClientStream implements RelayClient, Http2StreamHandler, WatchedBody {
   readonly stream: Http2Stream
   readonly context: EngineContext
   readonly #owner: ClientStreamOwner
@@ -33,6 +34,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
   trailers: readonly HeaderField[] | null = null
   /** Watches for silence until the response begins; most requests have no body and need none. */
   #idleTimer: WheelTimer | null = null
+  #rateWatch: BodyRateWatch | null = null
   #patienceMs = 0
   #isHeld = false
   #hasContinued = false
@@ -60,6 +62,10 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
     return this.stream.request!.expectsContinue && !this.#hasContinued && !this.hasBodyBeenTaken
   }
 
+  get isHeld(): boolean {
+    return this.#isHeld
+  }
+
   get pendingBytes(): number {
     return this.stream.writableLength
   }
@@ -70,6 +76,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
     this.#sink = sink
     this.#isHeld = false
     if (!this.hasResponseStarted && !this.stream.request!.isUpgrade) this.#startWatching()
+    if (this.context.limits.bodyBytesPerSecondMin > 0) this.#watchRate()
     const first = this.#firstPiece
     this.#firstPiece = null
     if (first !== null) this.onData(first, 0, first.length)
@@ -92,7 +99,12 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
     if (this.#sink === null) return
     this.#sink = null
     this.#idleTimer?.release()
+    this.#rateWatch?.stop()
     if (!this.isRequestComplete) this.stream.pause()
+  }
+
+  onTooSlow(): void {
+    this.#sink?.onRequestStalled()
   }
 
   holdBody(): void {
@@ -241,6 +253,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
   onEnd(): void {
     this.isRequestComplete = true
     this.#idleTimer?.release()
+    this.#rateWatch?.stop()
     if (this.#peek !== null) this.#endPeek(undefined)
     this.#sink?.onRequestEnd(this.trailers)
   }
@@ -266,6 +279,12 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
     // What comes before anybody opens the body stays with the stream.
     if (!this.isRequestComplete) this.stream.pause()
     peek?.(octet)
+  }
+
+  #watchRate(): void {
+    if (this.isRequestComplete || this.stream.request!.isUpgrade) return
+    this.#rateWatch ??= new BodyRateWatch(this.context.limits, this.context.wheel, this)
+    this.#rateWatch.start()
   }
 
   #startWatching(): void {
@@ -299,6 +318,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler {
     this.#sink = null
     this.#peek = null
     this.#idleTimer?.release()
+    this.#rateWatch?.stop()
     this.context.activeExchanges -= 1
   }
 }
