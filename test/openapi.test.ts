@@ -205,6 +205,7 @@ t.test('at the end of a node', async t => {
   const { text: snapshot } = await check(t, { path: '/cluster/snapshot' })
   await check(t, { method: 'POST', path: '/cluster/restore?force=true', body: snapshot })
   await check(t, { method: 'POST', path: '/cluster/restore', body: snapshot.slice(1), status: 400 })
+  await check(t, { method: 'POST', path: '/cluster/recover' })
   await check(t, { method: 'POST', path: '/cluster/leave?node=node-1', status: 409 })
   await check(t, { method: 'POST', path: '/cluster/leave?node=node-2', status: 404 })
   await check(t, { method: 'POST', path: '/drain?node=absent', status: 404 })

@@ -1,5 +1,12 @@
 import { join } from 'node:path'
-import { eventually, freePort, makeCertificate, type StartedWaiter, startWaiter } from '@waiter/testkit'
+import {
+  eventually,
+  freePort,
+  makeCertificate,
+  type StartedWaiter,
+  type StartWaiterOptions,
+  startWaiter,
+} from '@waiter/testkit'
 import { missingRedis, RedisServer } from '@waiter/testkit/redis'
 import t from 'tap'
 import { helloService, postToken, serviceIdOf } from './support/services.ts'
@@ -14,6 +21,8 @@ const statusOf = async (waiter: StartedWaiter, token: string) =>
 const post = (waiter: StartedWaiter, path: string, body: string | Buffer = '') =>
   waiter.request({ method: 'POST', path, body })
 const snapshotOf = async (waiter: StartedWaiter) => (await waiter.request({ path: '/cluster/snapshot' })).body
+const metricsOf = async (waiter: StartedWaiter) => (await waiter.request({ path: '/metrics?format=prometheus' })).text
+const warningsOf = async (waiter: StartedWaiter): Promise<string> => (await waiter.api('/overview')).warnings.join()
 const untilStatus = (waiter: StartedWaiter, token: string, status: number) =>
   eventually(async () => (await statusOf(waiter, token)) === status || undefined, `${status} for ${token}`, {
     everyMs: 100,
@@ -28,8 +37,8 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
   const redis = await RedisServer.start({ password, config })
   t.teardown(() => redis.stop())
   const tls = { 'ca-file': cert, 'cert-file': cert, 'key-file': key }
-  const start = async (name: string, kv: object): Promise<StartedWaiter> => {
-    const waiter = await startWaiter({ config: { 'cluster-config': { name }, 'kv-config': kv } })
+  const start = async (name: string, kv: object, more: StartWaiterOptions = {}): Promise<StartedWaiter> => {
+    const waiter = await startWaiter({ ...more, config: { 'cluster-config': { name }, 'kv-config': kv } })
     t.teardown(() => waiter.stop())
     return waiter
   }
@@ -82,6 +91,8 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
     await eventually(() => east.log().includes('Redis is unavailable;') || undefined, 'the log to report the outage')
     const refused = await post(east, '/token?token=refused', JSON.stringify(helloService('refused')))
     t.match(refused, { status: 503, text: /Redis is unavailable/ })
+    t.match(await metricsOf(east), /^waiter_redis_down 1$/m)
+    t.match(await warningsOf(east), /Redis is unavailable/)
     t.equal(await statusOf(west, 'cold'), 200, 'a service starts')
     await eventually(() => load.figures.sent >= enough || undefined, 'ten seconds of traffic', { everyMs: 100 })
 
@@ -91,6 +102,37 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
     await t.resolves(untilStatus(east, 'after', 200))
     await load.stop()
     t.same([load.figures.succeeded, load.figures.failures], [load.figures.sent, []], 'no request has failed')
+  })
+
+  await t.test('Redis is emptied while all processes of one cluster are dead', async t => {
+    const backup = await snapshotOf(east)
+    await postToken(east, 'latest', helloService('shop'))
+    await untilStatus(west, 'latest', 200)
+    await west.kill9()
+    await redis.call('FLUSHALL')
+    const again = await start('west', kv, { dataDirectory: west.dataDirectory })
+    t.teardown(() => again.stop())
+    t.equal(await statusOf(again, 'shop'), 200)
+    t.match(again.log(), /Redis has lost tokens/)
+    t.match(await metricsOf(again), /^waiter_redis_lost_tokens 6$/m)
+    t.match(await warningsOf(again), /Redis has lost 6 tokens/)
+    t.match(await post(again, '/token?token=refused', JSON.stringify(helloService('refused'))), { status: 503 })
+
+    t.match(await post(again, '/cluster/restore', backup), { status: 409 }, 'an older snapshot needs force')
+    t.match(await warningsOf(again), /Redis has lost/)
+    t.match(await post(again, '/cluster/restore', await snapshotOf(again)), { status: 200 }, 'the present one does not')
+    t.strictSame([await warningsOf(again), await warningsOf(east)], ['', ''])
+
+    await redis.call('FLUSHALL')
+    t.match(await post(east, '/cluster/restore?force=true', backup), { status: 200 })
+    await t.resolves(untilStatus(again, 'latest', 404), 'the other cluster follows a restore that drops a token')
+
+    await redis.call('FLUSHALL')
+    t.strictSame(JSON.parse((await post(again, '/cluster/recover')).text), { written: 5, dropped: 0 })
+    await postToken(east, 'writable', helloService('shop'))
+    await redis.call('FLUSHALL')
+    t.strictSame(JSON.parse((await post(east, '/cluster/recover?accept-loss=true')).text), { written: 0, dropped: 6 })
+    await t.resolves(untilStatus(again, 'shop', 404))
   })
 
   t.notMatch(east.log() + JSON.stringify(await east.api('/settings')), password, 'the password stays secret')

@@ -83,3 +83,45 @@ tests:
           - exp_labels: { job: waiter, severity: warning, service: hog, reason: memory }
             exp_annotations:
               summary: Instances of hog keep failing (memory). Run `waiter logs -s` with this id.
+
+  - name: WaiterRedisDown, a short failover is fine
+    interval: 1m
+    input_series:
+      - { series: 'waiter_redis_down{job="waiter",instance="a"}', values: "0 1 0 0 1x30" }
+      - { series: 'waiter_redis_down{job="waiter",instance="b"}', values: "0x30" }
+    alert_rule_test:
+      - { alertname: WaiterRedisDown, eval_time: 1m, exp_alerts: [] }
+      - alertname: WaiterRedisDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: waiter, severity: critical }
+            exp_annotations:
+              summary: A control node cannot read Redis, so tokens cannot be changed. Its log has the reason.
+
+  - name: WaiterRedisReadOnly, a short refusal is fine
+    interval: 1m
+    input_series:
+      - { series: 'waiter_redis_read_only{job="waiter",instance="a"}', values: "0 1 0 0 1x30" }
+      - { series: 'waiter_redis_read_only{job="waiter",instance="b"}', values: "0x30" }
+    alert_rule_test:
+      - { alertname: WaiterRedisReadOnly, eval_time: 1m, exp_alerts: [] }
+      - alertname: WaiterRedisReadOnly
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: waiter, severity: warning }
+            exp_annotations:
+              summary: Redis refuses writes, so tokens cannot be changed. The log of a control node has the reason.
+
+  - name: WaiterRedisLostTokens, a loss that ends at once is fine
+    interval: 1m
+    input_series:
+      - { series: 'waiter_redis_lost_tokens{job="waiter",instance="a"}', values: "0 1 0 0 1x30" }
+      - { series: 'waiter_redis_lost_tokens{job="waiter",instance="b"}', values: "0x30" }
+    alert_rule_test:
+      - { alertname: WaiterRedisLostTokens, eval_time: 1m, exp_alerts: [] }
+      - alertname: WaiterRedisLostTokens
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: waiter, severity: critical }
+            exp_annotations:
+              summary: Redis has lost tokens. Run `waiter cluster recover` to write them back.

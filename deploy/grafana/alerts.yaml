@@ -44,3 +44,27 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Instances of {{ $labels.service }} keep failing ({{ $labels.reason }}). Run `waiter logs -s` with this id.
+
+      - alert: WaiterRedisDown
+        expr: |
+          max by (job) (waiter_redis_down) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A control node cannot read Redis, so tokens cannot be changed. Its log has the reason.
+
+      - alert: WaiterRedisReadOnly
+        expr: |
+          max by (job) (waiter_redis_read_only) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Redis refuses writes, so tokens cannot be changed. The log of a control node has the reason.
+
+      - alert: WaiterRedisLostTokens
+        expr: |
+          max by (job) (waiter_redis_lost_tokens) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Redis has lost tokens. Run `waiter cluster recover` to write them back.

@@ -12,6 +12,7 @@ export type {
   KeyValueStore,
   OnceOutcome,
   Outcome,
+  SharedHealth,
   SharedStore,
   Version,
   Versioned,

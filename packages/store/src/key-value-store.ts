@@ -50,9 +50,28 @@ export interface KeyValueStore {
    * too slowly is ended with `WTR_WATCH_LAGGED` and starts again. Ends when `signal` aborts.
    */
   watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change>
+  /** The state of the shared store behind this one. Absent or undefined if there is none. */
+  describeShared?(): Promise<SharedHealth | undefined>
+  /** Ends a loss of data in that store. Returns how many lost tokens it has written back or dropped. */
+  recoverShared?(how: Recovery): Promise<number>
   /** Releases files and ends watches. Later calls fail with `WTR_STORE_UNAVAILABLE`. */
   close(): Promise<void>
 }
+
+/** What a control node knows about a shared store. */
+export interface SharedHealth {
+  readonly isUp: boolean
+  readonly isWritable: boolean
+  /** Tokens that the store has lost. Reads use the cluster's copy meanwhile, and writes fail. */
+  readonly lost: number
+}
+
+/**
+ * - `write-back` copies the lost entries into the shared store.
+ * - `accept-loss` makes all clusters follow the shared store as it is.
+ * - `confirm` does the same, but only if this cluster misses nothing there. It ends a restore.
+ */
+export type Recovery = 'write-back' | 'accept-loss' | 'confirm'
 
 /** Identifies a write permanently, so that it can be retried. */
 export interface WriteId {
@@ -90,4 +109,6 @@ export interface SharedStore extends KeyValueStore {
    * @param name unique among all writers; a write with the same name is applied once, even if another caller repeats it
    */
   compareAndSetAll(writes: readonly Write[], name?: string): Promise<Outcome>
+  describeShared(): Promise<SharedHealth>
+  recoverShared(how: Recovery): Promise<number>
 }

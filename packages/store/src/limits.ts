@@ -55,5 +55,20 @@ export function bytesOf(writes: readonly Pick<Write, 'key' | 'value'>[]): number
   )
 }
 
+/** Divides writes into pieces of at most `bytesMax`, or of a single write. */
+export function divideWrites(writes: readonly Write[], bytesMax: number): readonly (readonly Write[])[] {
+  const pieces: Write[][] = []
+  let bytes = Number.POSITIVE_INFINITY
+  for (const write of writes) {
+    bytes += bytesOf([write])
+    if (bytes > bytesMax) {
+      pieces.push([])
+      bytes = bytesOf([write])
+    }
+    pieces.at(-1)?.push(write)
+  }
+  return pieces
+}
+
 /** Writes that wait, for a disk or for other nodes; more are refused at once. */
 export const WRITES_QUEUED_MAX = 10_000

@@ -46,6 +46,8 @@ export function createSplitStore(options: SplitStoreOptions): KeyValueStore & Wr
       if (spansBoth(prefix)) throw storeSplit()
       yield* storeOf(prefix).watch(prefix, signal)
     },
+    describeShared: () => shared.describeShared(),
+    recoverShared: how => shared.recoverShared(how),
     close: async () => {
       await Promise.all([shared.close(), own.close()])
     },

@@ -49,6 +49,20 @@ export async function restoreSnapshot(
   return EXIT.ok
 }
 
+/** `waiter cluster recover`. */
+export async function recoverTokens(
+  context: CommandContext,
+  { acceptLoss = false }: { readonly acceptLoss?: boolean },
+): Promise<number> {
+  const api = onlyCluster(context)
+  const count = numberOf(await api.recoverTokens(acceptLoss), acceptLoss ? 'dropped' : 'written')
+  const cluster = labelOf(api.cluster)
+  const tokens = `${count} lost ${count === 1 ? 'token' : 'tokens'}`
+  const done = acceptLoss ? `Dropped ${tokens} from ${cluster}.` : `Wrote ${tokens} from ${cluster} back to Redis.`
+  context.io.out(printable(count === 0 ? `No token is lost in ${cluster}. Nothing was changed.` : done))
+  return EXIT.ok
+}
+
 async function checkSnapshot(file: string): Promise<{ readonly header: SnapshotHeader; readonly bytes: number }> {
   const reader = new SnapshotReader()
   let bytes = 0

@@ -208,6 +208,12 @@ export class WaiterApi {
     return this.#json(request, await this.#client.send(request))
   }
 
+  async recoverTokens(acceptsLoss: boolean): Promise<Json> {
+    const path = `/cluster/recover?${query({ 'accept-loss': String(acceptsLoss) })}`
+    const request: ApiRequest = { method: 'POST', path, readTimeoutMs: SNAPSHOT_MS }
+    return this.#json(request, await this.#client.send(request))
+  }
+
   /** @returns what was done, in words */
   async drain(node: string): Promise<string> {
     const request: ApiRequest = { method: 'POST', path: `/drain?${query({ node })}` }

@@ -1,4 +1,5 @@
 import type { Durations, ServiceId } from '@waiter/base'
+import type { SharedHealth } from '@waiter/store'
 
 export type StartReason = 'first' | 'scale-up' | 'replacement'
 export type FailureReason = 'memory' | 'start-timeout' | 'start-failed' | 'exited' | 'other'
@@ -17,6 +18,8 @@ export interface ControlMeasures {
   readonly diskSyncs: Durations
   /** The age of the oldest sync that has not finished. */
   readonly diskWaitMs: number
+  /** Absent unless the tokens are in Redis. */
+  readonly redis?: SharedHealth | undefined
   /** Empty unless it leads. */
   readonly services: readonly InstanceCounts[]
 }

@@ -1,7 +1,7 @@
 import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import type { Logger } from '@waiter/base'
 import type { Change, KeyValueStore, OnceOutcome, Versioned, WriteSessions } from '@waiter/store'
-import { storeLimit } from '@waiter/store/port'
+import { type Recovery, storeLimit } from '@waiter/store/port'
 import type {
   CompareAndSetAllRequest,
   CompareAndSetAllResponse,
@@ -20,6 +20,8 @@ import type {
 } from '../generated/waiter/v1/key_value.ts'
 import { toServiceError } from './call-unary.ts'
 import { serveStream } from './serve-stream.ts'
+
+const RECOVERIES: readonly Recovery[] = ['write-back', 'accept-loss', 'confirm']
 
 /** Offers a store to the other nodes. Failures keep their `WTR_` code so that the far side can rebuild them. */
 export function createKeyValueHandlers(
@@ -63,6 +65,13 @@ export function createKeyValueHandlers(
       _call: ServerUnaryCall<OpenSessionRequest, OpenSessionResponse>,
       callback: sendUnaryData<OpenSessionResponse>,
     ) => void unary(callback, async () => ({ session: (await store.openSession?.()) ?? 0 })),
+    describeShared: (_call, callback) => void unary(callback, async () => ({ health: await store.describeShared?.() })),
+    recoverShared: (call, callback) =>
+      void unary(callback, async () => {
+        const how = RECOVERIES.find(known => known === call.request.how)
+        if (how === undefined) throw storeLimit(`This control node does not know the recovery "${call.request.how}".`)
+        return { tokens: (await store.recoverShared?.(how)) ?? 0 }
+      }),
     list: (call: ServerWritableStream<ListRequest, ListResponse>) =>
       void serveStream(call, async function* () {
         for await (const entry of store.list(call.request.prefix)) yield { entry }

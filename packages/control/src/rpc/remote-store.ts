@@ -8,16 +8,19 @@ import {
   checkWrites,
   type KeyValueStore,
   type Outcome,
+  storeUnavailable,
   VALUE_BYTES_MAX,
   type Versioned,
 } from '@waiter/store/port'
 import type {
   CompareAndSetAllResponse,
+  DescribeSharedResponse,
   GetResponse,
   ListResponse,
+  RecoverSharedResponse,
   WatchResponse,
 } from '../generated/waiter/v1/key_value.ts'
-import { callUnary, fromServiceError } from './call-unary.ts'
+import { callUnary, fromServiceError, isUnimplemented } from './call-unary.ts'
 import { ClientPool } from './client-pool.ts'
 import { createRpcClients } from './clients.ts'
 import type { ControlLocator } from './control-locator.ts'
@@ -92,6 +95,33 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
         unsubscribe()
         signal.removeEventListener('abort', cancel)
         watching.cancel()
+      }
+    },
+    describeShared: async () => {
+      try {
+        const { health } = await calls.call<DescribeSharedResponse>(
+          (client, ...rest) => client.describeShared({}, ...rest),
+          error => !isUnimplemented(error) && mayDoElsewhere(error),
+        )
+        return health
+      } catch (error) {
+        if (isUnimplemented(error)) return undefined
+        throw error
+      }
+    },
+    recoverShared: async how => {
+      try {
+        const { tokens } = await callUnary<RecoverSharedResponse>(
+          (...rest) => clients.get(locator.any()).recoverShared({ how }, ...rest),
+          WRITE_ALL_MS,
+        )
+        return tokens
+      } catch (error) {
+        if (!isUnimplemented(error)) throw error
+        throw storeUnavailable(
+          'The leader runs an earlier release, which cannot recover tokens. Move the leadership to an upgraded node with ' +
+            '`waiter cluster transfer-leader`.',
+        )
       }
     },
     close: async () => clients.close(),

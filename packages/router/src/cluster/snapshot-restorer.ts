@@ -4,6 +4,7 @@ import { WaiterError } from '@waiter/base'
 import { SHARED_PREFIXES } from '@waiter/services'
 import {
   bytesOf,
+  divideWrites,
   type KeyValueStore,
   type Outcome,
   type SnapshotEntry,
@@ -65,22 +66,36 @@ export class SnapshotRestorer {
 
   /**
    * @param keys of all entries
+   * @param entries may be iterated twice
    * @throws WaiterError WTR_NOT_EMPTY, WTR_CONTENDED, or what the store says
    */
   async restore(keys: ReadonlySet<string>, entries: AsyncIterable<SnapshotEntry>): Promise<Restored> {
-    const present = await this.#readPresent()
-    if (present.size > 0 && !this.#options.force) throw notEmpty(present.size)
+    const { store, force } = this.#options
+    const shared = await store.describeShared?.()
+    const isLost = (shared?.lost ?? 0) > 0
+    let present = await this.#readPresent()
+    // After a loss in Redis, the cluster's copy stands in for its tokens. Force is needed only to change that copy.
+    if (present.size > 0 && !force && !(isLost && (await containsAll(entries, present))))
+      throw notEmpty(present.size, isLost)
+    if (isLost) {
+      // The tokens go back first and are replaced afterwards, so that no request finds its token missing in between.
+      await store.recoverShared?.('write-back')
+      present = await this.#readPresent()
+    }
     for await (const { key, value } of entries) {
       const there = present.get(key)
-      if (there?.digest !== digestOf(value)) await this.#change({ key, value, expected: there?.version ?? 0 })
+      const isWanted = there === undefined || (force && there.digest !== digestOf(value))
+      if (isWanted) await this.#change({ key, value, expected: there?.version ?? 0 })
     }
     let removed = 0
-    for (const [key, { version }] of present) {
+    for (const [key, { version }] of force ? present : []) {
       if (keys.has(key)) continue
       removed += 1
       await this.#change({ key, value: undefined, expected: version })
     }
     await this.#flush()
+    // Other clusters may still miss tokens that the snapshot lacks.
+    if (shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
   }
 
@@ -103,7 +118,7 @@ export class SnapshotRestorer {
   }
 
   async #flush(): Promise<void> {
-    const pieces = divide(this.#waiting, this.#waitingBytesMax)
+    const pieces = divideWrites(this.#waiting, this.#waitingBytesMax)
     this.#waiting = []
     this.#waitingBytes = 0
     for (const piece of pieces) await this.#apply(piece)
@@ -145,30 +160,27 @@ export class SnapshotRestorer {
   }
 }
 
-/** Pieces of at most so many bytes, or of a single write. */
-function divide(writes: readonly Write[], bytesMax: number): readonly (readonly Write[])[] {
-  const pieces: Write[][] = []
-  let bytes = Number.POSITIVE_INFINITY
-  for (const write of writes) {
-    bytes += bytesOf([write])
-    if (bytes > bytesMax) {
-      pieces.push([])
-      bytes = bytesOf([write])
-    }
-    pieces.at(-1)?.push(write)
-  }
-  return pieces
-}
-
 /** Two values with the same digest are one. */
 function digestOf(value: string): string {
   return hash('sha256', value, 'base64')
 }
 
-function notEmpty(count: number): WaiterError {
+async function containsAll(
+  entries: AsyncIterable<SnapshotEntry>,
+  present: ReadonlyMap<string, Present>,
+): Promise<boolean> {
+  let equal = 0
+  for await (const { key, value } of entries) if (present.get(key)?.digest === digestOf(value)) equal += 1
+  return equal === present.size
+}
+
+function notEmpty(count: number, isLost: boolean): WaiterError {
+  const advice = isLost
+    ? ' To keep the tokens that Redis has lost as they were last, run `waiter cluster recover` instead.'
+    : ''
   return new WaiterError(
     `The cluster is not empty: it has ${count} entries. With --force (force=true) the snapshot takes their place, and what it ` +
-      'does not have is deleted. Tokens in Redis are replaced for all clusters that share them.',
+      `does not have is deleted. Tokens in Redis are replaced for all clusters that share them.${advice}`,
     { code: 'WTR_NOT_EMPTY', status: 409 },
   )
 }

@@ -78,8 +78,9 @@ export async function receiveSnapshot(
     })
     reader.finish()
     if (stranger !== undefined) throw foreign(stranger)
+    const entries = { [Symbol.asyncIterator]: () => entriesOf(spool) }
     return {
-      restore: (store, force) => new SnapshotRestorer({ store, isKept, force }).restore(reader.keys, entriesOf(spool)),
+      restore: (store, force) => new SnapshotRestorer({ store, isKept, force }).restore(reader.keys, entries),
       close: () => spool.close(),
     }
   } catch (error) {

@@ -91,6 +91,9 @@ export const CONTROL_METRICS = {
   waiter_control_disk_sync_seconds: ['histogram', 'Time to sync the Raft log or a snapshot to the disk.'],
   waiter_control_disk_wait_seconds: ['gauge', 'Age of the oldest sync that has not finished.'],
   waiter_control_event_loop_delay_seconds: ['histogram', 'How late timers fire in the control process.'],
+  waiter_redis_down: ['gauge', '1 if the tokens are in Redis and the control process cannot read it.'],
+  waiter_redis_read_only: ['gauge', '1 if Redis answers reads but refuses writes.'],
+  waiter_redis_lost_tokens: ['gauge', 'Tokens that Redis has lost, and that are served from the copy of this cluster.'],
 } as const
 
 /** Metrics that only the node of the leader has. */

@@ -29,6 +29,10 @@ function addProcessFigures(page: Page, report: ControlReport): void {
   page.add('waiter_control_disk_wait_seconds', report.diskWaitMs / 1000)
   page.addDurations('waiter_control_disk_sync_seconds', report.diskSyncs)
   page.addDurations('waiter_control_event_loop_delay_seconds', report.eventLoopDelay)
+  const { isUp = true, isWritable = true, lost = 0 } = report.redis ?? {}
+  page.add('waiter_redis_down', isUp ? 0 : 1)
+  page.add('waiter_redis_read_only', isUp && !isWritable ? 1 : 0)
+  page.add('waiter_redis_lost_tokens', lost)
   if (leads) addClusterFigures(page, report)
 }
 

@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
 import { isPermitted, roleTowardsToken } from '@waiter/services'
 import type { Explanation, StatusRow } from '@waiter/services/status'
+import { warnOfRedis } from './redis-warning.ts'
 import { type RowChange, RowTable } from './row-table.ts'
 import { OLD_LEADER, type StatusParts, TokenInspector } from './token-inspector.ts'
 
@@ -18,6 +19,7 @@ export class Overview {
   readonly #listeners = new Set<(change: RowChange) => void>()
   #table: RowTable | undefined
   #warning: string | undefined
+  #redisWarning: string | undefined
   #isInformed = false
   #refreshing: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
@@ -34,7 +36,7 @@ export class Overview {
   }
 
   get warnings(): readonly string[] {
-    return this.#warning === undefined ? [] : [this.#warning]
+    return [this.#warning, this.#redisWarning].filter(warning => warning !== undefined)
   }
 
   /** A leader has answered. Until then there are no rows, because every token would look idle. */
@@ -94,6 +96,9 @@ export class Overview {
   async #refresh(): Promise<void> {
     const table = this.#table ?? new RowTable(this.#parts, this.inspector)
     const before = this.#warning
+    const redisBefore = this.#redisWarning
+    // If no control node answers, the warning about the leader says so.
+    const asking = this.#parts.options.store.describeShared?.().then(warnOfRedis, () => redisBefore)
     this.#table = table
     try {
       const { isOldLeader } = await table.services.update(this.inspector.link)
@@ -103,8 +108,10 @@ export class Overview {
       if (before !== NO_LEADER) this.#parts.options.log.warn({ err: error }, 'could not read the status of services')
       this.#warning = NO_LEADER
     }
+    this.#redisWarning = await asking
     const change = this.#isInformed ? await table.compute() : { changed: [], removed: [] }
-    if (change.changed.length + change.removed.length === 0 && this.#warning === before) return
+    const hasSameWarnings = this.#warning === before && this.#redisWarning === redisBefore
+    if (change.changed.length + change.removed.length === 0 && hasSameWarnings) return
     for (const listener of [...this.#listeners]) listener(change)
   }
 

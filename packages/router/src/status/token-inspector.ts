@@ -24,7 +24,7 @@ export const OLD_LEADER =
 const ENTRIES_MAX = 100
 
 export interface StatusParts {
-  readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'log'>
+  readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'store' | 'log'>
   readonly tokens: TokenReplica
   readonly tokenService: TokenService
   readonly withdrawals: { find(token: string): WithdrawalRecord | undefined }

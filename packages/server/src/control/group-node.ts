@@ -23,6 +23,7 @@ export function asClusterNode(
     /** What only a leader knows. */
     readonly view: () => Pick<MembersView, 'hosts' | 'routers'>
     readonly countInstances: () => ControlReport['services']
+    readonly describeRedis: () => ControlReport['redis']
     readonly log: Logger
   },
 ): ClusterNode {
@@ -38,6 +39,7 @@ export function asClusterNode(
       eventLoopDelay: readEventLoopDelay(),
       diskSyncs: member.disk.syncs,
       diskWaitMs: member.disk.waitMs,
+      redis: parts.describeRedis(),
       services: parts.countInstances(),
     }),
     transferLeader: nodeId => member.transferLeader(nodeId),

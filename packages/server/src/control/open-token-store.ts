@@ -1,8 +1,8 @@
 import { createSecureContext } from 'node:tls'
 import { type Logger, WaiterError } from '@waiter/base'
-import { SHARED_PREFIXES } from '@waiter/services'
-import { createSplitStore, type KeyValueStore, type SharedStore, type WriteSessions } from '@waiter/store'
-import type { RedisTarget } from '@waiter/store/redis'
+import { SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
+import { createSplitStore, type KeyValueStore, type RaftStore, type WriteSessions } from '@waiter/store'
+import type { RedisStore, RedisTarget } from '@waiter/store/redis'
 import type { RedisSettings } from '../config/kv-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { readPem } from '../tls/read-pem.ts'
@@ -13,20 +13,23 @@ import { readPem } from '../tls/read-pem.ts'
  *
  * @throws WaiterError WTR_STORE_UNAVAILABLE or WTR_CERTIFICATE
  */
-export async function openTokenStore(settings: Settings, log: Logger): Promise<SharedStore | undefined> {
+export async function openTokenStore(settings: Settings, log: Logger): Promise<RedisStore | undefined> {
   const { redis } = settings['kv-config']
   if (redis === undefined) return undefined
   const { openRedisStore } = await import('@waiter/store/redis')
-  return await openRedisStore({ target: await toTarget(redis), keyPrefix: redis['key-prefix'], log })
+  const target = await toTarget(redis)
+  return await openRedisStore({ target, keyPrefix: redis['key-prefix'], vitalPrefix: STORE_PREFIXES.tokens, log })
 }
 
-/** The store that routers and the leader use. */
+/** The store that routers and the leader use. With Redis, the Raft store keeps a copy of the tokens. */
 export function withTokenStore(
-  own: KeyValueStore & WriteSessions,
-  shared: SharedStore | undefined,
+  own: RaftStore,
+  shared: RedisStore | undefined,
   clusterId: string,
 ): KeyValueStore & WriteSessions {
-  return shared === undefined ? own : createSplitStore({ own, shared, sharedPrefixes: SHARED_PREFIXES, clusterId })
+  if (shared === undefined) return own
+  shared.keepCopy({ own, leads: () => own.node.role === 'leader' })
+  return createSplitStore({ own, shared, sharedPrefixes: SHARED_PREFIXES, clusterId })
 }
 
 async function toTarget(settings: RedisSettings): Promise<RedisTarget> {

@@ -105,6 +105,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     routers: leadership.current?.leader.describeRouters() ?? [],
   })
   const countInstances = () => leadership.current?.leader.countInstances() ?? []
+  const describeRedis = () => tokenStore?.health
   const server = await serve(
     { ...message.bind, advertise },
     [
@@ -113,7 +114,10 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       {
         definition: ClusterServiceService,
         handlers: {
-          ...createClusterHandlers(asClusterNode(message, member, { calls, view, countInstances, log }), log),
+          ...createClusterHandlers(
+            asClusterNode(message, member, { calls, view, countInstances, describeRedis, log }),
+            log,
+          ),
         },
       },
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
@@ -150,8 +154,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       await keeper.release()
       reign?.halt()
       await reign?.ended()
-      await member.close()
       await tokenStore?.close()
+      await member.close()
       calls.close()
       await forwarder?.close()
     },

@@ -54,6 +54,11 @@ export class Connection {
     }
   }
 
+  /** Looks the primary up again. Commands that are in flight fail. */
+  reconnect(): void {
+    if (this.#client.status === 'ready') this.#client.disconnect(true)
+  }
+
   close(): void {
     this.#client.disconnect()
     this.#closed.abort()

@@ -1,59 +1,148 @@
 import type { Logger } from '@waiter/base'
 import type { Key, Version, Versioned } from '../key-value-store.ts'
 import type { StateChange, StoreState } from '../store-state.ts'
-import type { Position, RedisData, Seen } from './redis-data.ts'
+import type { ChangesPage, Head, Position, RedisData, Seen } from './redis-data.ts'
 import { RedisFailure } from './redis-failure.ts'
 
-/** The log names this many of the keys that differ in a new epoch. */
+/** The log names this many of the keys that differ in a new epoch, or that Redis has lost. */
 const KEYS_LOGGED_MAX = 20
+/** The ids of this many replaced stores are kept. The saved copy is at most a few replacements behind. */
+const FORMER_IDS_MAX = 8
 
 type Source = Pick<RedisData, 'readChanges' | 'readEntries'>
 
-/** Keeps a copy of the whole store in memory. The copy is always a state that Redis has had. */
+/** Which store a copy was made of, and when. */
+export interface Origin {
+  readonly id: string
+  readonly version: Version
+}
+
+/**
+ * Keeps a copy of the whole store in memory. The copy is always a state that Redis has had.
+ *
+ * It follows a store with another id only if that store has all its vital keys, or an operator has confirmed that store.
+ * Otherwise Redis has lost data, and the copy stays as it is.
+ */
 export class LocalCopy {
   readonly #source: Source
   readonly #state: StoreState
   readonly #log: Logger
-  /** 0 until the first load. */
+  readonly #vitalPrefix: Key
+  /** 0 until the first load, and after `offer` has replaced the entries. */
   #epoch: Version = 0
+  #id = ''
+  #formerIds: readonly string[] = []
+  #head: Omit<ChangesPage, 'changes'> | undefined
+  #missing: readonly Versioned[] = []
+  /** The state of Redis for which `#missing` was computed. Redis is not loaded again while it stays in that state. */
+  #missingAt = ''
+  #lost = 0
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<void> | undefined
 
-  constructor(source: Source, state: StoreState, log: Logger) {
+  constructor(source: Source, state: StoreState, log: Logger, vitalPrefix: Key = '') {
     this.#source = source
     this.#state = state
     this.#log = log
+    this.#vitalPrefix = vitalPrefix
   }
 
   get seen(): Seen {
-    return { epoch: this.#epoch, version: this.#state.version(), hasEntries: this.#state.size() > 0 }
+    return { epoch: this.#epoch, version: this.#state.version(), id: this.#state.size() > 0 ? this.#id : '' }
+  }
+
+  get origin(): Origin {
+    return { id: this.#id, version: this.#state.version() }
+  }
+
+  /** The last reply of Redis. */
+  get head(): Omit<ChangesPage, 'changes'> | undefined {
+    return this.#head
+  }
+
+  /** How many vital entries Redis has lost. */
+  get lost(): number {
+    return this.#lost
+  }
+
+  /** All entries that Redis has lost. Empty unless one of them is vital. */
+  get missing(): readonly Versioned[] {
+    return this.#missing
   }
 
   /** Resolves when the copy has everything that Redis had at the call. Concurrent callers share one round. */
   catchUp(): Promise<void> {
-    if (this.#next !== undefined) return this.#next
-    this.#next = this.#running.then(async () => {
+    this.#next ??= this.#enqueue(() => {
       this.#next = undefined
-      const changes = await this.#readChanges(this.seen)
-      if (changes === undefined) await this.#reload()
-      else for (const change of changes) this.#state.apply(change)
+      return this.#update()
     })
-    this.#running = this.#next.catch(() => undefined)
     return this.#next
   }
 
-  /** All changes from a position until now. Undefined: the stream does not have them any more. */
-  async #readChanges(from: Position): Promise<readonly StateChange[] | undefined> {
+  /** Whether this copy is the saved one or has developed from it. */
+  descendsFrom(saved: Origin): boolean {
+    return saved.version <= this.#state.version() && (saved.id === this.#id || this.#formerIds.includes(saved.id))
+  }
+
+  /** Takes a saved copy in place of this one, if it is newer than Redis or shows that Redis has lost data. */
+  offer(saved: Origin, values: ReadonlyMap<Key, string>): Promise<void> {
+    // A failure shows again in the next call of `catchUp`.
+    const tryUpdate = (): Promise<boolean> =>
+      this.#update().then(
+        () => true,
+        () => false,
+      )
+    return this.#enqueue(async () => {
+      const isCurrent = await tryUpdate()
+      if (this.descendsFrom(saved)) return
+      const isNewer = saved.version > this.#state.version()
+      const showsLoss =
+        saved.id !== this.#id &&
+        this.#lost === 0 &&
+        this.#head?.isConfirmed !== true &&
+        [...values.keys()].some(key => this.#isVital(key) && this.#state.get(key) === undefined)
+      if (!showsLoss && !(isNewer && isCurrent)) return isNewer ? undefined : this.#noteFormer(saved.id)
+      // The saved entries lack their own versions. Epoch 0 makes Redis begin a new epoch, which gives all entries new ones.
+      this.#epoch = 0
+      this.#id = saved.id
+      this.#missingAt = ''
+      this.#state.replace(
+        [...values].map(([key, value]) => ({ key, value, version: saved.version })),
+        saved.version,
+      )
+      await tryUpdate()
+    })
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const done = this.#running.then(work)
+    this.#running = done.catch(() => undefined)
+    return done
+  }
+
+  async #update(): Promise<void> {
+    const { changes, head } = await this.#readChanges(this.seen)
+    if (changes !== undefined) {
+      for (const change of changes) this.#state.apply(change)
+      this.#follow(head.id)
+    } else if (head.isBehind && head.id === this.#id) this.#follow(head.id)
+    else if (stateOf(head) !== this.#missingAt) await this.#reload()
+  }
+
+  /** All changes from a position until now. They are undefined if the stream does not have them any more. */
+  async #readChanges(from: Position): Promise<{ changes?: readonly StateChange[]; head: ChangesPage }> {
     const changes: StateChange[] = []
     let count: number | undefined
     for (;;) {
-      const page = await this.#source.readChanges(this.seen, from.version + changes.length)
-      if (page.epoch !== from.epoch) return undefined
-      count ??= page.version - from.version
-      changes.push(...page.changes)
+      const head = await this.#source.readChanges(this.seen, from.version + changes.length)
+      const { changes: page, ...rest } = head
+      this.#head = rest
+      if (head.epoch !== from.epoch || head.version < from.version) return { head }
+      count ??= head.version - from.version
+      changes.push(...page)
       // A later page may end within a write of several keys. The version of the first page does not.
-      if (changes.length >= count) return changes.slice(0, count)
-      if (page.changes.length === 0) return undefined
+      if (changes.length >= count) return { changes: changes.slice(0, count), head }
+      if (page.length === 0) return { head }
     }
   }
 
@@ -66,15 +155,53 @@ export class LocalCopy {
       for (const entry of page.entries) entries.set(entry.key, entry)
       if (page.cursor === undefined) break
     }
-    const changes = await this.#readChanges(first)
+    const { changes, head } = await this.#readChanges(first)
     if (changes === undefined) throw interrupted()
     for (const change of changes) {
       if (change.kind === 'put') entries.set(change.entry.key, change.entry)
       else entries.delete(change.key)
     }
-    if (this.#epoch !== 0 && this.#epoch !== first.epoch) this.#logNewEpoch(entries)
-    this.#epoch = first.epoch
-    this.#state.replace(entries.values(), first.version + changes.length)
+    const version = first.version + changes.length
+    const isSameStore = head.id === this.#id
+    const missing = isSameStore || head.isConfirmed ? [] : this.#state.list('').filter(({ key }) => !entries.has(key))
+    if (missing.some(({ key }) => this.#isVital(key))) return this.#noteLoss(missing, stateOf({ ...head, version }))
+    // Routers would ignore the lower versions of a Redis that is behind. The copy goes back when an epoch begins.
+    if (!head.isBehind) {
+      if (isSameStore && this.#epoch !== 0 && this.#epoch !== first.epoch) this.#logNewEpoch(entries)
+      this.#epoch = first.epoch
+      this.#state.replace(entries.values(), version)
+    }
+    this.#follow(head.id)
+  }
+
+  #isVital(key: Key): boolean {
+    return key.startsWith(this.#vitalPrefix)
+  }
+
+  #noteFormer(id: string): void {
+    this.#formerIds = [...this.#formerIds, id].slice(-FORMER_IDS_MAX)
+  }
+
+  #follow(id: string): void {
+    if (id !== this.#id) this.#noteFormer(this.#id)
+    this.#id = id
+    if (this.#lost === 0) return
+    this.#lost = 0
+    this.#missing = []
+    this.#missingAt = ''
+    this.#log.info({}, 'the loss of tokens is resolved; Waiter follows Redis again')
+  }
+
+  #noteLoss(missing: readonly Versioned[], at: string): void {
+    const keys = missing.map(({ key }) => key).filter(key => this.#isVital(key))
+    if (this.#lost === 0)
+      this.#log.error(
+        { count: keys.length, keys: keys.slice(0, KEYS_LOGGED_MAX) },
+        'Redis has lost tokens; requests use the copy of this cluster. Run `waiter cluster recover` to write them back',
+      )
+    this.#lost = keys.length
+    this.#missing = missing
+    this.#missingAt = at
   }
 
   #logNewEpoch(entries: ReadonlyMap<Key, Versioned>): void {
@@ -90,6 +217,10 @@ export class LocalCopy {
         'Redis has restarted or failed over; these keys differ, because it lost writes or others wrote meanwhile',
       )
   }
+}
+
+function stateOf({ id, epoch, version, isConfirmed }: Head): string {
+  return `${id} ${epoch} ${version} ${isConfirmed}`
 }
 
 function interrupted(): RedisFailure {

@@ -3,7 +3,7 @@ import type { Key, Outcome, Version, Versioned, Write } from '../key-value-store
 import type { StateChange } from '../store-state.ts'
 import type { RedisTarget } from './client-options.ts'
 import { Connection } from './connection.ts'
-import { READ_CHANGES, READ_ENTRIES, WRITE } from './scripts.ts'
+import { CONFIRM, READ_CHANGES, READ_ENTRIES, WRITE } from './scripts.ts'
 
 /** A wait for changes ends after this time, so that a lost server or a new epoch is noticed without any write. */
 const BLOCK_MS = 1_000
@@ -17,20 +17,34 @@ export interface Position {
 
 /** What the caller has seen. The scripts compare it with what Redis has. */
 export interface Seen extends Position {
-  readonly hasEntries: boolean
+  /** The id of the store that the caller's entries came from. Empty if it has none. */
+  readonly id: string
 }
 
-export interface ChangesPage extends Position {
+/** The state of the store in Redis. */
+export interface Head extends Position {
+  /** Empty until the first write. */
+  readonly id: string
+  /** An operator has restored this store, or has accepted what it lacks. */
+  readonly isConfirmed: boolean
+  /** Redis has an older state than the caller, and has not begun a new epoch. */
+  readonly isBehind: boolean
+}
+
+export interface ChangesPage extends Head {
   readonly changes: readonly StateChange[]
+  /** Why Redis refuses writes, if it does. */
+  readonly refusal: string | undefined
 }
 
-export interface EntriesPage extends Position {
+export interface EntriesPage extends Head {
   readonly entries: readonly Versioned[]
   /** Undefined on the last page. */
   readonly cursor: string | undefined
 }
 
-type Reply<Content> = [epoch: string, version: string, content: Content]
+type HeadReply = [epoch: string, version: string, id: string, isConfirmed: number, isBehind: number]
+type Reply<Content> = [head: HeadReply, content: Content, refusal?: string]
 type WriteReply = ['written', version: string] | ['conflict', epoch: string, key: Key, field: string | null]
 
 /** The keys of one store in Redis: calls the scripts, and decodes their replies. Each call is one attempt. */
@@ -50,20 +64,21 @@ export class RedisData {
   }
 
   async readChanges(seen: Seen, after: Version): Promise<ChangesPage> {
-    const [epoch, version, page] = await this.#run<Reply<[Key, string?][]>>(READ_CHANGES, seen, [after])
+    const probe = `${this.#prefix}probe`
+    const [head, page, refusal] = await this.#run<Reply<[Key, string?][]>>(READ_CHANGES, seen, [after], [probe])
     const changes = page.map(([key, value], at): StateChange => {
       const change = { key, version: after + at + 1 }
       return value === undefined ? { kind: 'delete', ...change } : { kind: 'put', entry: { ...change, value } }
     })
-    return { epoch: Number(epoch), version: Number(version), changes }
+    return { ...toHead(head), changes, refusal }
   }
 
   async readEntries(seen: Seen, cursor = '0'): Promise<EntriesPage> {
-    const [epoch, version, [next, fields]] = await this.#run<Reply<[string, string[]]>>(READ_ENTRIES, seen, [cursor])
+    const [head, [next, fields]] = await this.#run<Reply<[string, string[]]>>(READ_ENTRIES, seen, [cursor])
     const entries: Versioned[] = []
     for (let at = 0; at < fields.length; at += 2)
-      entries.push(toEntry((fields[at] as string).slice(1), fields[at + 1] as string, epoch))
-    return { epoch: Number(epoch), version: Number(version), entries, cursor: next === '0' ? undefined : next }
+      entries.push(toEntry((fields[at] as string).slice(1), fields[at + 1] as string, head[0]))
+    return { ...toHead(head), entries, cursor: next === '0' ? undefined : next }
   }
 
   /** A repetition with the same name and content changes nothing, and has the outcome of the first attempt. */
@@ -79,9 +94,19 @@ export class RedisData {
     return { kind: 'conflict', current: field === null ? undefined : toEntry(key, field, epoch) }
   }
 
+  /** Makes all clusters follow the store with this id. Returns false if Redis has another one by now. */
+  async confirm(seen: Seen, id: string): Promise<boolean> {
+    return (await this.#run<number>(CONFIRM, seen, [id])) === 1
+  }
+
   /** Resolves when there is a later change, or after a second. */
   async waitForChange(after: Version): Promise<void> {
     await this.#blocking.call('xread', ['COUNT', 1, 'BLOCK', BLOCK_MS, 'STREAMS', this.#stream, `${after}-0`])
+  }
+
+  reconnect(): void {
+    this.#commands.reconnect()
+    this.#blocking.reconnect()
   }
 
   close(): void {
@@ -91,12 +116,17 @@ export class RedisData {
 
   async #run<T>(script: string, seen: Seen, args: (string | number)[], moreKeys: string[] = []): Promise<T> {
     const keys = [`${this.#prefix}data`, this.#stream, ...moreKeys]
-    return (await this.#commands.evaluate(script, keys, [
-      seen.epoch,
-      seen.version,
-      Number(seen.hasEntries),
-      ...args,
-    ])) as T
+    return (await this.#commands.evaluate(script, keys, [seen.epoch, seen.version, seen.id, ...args])) as T
+  }
+}
+
+function toHead([epoch, version, id, isConfirmed, isBehind]: HeadReply): Head {
+  return {
+    epoch: Number(epoch),
+    version: Number(version),
+    id,
+    isConfirmed: isConfirmed === 1,
+    isBehind: isBehind === 1,
   }
 }
 

@@ -2,8 +2,18 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import { storeUnavailable } from '../errors.ts'
-import type { Change, Key, Outcome, SharedStore, Version, Versioned, Write } from '../key-value-store.ts'
-import { bytesOf, checkWrites, VALUE_BYTES_MAX } from '../limits.ts'
+import type {
+  Change,
+  Key,
+  Outcome,
+  Recovery,
+  SharedHealth,
+  SharedStore,
+  Version,
+  Versioned,
+  Write,
+} from '../key-value-store.ts'
+import { bytesOf, checkWrites, divideWrites, VALUE_BYTES_MAX, WRITES_BYTES_MAX } from '../limits.ts'
 import { WriteGate } from '../raft/write-gate.ts'
 import { createStoreState, type StoreState } from '../store-state.ts'
 import type { WatchLimits } from '../watch-hub.ts'
@@ -12,6 +22,7 @@ import { LocalCopy } from './local-copy.ts'
 import { RedisData } from './redis-data.ts'
 import { RedisFailure } from './redis-failure.ts'
 import { retryUntil } from './retry-until.ts'
+import { SavedCopy, type SavedCopyOptions } from './saved-copy.ts'
 
 /** A call waits this long for Redis: enough to reconnect, and less than a router waits for a control node. */
 export const TIMEOUT_MS = 3_000
@@ -19,15 +30,26 @@ export const TIMEOUT_MS = 3_000
 export const LONG_TIMEOUT_MS = 30_000
 /** The pause after a failed attempt to follow the changes. */
 const FOLLOW_RETRY_MS = 200
+/** While the server is a replica, DNS or the Sentinels are asked for the primary this often. */
+const FIND_PRIMARY_MS = 5_000
 
 export interface RedisStoreOptions {
   readonly target: RedisTarget
   /** Stores with the same prefix in the same database share their data. */
   readonly keyPrefix: string
+  /** Only missing keys with this prefix count as a loss. Default: all keys. */
+  readonly vitalPrefix?: Key
   readonly watchLimits?: Partial<WatchLimits>
   readonly timeoutMs?: number
   readonly openTimeoutMs?: number
   readonly log: Logger
+}
+
+export interface RedisStore extends SharedStore {
+  /** As of the last contact with Redis. */
+  readonly health: SharedHealth
+  /** Keeps a copy in the cluster's own store. Later calls wait until that copy has been compared with Redis. */
+  keepCopy(options: SavedCopyOptions): void
 }
 
 /**
@@ -36,8 +58,8 @@ export interface RedisStoreOptions {
  *
  * @throws {WaiterError} `WTR_STORE_UNAVAILABLE` with the address and the reason
  */
-export async function openRedisStore(options: RedisStoreOptions): Promise<SharedStore> {
-  const store = new RedisStore(options)
+export async function openRedisStore(options: RedisStoreOptions): Promise<RedisStore> {
+  const store = new Store(options)
   try {
     await store.start(options.openTimeoutMs ?? LONG_TIMEOUT_MS)
     return store
@@ -48,7 +70,7 @@ export async function openRedisStore(options: RedisStoreOptions): Promise<Shared
   }
 }
 
-class RedisStore implements SharedStore {
+class Store implements RedisStore {
   readonly #options: RedisStoreOptions
   readonly #timeoutMs: number
   readonly #data: RedisData
@@ -58,18 +80,69 @@ class RedisStore implements SharedStore {
   readonly #closed = new AbortController()
   /** Set while Redis has failed for longer than a call would wait. Calls then fail at once, and do not pile up. */
   #outage: RedisFailure | undefined
+  #saved: SavedCopy | undefined
+  #wasWritable = true
+  #findPrimaryAtMs = 0
 
   constructor(options: RedisStoreOptions) {
     this.#options = options
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS
     this.#data = new RedisData(options.target, options.keyPrefix)
     this.#state = createStoreState({ watchLimits: options.watchLimits ?? {} })
-    this.#copy = new LocalCopy(this.#data, this.#state, options.log)
+    this.#copy = new LocalCopy(this.#data, this.#state, options.log, options.vitalPrefix)
   }
 
   async start(timeoutMs: number): Promise<void> {
     await this.#catchUp(performance.now() + timeoutMs)
     void this.#follow()
+  }
+
+  get health(): SharedHealth {
+    const isUp = this.#outage === undefined
+    return { isUp, isWritable: isUp && this.#copy.head?.refusal === undefined, lost: this.#copy.lost }
+  }
+
+  keepCopy(options: SavedCopyOptions): void {
+    const { target, keyPrefix, log } = this.#options
+    const place = `${target.database ?? 0}/${keyPrefix}`
+    const parts = { copy: this.#copy, state: this.#state, place, signal: this.#closed.signal, log }
+    this.#saved = new SavedCopy({ ...options, ...parts })
+  }
+
+  async describeShared(): Promise<SharedHealth> {
+    return await this.#barrier().then(
+      () => this.health,
+      () => ({ ...this.health, isUp: false, isWritable: false }),
+    )
+  }
+
+  async recoverShared(how: Recovery): Promise<number> {
+    await this.#barrier()
+    const { lost } = this.#copy
+    const deadlineMs = performance.now() + (how === 'write-back' ? LONG_TIMEOUT_MS : this.#timeoutMs)
+    try {
+      await retryUntil(deadlineMs, this.#closed.signal, () => this.#recover(how))
+    } catch (error) {
+      throw error instanceof RedisFailure ? unavailable(error) : error
+    }
+    return how === 'confirm' ? 0 : lost
+  }
+
+  /** One attempt. Each step can be repeated, and the loss ends only with the last one. */
+  async #recover(how: Recovery): Promise<void> {
+    const copy = this.#copy
+    await copy.catchUp()
+    if (how === 'confirm' ? copy.lost > 0 : copy.lost === 0) return
+    const { id = '', refusal } = copy.head ?? {}
+    if (refusal !== undefined) throw unavailable(new RedisFailure(refusal))
+    // Without an id, the scripts accept whichever store Redis has.
+    const seen = { ...copy.seen, id: '' }
+    if (how === 'write-back') {
+      const writes = copy.missing.map(({ key, value }) => ({ key, value, expected: 0 }))
+      for (const piece of divideWrites(writes, WRITES_BYTES_MAX)) await this.#data.write(seen, piece, randomUUID())
+    } else await this.#data.confirm(seen, id)
+    await copy.catchUp()
+    if (copy.lost > 0) throw new RedisFailure('others change its data at the same time')
   }
 
   async get(key: Key): Promise<Versioned | undefined> {
@@ -94,12 +167,12 @@ class RedisStore implements SharedStore {
 
   async compareAndSetAll(writes: readonly Write[], name: string = randomUUID()): Promise<Outcome> {
     checkWrites(writes)
+    await this.#saved?.ready
     const deadlineMs = performance.now() + (bytesOf(writes) > VALUE_BYTES_MAX ? LONG_TIMEOUT_MS : this.#timeoutMs)
     const sequence = await this.#gate.enter()
     try {
       this.#checkAvailable()
-      const write = (): Promise<Outcome> => this.#data.write(this.#copy.seen, writes, name)
-      const outcome = await retryUntil(deadlineMs, this.#closed.signal, write)
+      const outcome = await retryUntil(deadlineMs, this.#closed.signal, () => this.#write(writes, name))
       // Watchers learn of the write before the writer does. If that fails, the outcome still holds.
       await this.#catchUp(deadlineMs).catch(() => undefined)
       return outcome
@@ -107,6 +180,18 @@ class RedisStore implements SharedStore {
       throw error instanceof RedisFailure ? unavailable(error, ' This write may still take effect.') : error
     } finally {
       this.#gate.leave(sequence)
+    }
+  }
+
+  /** One attempt. Redis refuses it if it has another store than the copy, so no write can hide a loss. */
+  async #write(writes: readonly Write[], name: string): Promise<Outcome> {
+    if (this.#copy.lost > 0) await this.#copy.catchUp()
+    if (this.#copy.lost > 0) throw tokensLost()
+    try {
+      return await this.#data.write(this.#copy.seen, writes, name)
+    } catch (error) {
+      if ((error as Error).message.startsWith('REPLACED')) await this.#copy.catchUp()
+      throw error
     }
   }
 
@@ -118,6 +203,7 @@ class RedisStore implements SharedStore {
 
   /** Resolves when the copy has every write that was acknowledged before the call. */
   async #barrier(): Promise<void> {
+    await this.#saved?.ready
     this.#checkAvailable()
     try {
       await this.#catchUp(performance.now() + this.#timeoutMs)
@@ -126,20 +212,22 @@ class RedisStore implements SharedStore {
     }
   }
 
-  #catchUp(deadlineMs: number): Promise<void> {
-    return retryUntil(deadlineMs, this.#closed.signal, () => this.#copy.catchUp())
+  async #catchUp(deadlineMs: number): Promise<void> {
+    await retryUntil(deadlineMs, this.#closed.signal, () => this.#copy.catchUp())
+    this.#saved?.review()
   }
 
   /** Copies the writes of others until the store is closed, and notices when an outage begins and ends. */
   async #follow(): Promise<void> {
     while (!this.#closed.signal.aborted) {
-      // If only this connection fails, the loop polls.
-      if (this.#outage === undefined)
+      // The loop polls if only this connection fails, or if the stream does not continue the copy.
+      if (this.#outage === undefined && this.#copy.lost === 0 && this.#copy.head?.isBehind === false)
         await this.#data.waitForChange(this.#state.version()).catch(() => pause(FOLLOW_RETRY_MS))
       else await pause(FOLLOW_RETRY_MS)
       try {
         await this.#catchUp(performance.now() + this.#timeoutMs)
         this.#setOutage(undefined)
+        this.#setRefusal(this.#copy.head?.refusal)
       } catch (error) {
         if (!(error instanceof RedisFailure)) throw error
         this.#setOutage(error)
@@ -157,6 +245,19 @@ class RedisStore implements SharedStore {
     else log.error({ redis, cause: outage.message }, 'Redis is unavailable; requests use the last known tokens')
   }
 
+  #setRefusal(cause: string | undefined): void {
+    if (cause?.startsWith('READONLY') && performance.now() >= this.#findPrimaryAtMs) {
+      this.#findPrimaryAtMs = performance.now() + FIND_PRIMARY_MS
+      this.#data.reconnect()
+    }
+    if (this.#wasWritable === (cause === undefined)) return
+    this.#wasWritable = cause === undefined
+    const { log, target } = this.#options
+    const redis = describeTarget(target)
+    if (cause === undefined) log.info({ redis }, 'Redis accepts writes again')
+    else log.warn({ redis, cause }, 'Redis refuses writes; tokens can be read but not changed')
+  }
+
   #checkAvailable(): void {
     this.#checkOpen()
     if (this.#outage !== undefined) throw unavailable(this.#outage)
@@ -167,8 +268,15 @@ class RedisStore implements SharedStore {
   }
 }
 
+function tokensLost(): Error {
+  return storeUnavailable(
+    'Redis has lost tokens, so none can be changed; requests are served as before. An administrator can write them back ' +
+      'with `waiter cluster recover` (docs/redis.md).',
+  )
+}
+
 function unavailable(failure: RedisFailure, more = ''): Error {
   return storeUnavailable(
-    `Redis is unavailable: ${failure.message} Tokens cannot be read or changed now; requests are served as before.${more}`,
+    `Redis is unavailable: ${failure.message} Tokens cannot be changed now; requests are served as before.${more}`,
   )
 }

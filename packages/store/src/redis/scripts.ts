@@ -4,7 +4,7 @@
  * KEYS[1] is a hash. The field `/KEY` holds `VERSION VALUE`; other fields describe the store. They share one key, so that
  * Redis cannot evict the entries and keep the description.
  * KEYS[2] is a stream of the latest changes. The id of a change is its version.
- * ARGV[1] to ARGV[3] describe the caller's copy: its epoch, its version, and whether it has entries.
+ * ARGV[1] to ARGV[3] describe the caller's copy: its epoch, its version, and the id of its store (empty if it has no entries).
  */
 
 /** The version of this layout. */
@@ -24,36 +24,71 @@ const RECEIPT_SECONDS = 20 * 60
 const EPOCH_GAP = 1_000_000
 
 /**
- * Every script begins with this. A restart or a failover may have lost writes, and both change the replication id. A new
- * epoch then begins: the version jumps above all that were given out, and every entry counts as written at that version.
+ * Every script begins with this. A restart or a failover may have lost writes. A new epoch then begins: the version jumps
+ * above all that were given out, and every entry counts as written at that version.
+ *
+ * If Redis refuses to record the epoch, `refusal` has the reason. Reading continues in the old epoch, which is safe because
+ * no write succeeds before the new one is recorded.
+ *
+ * The store gets an id with its first write, so an emptied Redis has another id or none. Release 0.2.0 writes no id.
  */
 const PRELUDE = `
 local data, changes = KEYS[1], KEYS[2]
-local seenEpoch, seenVersion, hasEntries = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[3] == '1'
+local seenEpoch, seenVersion, seenId = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[3]
 local function digits(number) return string.format('%.0f', number) end
 local function sizeOf(change) return ${CHANGE_HEAD_BYTES} + #change[2] + #(change[4] or '') end
-
-local info = redis.call('INFO', 'replication')
-if not string.find(info, 'role:master', 1, true) then return redis.error_reply('READONLY it is a replica') end
-local replicationId = string.match(info, 'master_replid:(%x+)')
-if not replicationId or not redis.acl_check_cmd then return redis.error_reply('UNSUPPORTED it lacks needed features') end
-
-local stored = redis.call('HMGET', data, 'format', 'replication-id', 'epoch', 'version', 'has-writes')
-if stored[1] and stored[1] ~= '${REDIS_FORMAT}' then return redis.error_reply('FORMAT ' .. stored[1]) end
-if hasEntries and not stored[5] then return redis.error_reply('EMPTY it has lost all data') end
-local epoch, version = tonumber(stored[3] or 0), tonumber(stored[4] or 0)
-local isBehindCaller = version < seenVersion or (epoch ~= seenEpoch and epoch <= seenVersion)
-if stored[2] ~= replicationId or isBehindCaller then
+local function now()
   local time = redis.call('TIME')
-  epoch = math.max(time[1] * 1000000 + time[2], math.max(version, seenVersion) + ${EPOCH_GAP})
-  version = epoch
-  redis.call('DEL', changes)
-  redis.call('HSET', data, 'format', '${REDIS_FORMAT}', 'replication-id', replicationId,
-    'epoch', digits(epoch), 'version', digits(version))
+  return time[1] * 1000000 + time[2]
+end
+
+local info = redis.acl_check_cmd and redis.call('INFO', 'server', 'replication') or ''
+local replicationId, runId = string.match(info, 'master_replid:(%x+)'), string.match(info, 'run_id:(%x+)') or ''
+if not replicationId then return redis.error_reply('UNSUPPORTED it lacks needed features') end
+local isPrimary = string.find(info, 'role:master', 1, true)
+local function tryWrite(...)
+  if not isPrimary then return 'READONLY it is a replica' end
+  local reply = redis.pcall(...)
+  return type(reply) == 'table' and reply.err or nil
+end
+
+local format, storedReplicationId, storedRunId, epoch, version, hasWrites, id, isConfirmed = unpack(redis.call('HMGET', data,
+  'format', 'replication-id', 'run-id', 'epoch', 'version', 'has-writes', 'id', 'is-confirmed'))
+if format and format ~= '${REDIS_FORMAT}' then return redis.error_reply('FORMAT ' .. format) end
+epoch, version = tonumber(epoch or 0), tonumber(version or 0)
+if hasWrites and not id then
+  id = digits(now())
+  if tryWrite('HSET', data, 'id', id) then id = 'unnamed' end
+end
+id = id or ''
+
+-- A backup or a first replica changes the replication id too. The process is then the same, and it was not promoted.
+local isSameHistory = storedReplicationId == replicationId
+  or (runId ~= '' and storedRunId == runId and string.find(info, 'second_repl_offset:-1', 1, true))
+local isBehind = version < seenVersion or (epoch ~= seenEpoch and epoch <= seenVersion)
+local refusal = not isPrimary and tryWrite() or nil
+if not format and seenId ~= '' then
+  -- The key stays absent, so that an operator can RESTORE it.
+elseif isBehind or not isSameHistory then
+  local first = math.max(now(), math.max(version, seenVersion) + ${EPOCH_GAP})
+  refusal = tryWrite('HSET', data, 'format', '${REDIS_FORMAT}', 'replication-id', replicationId, 'run-id', runId,
+    'epoch', digits(first), 'version', digits(first))
+  if not refusal then
+    epoch, version, isBehind = first, first, false
+    redis.call('DEL', changes)
+  end
+elseif storedReplicationId ~= replicationId or storedRunId ~= runId then
+  tryWrite('HSET', data, 'replication-id', replicationId, 'run-id', runId)
+end
+local function head()
+  return { digits(epoch), digits(version), id, isConfirmed and 1 or 0, isBehind and 1 or 0 }
 end
 `
 
-/** ARGV[4]: a version. Returns the epoch, the version, and a page of the changes that follow it without a gap. */
+/**
+ * KEYS[3]: a key that does not exist. Overwriting it changes nothing, and shows whether Redis accepts writes.
+ * ARGV[4]: a version. Returns the head, a page of the changes that follow that version without a gap, and the refusal.
+ */
 export const READ_CHANGES: string = `${PRELUDE}
 local page, bytes, after = {}, 0, tonumber(ARGV[4])
 while after + #page < version and #page < ${PAGE_CHANGES} and bytes < ${PAGE_BYTES} do
@@ -63,12 +98,20 @@ while after + #page < version and #page < ${PAGE_CHANGES} and bytes < ${PAGE_BYT
   page[#page + 1] = { found[2][2], found[2][4] }
   bytes = bytes + sizeOf(found[2])
 end
-return { digits(epoch), digits(version), page }
+return { head(), page, refusal or tryWrite('SET', KEYS[3], '', 'XX') }
 `
 
-/** ARGV[4]: a cursor. Returns the epoch, the version, and the reply of HSCAN. */
+/** ARGV[4]: a cursor. Returns the head and the reply of HSCAN. */
 export const READ_ENTRIES: string = `${PRELUDE}
-return { digits(epoch), digits(version), redis.call('HSCAN', data, ARGV[4], 'MATCH', '/*', 'COUNT', ${PAGE_ENTRIES}) }
+return { head(), redis.call('HSCAN', data, ARGV[4], 'MATCH', '/*', 'COUNT', ${PAGE_ENTRIES}) }
+`
+
+/** Marks the store as the one that an operator wants, if its id is still ARGV[4]. Returns 1 if it was. */
+export const CONFIRM: string = `${PRELUDE}
+if refusal then return redis.error_reply(refusal) end
+if id ~= ARGV[4] then return 0 end
+redis.call('HSET', data, 'has-writes', 1, 'id', id ~= '' and id or digits(now()), 'is-confirmed', 1)
+return 1
 `
 
 /**
@@ -76,6 +119,8 @@ return { digits(epoch), digits(version), redis.call('HSCAN', data, ARGV[4], 'MAT
  * `delete`, and the value. Returns `written` and the version, or `conflict`, the epoch, the key and its field.
  */
 export const WRITE: string = `${PRELUDE}
+if refusal then return redis.error_reply(refusal) end
+if seenId ~= '' and seenId ~= id then return redis.error_reply('REPLACED its data was replaced') end
 local function answer(receipt)
   local kind, detail = string.match(receipt, '^(%a+) (%d+)$')
   if kind == 'written' then return { kind, detail } end
@@ -125,6 +170,7 @@ while bytes > ${CHANGES_BYTES_MAX} and length > 0 do
   length, bytes = length - 1, bytes - sizeOf(redis.call('XRANGE', changes, '-', '+', 'COUNT', 1)[1][2])
   redis.call('XTRIM', changes, 'MAXLEN', length)
 end
-redis.call('HSET', data, 'version', digits(version), 'changes-bytes', bytes, 'has-writes', 1)
+redis.call('HSET', data, 'version', digits(version), 'changes-bytes', bytes, 'has-writes', 1,
+  'id', id ~= '' and id or digits(now()))
 return finish('written ' .. digits(version))
 `

@@ -1,3 +1,5 @@
+import { mkdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { createTestLogger, eventually } from '@waiter/testkit'
 import { missingRedis, RedisServer, startSentinelGroup } from '@waiter/testkit/redis'
@@ -92,17 +94,80 @@ t.test('an older copy of the data is restored while Redis runs', needsRedis, asy
   t.ok((entry?.version ?? 0) > second)
 })
 
-t.test('an empty Redis counts as an outage until somebody fills it', needsRedis, async t => {
-  const { redis, target, store } = await start(t)
-  await put(store, 'a', 'one')
+t.test('a backup is no failover', needsRedis, async t => {
+  const { redis, store, log } = await start(t)
+  const version = await put(store, 'a', 'one')
+  const replicationId = async () => /master_replid:\w+/.exec(await redis.call('INFO', 'replication'))?.[0]
+  const before = await replicationId()
+  await redis.call('SAVE')
+  await redis.call('CONFIG', 'SET', 'repl-diskless-sync-delay', 0)
+  await redis.call('--rdb', join(t.testdir(), 'backup.rdb'))
+  t.not(await replicationId(), before)
+  t.equal((await store.get('a'))?.version, version)
+  t.strictSame(log.records.items, [])
   await redis.restart()
-  const restorer = await openStore(t, target)
-  await t.rejects(store.get('a'), unavailable(/lost all data\. Restore a backup/))
-  await t.rejects(put(store, 'b', 'two'), unavailable(/lost all data/))
+  await t.resolves(log.records.waitFor(({ message }) => message.includes('restarted or failed over')))
+})
+
+const REFUSALS: Record<string, (redis: RedisServer) => Promise<readonly (string | number)[]>> = {
+  NOREPLICAS: async redis => {
+    await redis.call('CONFIG', 'SET', 'min-replicas-to-write', 1)
+    return ['CONFIG', 'SET', 'min-replicas-to-write', 0]
+  },
+  READONLY: async redis => {
+    await redis.call('REPLICAOF', redis.address.host, redis.address.port)
+    return ['REPLICAOF', 'NO', 'ONE']
+  },
+  OOM: async redis => {
+    await redis.call('CONFIG', 'SET', 'maxmemory', 1)
+    return ['CONFIG', 'SET', 'maxmemory', 0]
+  },
+  MISCONF: async redis => {
+    const [, directory = ''] = (await redis.call('CONFIG', 'GET', 'dir')).split('\n')
+    // A save cannot replace a directory.
+    rmSync(join(directory, 'dump.rdb'))
+    mkdirSync(join(directory, 'dump.rdb'))
+    await redis.call('CONFIG', 'SET', 'save', '3600 1')
+    await redis.call('BGSAVE')
+    await eventually(async () => (await redis.call('PING')).includes('MISCONF') || undefined, 'the save to fail')
+    return ['CONFIG', 'SET', 'save', '']
+  },
+}
+
+for (const [code, refuse] of Object.entries(REFUSALS))
+  t.test(`a restarted Redis that refuses writes with ${code} can be opened and read`, needsRedis, async t => {
+    const { redis, target, store } = await start(t)
+    const saved = await put(store, 'a', 'saved')
+    await redis.call('SAVE')
+    const lost = await put(store, 'a', 'lost', saved)
+    await store.close()
+    await redis.restart()
+    const repair = await refuse(redis)
+    const reader = await openStore(t, target)
+    t.equal((await reader.get('a'))?.value, 'saved')
+    t.strictSame(await reader.describeShared(), { isUp: true, isWritable: false, lost: 0 })
+    const hasty = await openStore(t, target, { timeoutMs: 300 })
+    await t.rejects(put(hasty, 'b', 'two'), { code: 'WTR_STORE_UNAVAILABLE' })
+    await redis.call(...repair)
+    t.match(await reader.compareAndSet('a', saved, 'stale'), { kind: 'conflict' }, 'the epoch begins before any write')
+    t.ok((await put(reader, 'b', 'two')) > lost)
+  })
+
+t.test('a copy that is ahead of a read-only Redis stays until Redis is writable', needsRedis, async t => {
+  const redis = await RedisServer.start({ config: ['min-replicas-to-write 1'] })
+  t.teardown(() => redis.stop())
+  const allowWrites = () => redis.call('CONFIG', 'SET', 'min-replicas-to-write', 0)
+  const store = await openStore(t, { server: redis.address })
+  t.strictSame(await listAll(store), [], 'a new Redis need not be writable either')
   const untilMirrored = follow(t, store)
-  await t.resolves(untilMirrored({ a: 'one' }), 'a new watch gets the last known state')
-  await put(restorer, 'a', 'restored')
-  await t.resolves(untilMirrored({ a: 'restored' }))
+  await allowWrites()
+  const saved = await put(store, 'a', 'saved')
+  await redis.call('SAVE')
+  await put(store, 'a', 'lost', saved)
+  await redis.restart()
+  t.equal((await store.get('a'))?.value, 'lost')
+  await allowWrites()
+  await t.resolves(untilMirrored({ a: 'saved' }))
 })
 
 t.test('Redis hangs', needsRedis, async t => {

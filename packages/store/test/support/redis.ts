@@ -4,7 +4,13 @@ import { createTestLogger, eventually } from '@waiter/testkit'
 import type { Test } from 'tap'
 import type { SharedStore } from '../../src/index.ts'
 import { StoreMirror } from '../../src/port.ts'
-import { openRedisStore, type RedisAddress, type RedisStoreOptions, type RedisTarget } from '../../src/redis/index.ts'
+import {
+  openRedisStore,
+  type RedisAddress,
+  type RedisStore,
+  type RedisStoreOptions,
+  type RedisTarget,
+} from '../../src/redis/index.ts'
 
 /** Long enough for a busy machine, and for a Sentinel on it. */
 export const TEST_TIMEOUT_MS = 120_000
@@ -14,7 +20,7 @@ export async function openStore(
   t: Test,
   target: RedisTarget,
   more: Partial<RedisStoreOptions> = {},
-): Promise<SharedStore> {
+): Promise<RedisStore> {
   const store = await openRedisStore({
     target,
     keyPrefix: 'test',

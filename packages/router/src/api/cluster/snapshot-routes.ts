@@ -9,7 +9,7 @@ import { sendPieces } from '../send-pieces.ts'
 /** Control nodes send each other no larger state. */
 export const SNAPSHOT_BYTES_MAX: number = 4 * 1024 ** 3
 
-/** `/cluster/snapshot`, `/cluster/restore`: the users' data, as a file. */
+/** `/cluster/snapshot`, `/cluster/restore`: the users' data, as a file. `/cluster/recover` needs no file. */
 export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const { store, version, services, log, spoolDirectory = tmpdir() } = parts.options
   endpoints.add(
@@ -67,6 +67,33 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       } finally {
         await snapshot.close()
       }
+    },
+  )
+  addRecoveryRoute(endpoints, parts)
+}
+
+function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {
+  const { store, log } = parts.options
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/cluster/recover',
+      summary: 'Write the tokens that Redis has lost back from the copy of this cluster',
+      description: 'It changes nothing if no token is lost.',
+      tag: 'operations',
+      access: 'administrator',
+      query: { 'accept-loss': flag('Drop the lost tokens instead, in all clusters that share the Redis.') },
+      answers: {
+        200: { description: 'No token is lost now.', json: z.strictObject({ written: z.int(), dropped: z.int() }) },
+      },
+    },
+    async ({ call, query: { 'accept-loss': acceptsLoss } }) => {
+      requireAdministrator(call, parts)
+      const tokens = (await store.recoverShared?.(acceptsLoss ? 'accept-loss' : 'write-back')) ?? 0
+      const counts = { written: acceptsLoss ? 0 : tokens, dropped: acceptsLoss ? tokens : 0 }
+      if (tokens > 0)
+        log.warn({ ...counts, user: call.env.requester }, 'an administrator has resolved a loss of tokens in Redis')
+      return call.json(counts)
     },
   )
 }

@@ -122,6 +122,31 @@ export interface Deletion {
   version: number;
 }
 
+export interface DescribeSharedRequest {
+}
+
+export interface DescribeSharedResponse {
+  /** Absent if the tokens are in Raft. */
+  health?: SharedHealth | undefined;
+}
+
+export interface SharedHealth {
+  isUp: boolean;
+  isWritable: boolean;
+  /** Tokens that Redis has lost. */
+  lost: number;
+}
+
+export interface RecoverSharedRequest {
+  /** write-back, accept-loss or confirm (Recovery in packages/store). */
+  how: string;
+}
+
+export interface RecoverSharedResponse {
+  /** Lost tokens that were written back or dropped. */
+  tokens: number;
+}
+
 function createBaseEntry(): Entry {
   return { key: "", value: "", version: 0 };
 }
@@ -1047,6 +1072,247 @@ export const Deletion: MessageFns<Deletion> = {
   },
 };
 
+function createBaseDescribeSharedRequest(): DescribeSharedRequest {
+  return {};
+}
+
+export const DescribeSharedRequest: MessageFns<DescribeSharedRequest> = {
+  encode(_: DescribeSharedRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribeSharedRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribeSharedRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDescribeSharedResponse(): DescribeSharedResponse {
+  return { health: undefined };
+}
+
+export const DescribeSharedResponse: MessageFns<DescribeSharedResponse> = {
+  encode(message: DescribeSharedResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.health !== undefined) {
+      SharedHealth.encode(message.health, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribeSharedResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribeSharedResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.health = SharedHealth.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSharedHealth(): SharedHealth {
+  return { isUp: false, isWritable: false, lost: 0 };
+}
+
+export const SharedHealth: MessageFns<SharedHealth> = {
+  encode(message: SharedHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isUp !== false) {
+      writer.uint32(8).bool(message.isUp);
+    }
+    if (message.isWritable !== false) {
+      writer.uint32(16).bool(message.isWritable);
+    }
+    if (message.lost !== 0) {
+      writer.uint32(24).uint32(message.lost);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SharedHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSharedHealth();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isUp = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isWritable = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lost = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRecoverSharedRequest(): RecoverSharedRequest {
+  return { how: "" };
+}
+
+export const RecoverSharedRequest: MessageFns<RecoverSharedRequest> = {
+  encode(message: RecoverSharedRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.how !== "") {
+      writer.uint32(10).string(message.how);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoverSharedRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoverSharedRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.how = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRecoverSharedResponse(): RecoverSharedResponse {
+  return { tokens: 0 };
+}
+
+export const RecoverSharedResponse: MessageFns<RecoverSharedResponse> = {
+  encode(message: RecoverSharedResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.tokens !== 0) {
+      writer.uint32(8).uint32(message.tokens);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoverSharedResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoverSharedResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.tokens = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /**
  * The cluster's small, strongly consistent store: tokens, service definitions, overrides. Any node may be asked; a node
  * that cannot answer for a majority says UNAVAILABLE.
@@ -1113,6 +1379,29 @@ export const KeyValueServiceService = {
     responseSerialize: (value: WatchResponse): Buffer => Buffer.from(WatchResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchResponse => WatchResponse.decode(value),
   },
+  /** The state of Redis, if the tokens are there. Release 0.2.0 lacks this and the next call. */
+  describeShared: {
+    path: "/waiter.v1.KeyValueService/DescribeShared" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DescribeSharedRequest): Buffer =>
+      Buffer.from(DescribeSharedRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DescribeSharedRequest => DescribeSharedRequest.decode(value),
+    responseSerialize: (value: DescribeSharedResponse): Buffer =>
+      Buffer.from(DescribeSharedResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DescribeSharedResponse => DescribeSharedResponse.decode(value),
+  },
+  /** Ends a loss of tokens in Redis. */
+  recoverShared: {
+    path: "/waiter.v1.KeyValueService/RecoverShared" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RecoverSharedRequest): Buffer => Buffer.from(RecoverSharedRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RecoverSharedRequest => RecoverSharedRequest.decode(value),
+    responseSerialize: (value: RecoverSharedResponse): Buffer =>
+      Buffer.from(RecoverSharedResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RecoverSharedResponse => RecoverSharedResponse.decode(value),
+  },
 } as const;
 
 export interface KeyValueServiceServer extends UntypedServiceImplementation {
@@ -1125,6 +1414,10 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
   list: handleServerStreamingCall<ListRequest, ListResponse>;
   /** Present entries, then `synced`, then changes as they happen. */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
+  /** The state of Redis, if the tokens are there. Release 0.2.0 lacks this and the next call. */
+  describeShared: handleUnaryCall<DescribeSharedRequest, DescribeSharedResponse>;
+  /** Ends a loss of tokens in Redis. */
+  recoverShared: handleUnaryCall<RecoverSharedRequest, RecoverSharedResponse>;
 }
 
 export interface KeyValueServiceClient extends Client {
@@ -1196,6 +1489,38 @@ export interface KeyValueServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchResponse>;
+  /** The state of Redis, if the tokens are there. Release 0.2.0 lacks this and the next call. */
+  describeShared(
+    request: DescribeSharedRequest,
+    callback: (error: ServiceError | null, response: DescribeSharedResponse) => void,
+  ): ClientUnaryCall;
+  describeShared(
+    request: DescribeSharedRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DescribeSharedResponse) => void,
+  ): ClientUnaryCall;
+  describeShared(
+    request: DescribeSharedRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DescribeSharedResponse) => void,
+  ): ClientUnaryCall;
+  /** Ends a loss of tokens in Redis. */
+  recoverShared(
+    request: RecoverSharedRequest,
+    callback: (error: ServiceError | null, response: RecoverSharedResponse) => void,
+  ): ClientUnaryCall;
+  recoverShared(
+    request: RecoverSharedRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RecoverSharedResponse) => void,
+  ): ClientUnaryCall;
+  recoverShared(
+    request: RecoverSharedRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RecoverSharedResponse) => void,
+  ): ClientUnaryCall;
 }
 
 export const KeyValueServiceClient = makeGenericClientConstructor(
