@@ -164,6 +164,15 @@ function addCluster(program: Command, add: AddCommand): void {
     },
     cluster,
   ).option('-f, --force', 'replace what the cluster has')
+  add(
+    'recover',
+    'write the tokens that Redis has lost back from the copy of the cluster',
+    async (context, options) => {
+      const { recoverTokens } = await import('./commands/snapshots.ts')
+      return await recoverTokens(context, options)
+    },
+    cluster,
+  ).option('--accept-loss', 'drop them instead, in all clusters that share the Redis')
   for (const command of cluster.commands) addGlobals(command)
   cluster
     .command('join')

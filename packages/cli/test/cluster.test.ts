@@ -57,6 +57,7 @@ t.test('a snapshot is taken, and restored elsewhere', async t => {
   t.equal(statSync(file).mode & 0o777, 0o600)
   t.match(await to.runHere(['cluster', 'restore', file]), { code: 0, stdout: /^2 entries of cluster waiter as of 20/ })
   t.equal((await other.api('/token?token=kept-1')).name, 'kept-1 \u{1F600}')
+  t.match(await to.runHere(['cluster', 'recover', '--accept-loss']), { code: 0, stdout: /^No token is lost in / })
   t.match(await to.runHere(['cluster', 'restore', file]), {
     code: 1,
     stderr: /The cluster is not empty: it has 2 entries/,
