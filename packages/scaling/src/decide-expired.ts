@@ -1,4 +1,5 @@
 import type { InstanceId } from '@waiter/base'
+import type { StartFindings } from '@waiter/services'
 
 const MS_PER_MINUTE = 60_000
 
@@ -14,6 +15,8 @@ export interface DecideExpiredInput {
     readonly instanceId: InstanceId
     readonly startedAtMs: number
     readonly flags: readonly string[]
+    readonly state?: string
+    readonly findings?: StartFindings
   }[]
   readonly nowMs: number
   /** `instance-expiry-mins`; 0: age does not matter. */
@@ -54,6 +57,8 @@ function reasonOf(
   expiresAtMs: number,
 ): ExpiryReason | undefined {
   if (instance.flags.includes('expired')) return 'flagged'
-  if (input.suspects.has(instance.instanceId)) return 'failing'
+  // Its health page passes, and it has not opened its port yet. A replacement would only start the wait again.
+  const isPortAwaited = instance.state === 'healthy' && instance.findings?.check?.problem === 'refused'
+  if (input.suspects.has(instance.instanceId) && !isPortAwaited) return 'failing'
   return input.nowMs >= expiresAtMs ? 'too-old' : undefined
 }

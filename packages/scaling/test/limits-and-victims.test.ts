@@ -231,6 +231,24 @@ t.test('X1 X2 X3 X4 flagged, failing and old instances are expired; the next one
   })
 })
 
+t.test('X2 refused requests do not expire a healthy instance that has not opened its port yet', async t => {
+  const findings = { check: { path: '/', port: 10_000, status: null, problem: 'refused' } } as const
+  const instances = ['healthy', 'unhealthy'].map(state => ({
+    instanceId: state,
+    startedAtMs: 0,
+    flags: [],
+    state,
+    findings,
+  }))
+  const { expired } = decideExpired({
+    instances,
+    suspects: new Set(['healthy', 'unhealthy']),
+    nowMs: 1,
+    instanceExpiryMins: 0,
+  })
+  t.strictSame(expired, [{ instanceId: 'unhealthy', reason: 'failing' }])
+})
+
 t.test('V7 which busy instances are drained', async t => {
   const drain = (instances: readonly VictimCandidate[]): readonly string[] =>
     chooseSurplus({
