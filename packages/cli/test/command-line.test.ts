@@ -135,12 +135,9 @@ kind: Service
 metadata: {name: imported}
 spec: {template: {spec: {containers: [{image: example.com/a:1, command: [ls], env: [{name: A, value: b}]}]}}}`
   const foreign = await run(['import', '-', '--run-as-user', 'somebody'], { stdin: service })
-  t.match(await run(['apply', '-f', '-'], { stdin: foreign.stdout }), {
-    code: 1,
-    stderr: /administrators-act-for-others/,
-  })
+  t.match(await run(['apply', '-f', '-'], { stdin: foreign.stdout }), { code: 0, stdout: /^imported: created/ })
   const { stdout } = await run(['import', '-'], { stdin: service })
-  t.match(await run(['apply', '-f', '-'], { stdin: stdout }), { code: 0, stdout: /^imported: created/ })
+  t.match(await run(['apply', '-f', '-'], { stdin: stdout }), { code: 0, stdout: /^imported: updated/ })
   t.match(await waiter.api('/token?token=imported'), { image: 'example.com/a:1', cmd: 'exec ls', env: { A: 'b' } })
   t.equal((await run(['delete', 'imported'])).code, 0)
 })

@@ -60,10 +60,22 @@ t.test('entries that match no user are reported', async t => {
   }
 })
 
-t.test('administrators choose other users only if that is configured', async t => {
-  for (const isSet of [false, true]) {
-    const simple = { administrators: ['ada'], ...(isSet && { 'administrators-act-for-others': true }) }
-    const { mayChooseUser } = toEntitlements(settingsSchema.parse({ 'entitlement-config': { simple } }))
-    t.same([mayChooseUser('ada', 'bob'), mayChooseUser('eve', 'bob')], [isSet, false])
+t.test('administrators choose other users with one-user, or if that is configured', async t => {
+  for (const [kind, configured, expected] of [
+    ['one-user', undefined, true],
+    ['one-user', false, false],
+    ['trusted-header', undefined, false],
+    ['trusted-header', true, true],
+  ] as const) {
+    const simple = { administrators: ['ada'], 'administrators-act-for-others': configured }
+    const authenticator = { kind, 'trusted-header': { addresses: ['127.0.0.1'] } }
+    const settings = settingsSchema.parse({ 'authenticator-config': authenticator, 'entitlement-config': { simple } })
+    const { mayChooseUser } = toEntitlements(settings)
+    t.strictSame(
+      [mayChooseUser('ada', 'bob'), mayChooseUser('eve', 'bob')],
+      [expected, false],
+      `${kind}, ${configured}`,
+    )
   }
+  t.equal(loadSettings(undefined)['entitlement-config'].simple['administrators-act-for-others'], true, 'in /settings')
 })

@@ -7,8 +7,20 @@ import { oneUserOf } from './services-config.ts'
 export function toEntitlements(settings: Settings): Entitlements {
   const domain = settings['authenticator-config']['trusted-domain']
   return createSimpleEntitlements([...ownAdministrators(settings), ...entriesOf(settings)], domain, {
-    administratorsActForOthers: settings['entitlement-config'].simple['administrators-act-for-others'],
+    administratorsActForOthers: actForOthers(settings),
   })
+}
+
+/** Fills in the default of `administrators-act-for-others`, so that `/settings` shows the value in force. */
+export function withEntitlementDefaults(settings: Settings): Settings {
+  const config = settings['entitlement-config']
+  const simple = { ...config.simple, 'administrators-act-for-others': actForOthers(settings) }
+  return { ...settings, 'entitlement-config': { ...config, simple } }
+}
+
+function actForOthers(settings: Settings): boolean {
+  const configured = settings['entitlement-config'].simple['administrators-act-for-others']
+  return configured ?? settings['authenticator-config'].kind === 'one-user'
 }
 
 /** Warnings about configured administrators that match no user, as far as that is known before any login. */

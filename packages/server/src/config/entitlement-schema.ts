@@ -16,9 +16,9 @@ export const entitlementConfig = section('Permissions ([security.md](security.md
       ),
     'administrators-act-for-others': z
       .boolean()
-      .default(false)
+      .optional()
       .describe(
-        'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`.',
+        'Administrators may name other users as `owner` and `run-as-user` without `update-mode=admin`, also in `x-waiter-run-as-user`. By default `true` with `one-user`, otherwise `false`.',
       ),
   }),
 })

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { decodeText, nearestWord, WaiterError, withSyntaxHint } from '@waiter/base'
 import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml'
 import type { z } from 'zod'
+import { withEntitlementDefaults } from './administrators.ts'
 import { applyOverrides, nameOfOverride, type Override, readOverrides } from './environment.ts'
 import { findPlatformProblems } from './platforms.ts'
 import { type Settings, settingsSchema } from './schema.ts'
@@ -52,7 +53,7 @@ export function loadSettings(
         locate(source, key, message),
       )
     : result.error.issues.flatMap(issue => explain(source, issue))
-  if (result.success && mistakes.length === 0) return result.data
+  if (result.success && mistakes.length === 0) return withEntitlementDefaults(result.data)
   throw configError(mistakes.toSorted((a, b) => a.line - b.line))
 }
 
