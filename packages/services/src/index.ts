@@ -47,6 +47,15 @@ export {
 } from './access/cors.ts'
 export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
 export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
+export {
+  type Credential,
+  type HostKind,
+  isFromBrowser,
+  isUntrustedPage,
+  judgeNaming,
+  type Naming,
+  type Sender,
+} from './access/host-access.ts'
 export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
 export {
   isPermitted,
@@ -58,7 +67,8 @@ export {
   roleTowards,
   roleTowardsToken,
 } from './access/permissions.ts'
-export { HIDDEN, hideEnv, type TokenViewer } from './access/visible-env.ts'
+export { isOfFormerOwner, mayReadVersion, type TokenViewer } from './access/version-access.ts'
+export { HIDDEN, hideEnv } from './access/visible-env.ts'
 export {
   createServicesConfig,
   type MetricGroupMapping,

@@ -1,4 +1,10 @@
-import { type AuthorizationMode, renderToken, type ServicesConfig, type TokenRecord } from '@waiter/services'
+import {
+  type AuthorizationMode,
+  createSimpleEntitlements,
+  renderToken,
+  type ServicesConfig,
+  type TokenRecord,
+} from '@waiter/services'
 import { planRollback } from '@waiter/services/status'
 import t from 'tap'
 import { complete, config, posted, type Request, record, resolved, root } from './fixtures.ts'
@@ -70,7 +76,13 @@ t.test('V1 no write takes Waiter’s credentials from a token of 0.1.0', async t
     t.equal(modeOf(synced.record), 'client-or-waiter', 'an administrator replaces the history')
   }
   const latest = posted({ existing: old, body: { ...complete, version: 'v2' } }).record
-  const plan = planRollback({ token: 'my-token', latest, to: undefined, withdrawals: [] })
+  const plan = planRollback({
+    token: 'my-token',
+    latest,
+    to: undefined,
+    withdrawals: [],
+    viewer: { requester: latest.owner, entitlements: createSimpleEntitlements() },
+  })
   if (!plan.ok) throw new Error(plan.error.message)
   t.equal(modeOf(posted({ existing: latest, body: plan.value }).record), 'client-or-waiter', 'a rollback')
   t.equal(modeOf(posted({ existing: old, isRetry: true }).record), 'client-or-waiter', 'a retry')

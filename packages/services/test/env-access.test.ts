@@ -43,28 +43,23 @@ t.test('U4 what the owner permits is no override', async t => {
   t.same(envOf('bob', { token: 'hers' }), secret)
 })
 
-t.test('U5 who runs somebody else’s program with other resources cannot look inside', async t => {
-  for (const headers of [{ token: 'hers', mem: '512' }, { token: 'hers,sizes' }]) {
-    const { core } = resolved({
-      tokens,
-      entitlements,
-      requester: 'bob',
-      with: Object.fromEntries(Object.entries(headers).map(([name, value]) => [`x-waiter-${name}`, value])),
-    })
-    t.match(core, { 'run-as-user': 'bob', env: { ...secret, WAITER_ENV_OWNER: 'alice' } })
-    t.notOk(mayInspect('bob', core, entitlements))
-    t.notOk(mayInspect('alice', core, entitlements), 'it runs as bob')
-    t.ok(mayInspect('root', core, entitlements))
-    const findServiceDescription = () => core
-    const raw = { token: '^SERVICE-ID#x' }
-    t.same(envOf('bob', raw, { findServiceDescription }), core.env, 'by its id it is the same')
-    t.same(envOf('root', raw, { findServiceDescription }), core.env, 'whoever asks')
-    t.same(envOf('bob', { ...raw, mem: '600' }, { findServiceDescription }), core.env)
-    t.same(envOf('bob', { ...raw, cmd: 'env' }, { findServiceDescription }) ?? {}, {})
-  }
-  const running = () => resolved({ tokens, with: { 'x-waiter-token': 'hers' } }).core
-  const copied = envOf('bob', { token: '^SERVICE-ID#x', cmd: 'env' }, { findServiceDescription: running })
-  t.same(copied ?? {}, {}, 'nor does the id of a service give them away')
+t.test('U5 the env of a token with a run-as-user goes only to processes of that user', async t => {
+  for (const headers of [{ token: 'hers', mem: '512' }, { token: 'hers,sizes' }])
+    t.equal(envOf('bob', headers), undefined, JSON.stringify(headers))
+  t.equal(envOf('root', { token: 'hers,sizes' }), undefined, 'an administrator does not hand it to bob by accident')
+  const running = resolved({ tokens, with: { 'x-waiter-token': 'hers' } }).core
+  const findServiceDescription = () => running
+  for (const more of [{ cmd: 'env' }, { mem: '600' }])
+    t.equal(envOf('bob', { token: '^SERVICE-ID#x', ...more }, { findServiceDescription }), undefined)
+})
+
+t.test('a copy that release 0.2.0 made for another user keeps its env from that user', async t => {
+  const core = { ...complete, 'run-as-user': 'bob', env: { ...secret, WAITER_ENV_OWNER: 'alice' } }
+  const inspectors = ['alice', 'bob', 'root'].filter(user => mayInspect(user, core, entitlements))
+  t.strictSame(inspectors, ['root'])
+  const byId = (user: string) => envOf(user, { token: '^SERVICE-ID#x' }, { findServiceDescription: () => core })
+  t.equal(byId('bob'), undefined)
+  t.strictSame(byId('root'), core.env)
 })
 
 t.test('U6 who may read the variables of a token', async t => {

@@ -99,16 +99,12 @@ t.test('a user who changes what another user’s token runs gets none of its sec
     { 'pod-template': '{}' },
     { 'node-selector': '{"owner":"bob"}' },
     { token: 'hers,his' },
+    { gpus: '1' },
   ])
     t.notMatch(JSON.stringify(coreOf('bob', headers)), /private|hunter2/, JSON.stringify(headers))
-  t.same(coreOf('bob', { token: 'his,hers' }).secrets, [{ name: 'his' }], 'he keeps his own')
+  t.same(coreOf('bob', { token: 'hers,his' }).secrets, [{ name: 'his' }], 'he keeps his own')
   t.has(coreOf('bob', {}), credentials, 'the token itself has them')
   t.has(coreOf('alice', { cmd: 'env' }), credentials, 'the owner keeps them')
-  t.has(
-    coreOf('bob', { gpus: '1' }),
-    { ...credentials, 'run-as-user': 'bob' },
-    'with other resources, his grants decide',
-  )
 })
 
 t.test('pod parameters count for the id only if they are set', async t => {

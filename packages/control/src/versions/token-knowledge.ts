@@ -5,6 +5,7 @@ import {
   type Descriptor,
   findWithdrawal,
   formerVersions,
+  isOfFormerOwner,
   pruneWithdrawals,
   resolveDescriptor,
   type ServicesConfig,
@@ -114,7 +115,8 @@ export class TokenKnowledge {
     const find = (name: string): WithdrawalRecord | undefined => this.#withdrawals.find(name)
     if (findWithdrawal(latest.value, find) === undefined) return latest.value
     for (const { descriptor } of formerVersions(latest.value, input))
-      if (findWithdrawal(descriptor, find) === undefined) return descriptor
+      if (findWithdrawal(descriptor, find) === undefined)
+        return isOfFormerOwner(latest.value.discovery, descriptor.discovery) ? undefined : descriptor
     return undefined
   }
 

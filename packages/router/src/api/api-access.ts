@@ -3,9 +3,9 @@ import type { WaiterHeaders } from '@waiter/services'
 import type { Identity } from '../client/identity.ts'
 import type { RequestError } from '../errors/error-response.ts'
 import { isCorsByToken } from '../gates/cors-gate.ts'
+import { FOREIGN_ORIGIN } from '../gates/foreign-pages.ts'
 import type { HeaderPair } from '../http/headers.ts'
 import type { Pipeline } from '../pipeline/pipeline.ts'
-import { FOREIGN_HOST, FOREIGN_ORIGIN } from '../gates/foreign-pages.ts'
 
 /** Who may call a path of the API. */
 type Access =
@@ -22,8 +22,8 @@ const OPEN = /^\/(?:|status|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.w
 /** Calls that only compute the id of a service. */
 export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
 const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
-/** Calls that start commands when their headers describe one. */
-const STARTING: ReadonlySet<string> = new Set(['/waiter-ping'])
+/** It starts commands when its headers describe one. */
+const PING_PATH = '/waiter-ping'
 /** Its page is of the token's own host; it looks closer itself (`findConsentProblem`). */
 const CONSENT_PATH = '/waiter-consent'
 /** Only who was given one of these addresses knows it. */
@@ -51,13 +51,16 @@ export async function enterApi(
   hasPrivateMetrics = false,
 ): Promise<Entry> {
   const { head } = exchange
-  const foreign = await refuseForeignCall(pipeline, exchange, headers)
+  const foreign = refuseForeignCall(pipeline, exchange, headers)
   if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
   const cors = await corsHeaders(pipeline, exchange)
   const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
   const isOpen = access === 'ticket' && pipeline.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
   const entry = await identify(pipeline, exchange, headers)
+  // After authentication, because some clients show their key only when they have got a 401.
+  const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(pipeline, exchange, headers)
+  if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
   return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
 }
 
@@ -78,29 +81,37 @@ async function identify(pipeline: Pipeline, exchange: Exchange, headers: WaiterH
     const isRedirected = early !== undefined && early.status < 400
     return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
   }
-  const answerHeaders = pipeline.authentication.cookiesFor(authentication, pipeline.clientFacts.isHttps(exchange))
+  const answerHeaders = pipeline.authentication.cookiesFor(
+    authentication,
+    exchange,
+    pipeline.clientFacts.isHttps(exchange),
+  )
   return { isRefused: false, identity: authentication.identity, answerHeaders }
 }
 
-async function refuseForeignCall(
-  pipeline: Pipeline,
-  exchange: Exchange,
-  headers: WaiterHeaders,
-): Promise<RequestError | undefined> {
+function refuseForeignCall(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): RequestError | undefined {
   const { head } = exchange
   const { cors, foreignPages } = pipeline
   const origin = head.get('origin')
-  const mayStart = STARTING.has(head.path) && headers.size > 0
+  const mayStart = head.path === PING_PATH && headers.size > 0
   // A foreign page cannot know such an address, unless a service let it ask: the token's rules say what it may read.
   if (accessOf(head.path) === 'ticket') return undefined
   const isForeign = origin === undefined ? foreignPages.isForeignSite(exchange) : !cors.isAllowedInApi(exchange, origin)
   const isChange = head.method !== 'GET' && head.method !== 'HEAD'
   // Asking for a ping starts the service that the headers describe, whatever the method.
-  if (isForeign && (isChange || mayStart) && head.path !== CONSENT_PATH) return FOREIGN_ORIGIN
-  if (!STARTING.has(head.path) || foreignPages.mayDescribe(exchange, headers)) return undefined
+  return isForeign && (isChange || mayStart) && head.path !== CONSENT_PATH ? FOREIGN_ORIGIN : undefined
+}
+
+async function refuseHeaders(
+  pipeline: Pipeline,
+  exchange: Exchange,
+  headers: WaiterHeaders,
+): Promise<RequestError | undefined> {
+  const refuse = () => pipeline.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
+  if (refuse() === undefined) return undefined
   // The host may be a token that was written through another router a moment ago.
   await pipeline.discoverAfresh(exchange, NO_HEADERS)
-  return foreignPages.mayDescribe(exchange, headers) ? undefined : FOREIGN_HOST
+  return refuse()
 }
 
 async function corsHeaders(pipeline: Pipeline, exchange: Exchange): Promise<readonly HeaderPair[]> {

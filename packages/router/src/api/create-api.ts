@@ -1,41 +1,41 @@
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { Hono } from 'hono'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
+import type { RequestContext } from '../client/request-context.ts'
 import { InstanceWatch } from '../cluster/instance-watch.ts'
 import { type RequestError, toRequestError } from '../errors/error-response.ts'
 import { ALL_METHODS } from '../errors/own-answers.ts'
 import type { HeaderPair } from '../http/headers.ts'
-import type { RequestContext } from '../client/request-context.ts'
 import { enterApi } from './api-access.ts'
 import type { ApiEnvironment, ApiParts } from './api-context.ts'
 import { addInstanceRoutes } from './apps/app-instances.ts'
 import { addLogRoutes } from './apps/app-logs.ts'
-import { addServiceLogRoutes } from './apps/service-logs.ts'
 import { addSwitchRoutes } from './apps/app-switches.ts'
 import { addAppRoutes } from './apps/apps.ts'
 import { addAsyncRoutes } from './apps/async-routes.ts'
-import { addAuthRoutes } from './users/auth.ts'
-import { addBasicRoutes } from './general/basic.ts'
-import { addClusterRoutes } from './cluster/cluster-routes.ts'
-import { addPlatformRoutes } from './cluster/platform-routes.ts'
-import { addConsentRoutes } from './users/consent.ts'
-import { Endpoints } from './contract/endpoint.ts'
-import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
-import { addDrainRoutes } from './cluster/drain-routes.ts'
 import { addEjectRoutes } from './apps/eject.ts'
-import { addTokenDemandRoute } from './tokens/token-demand.ts'
-import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
 import { addInstanceWatchRoutes } from './apps/instance-watch-routes.ts'
-import { addMetricsRoutes } from './monitoring/metrics.ts'
-import { addOpenApiRoutes } from './general/openapi-routes.ts'
 import { addPingRoutes } from './apps/ping.ts'
 import { addServiceIdRoutes } from './apps/service-id.ts'
+import { addServiceLogRoutes } from './apps/service-logs.ts'
+import { addClusterRoutes } from './cluster/cluster-routes.ts'
+import { addDrainRoutes } from './cluster/drain-routes.ts'
+import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
+import { Endpoints } from './contract/endpoint.ts'
+import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
+import { addBasicRoutes } from './general/basic.ts'
+import { addOpenApiRoutes } from './general/openapi-routes.ts'
+import { addStaticRoutes } from './general/static.ts'
+import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
+import { addMetricsRoutes } from './monitoring/metrics.ts'
 import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
-import { addStaticRoutes } from './general/static.ts'
+import { addTokenDemandRoute } from './tokens/token-demand.ts'
 import { addTokenListRoutes } from './tokens/token-lists.ts'
 import { addTokenRoutes } from './tokens/tokens.ts'
+import { addAuthRoutes } from './users/auth.ts'
+import { addConsentRoutes } from './users/consent.ts'
 
 /** The running API. */
 export interface Api {
@@ -63,13 +63,18 @@ export function createApi(parts: ApiParts): Api {
     const methods = endpoints.methodsOf(head.path).join(', ') || ALL_METHODS
     const shown: RequestError =
       error.status === 405 ? { ...error, headers: [...(error.headers ?? []), ['allow', methods]] } : error
-    parts.pipeline().answerError(exchange, context, shown, namedToken(head))
+    const pipeline = parts.pipeline()
+    const { token } = namedToken(head)
+    // An error names the token's owner, which is a part of the token.
+    const isShown = token !== undefined && pipeline.foreignPages.refuseRecord(exchange, token) === undefined
+    pipeline.answerError(exchange, context, shown, isShown ? { token } : {})
   }
 
   /** Undefined: it has been answered already, or goes on by itself. */
   const answer = async (exchange: Exchange, plain: RequestContext): Promise<OwnResponse | undefined> => {
     const pipeline = parts.pipeline()
-    const { request, waiterHeaders, refusal } = readRequest(exchange.head)
+    const { request, waiterHeaders: given, refusal } = readRequest(exchange.head)
+    const waiterHeaders = pipeline.foreignPages.withoutOwnToken(exchange, given)
     if (refusal !== undefined) {
       answerError(exchange, plain, refusal)
       return undefined

@@ -30,6 +30,8 @@ export interface AnsweredRequest {
   readonly times: { readonly asyncRequestTimeoutMs: number; readonly asyncCheckIntervalMs: number }
   readonly isOpen: boolean
   readonly isPreauthorized: boolean
+  /** The token that alone describes the service; empty if there is none. */
+  readonly token: string
   readonly authorizationMode: AuthorizationMode
   /** What the instance is asked with. */
   readonly headers: () => Readonly<Record<string, string>>
@@ -80,7 +82,7 @@ export class AsyncRequests {
     const { kind, target } = judgeLocation(location, request.base)
     if (kind !== 'own') return undefined
     const { routerId, wallMs, nextId } = this.#options
-    const { runtime, slot, times, isOpen, isPreauthorized, authorizationMode } = request
+    const { runtime, slot, times, isOpen, isPreauthorized, token, authorizationMode } = request
     const ticket: AsyncTicket = {
       requestId: nextId(),
       routerId,
@@ -92,6 +94,7 @@ export class AsyncRequests {
       checkIntervalMs: times.asyncCheckIntervalMs,
       isOpen,
       isPreauthorized,
+      token,
       forwardsAuthorization: authorizationMode !== 'waiter',
       authorizationMode,
     }

@@ -22,6 +22,8 @@ export interface AsyncTicket {
   readonly isOpen: boolean
   /** The token lets any permitted user start its service. */
   readonly isPreauthorized: boolean
+  /** The token that alone describes the service; empty if there is none. Tickets of 0.2.0 and earlier lack it. */
+  readonly token?: string
   /** What release 0.2.0 writes and reads in place of `authorizationMode`. Tickets of 0.1.0 have neither field. */
   readonly forwardsAuthorization?: boolean
   readonly authorizationMode?: AuthorizationMode

@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
 import type { IdentityFactory } from '../client/identity.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
+import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
 import { keyProof } from './login-test.ts'
 
 /** A random key that one user holds; only its digest is configured. */
@@ -51,6 +51,7 @@ export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityF
 
   const authenticator: Authenticator = {
     onlyPrincipal: null,
+    hasKeys: true,
     privateHeaders: [],
     holdsCredential: authorization => {
       if (authorization.length > CHARS_MAX) return false

@@ -1,7 +1,7 @@
 import { findCookies, readAuthCookie, writeAuthCookie } from '@waiter/services'
-import type { Authentication } from './authenticator.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
 import type { Identity, IdentityFactory } from '../client/identity.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
+import type { Authentication } from './authenticator.ts'
 import { type Login, PROOF } from './login-test.ts'
 import type { SealedBox } from './sealed-box.ts'
 
@@ -27,6 +27,8 @@ export interface AuthCookieOptions {
   readonly createIdentity: IdentityFactory
   /** Does a login still hold? */
   readonly isValid: (login: Login) => boolean
+  /** Cookies that browsers get on such a host are bound to it. By default none is. */
+  readonly isTokenHost?: (host: string) => boolean
   readonly nowMs: () => number
 }
 
@@ -35,6 +37,8 @@ export type SameSite = 'lax' | 'strict' | 'none'
 export interface LoginCookie {
   readonly principal: string
   readonly webToken: string
+  /** Where the browser logged in. */
+  readonly host?: string
   readonly maxAgeSecs: number
   readonly sameSite: SameSite
 }
@@ -56,8 +60,8 @@ export class AuthCookies {
     this.#options = options
   }
 
-  /** The cookie's user. Undefined without a valid cookie. */
-  read(cookieHeader: string | undefined): Known | undefined {
+  /** The cookie's user. Undefined without a cookie that is valid on this host. */
+  read(cookieHeader: string | undefined, host = ''): Known | undefined {
     if (cookieHeader === undefined) return undefined
     let tried = 0
     for (const value of findCookies(cookieHeader, AUTH_COOKIE)) {
@@ -66,24 +70,29 @@ export class AuthCookies {
       const nowMs = this.#options.nowMs()
       const opened = this.#opened.get(value)
       const known = opened !== undefined && opened.expiresAtMs > nowMs ? opened : this.#open(value, nowMs)
-      if (known !== undefined) return known
+      if (known !== undefined && (known.cookieHost ?? host) === host) return known
     }
     return undefined
   }
 
-  /** `set-cookie` fields for a user who has just authenticated. */
+  /**
+   * `set-cookie` fields for a user who has just authenticated.
+   *
+   * @param browserHost the host of the request, if a browser sent it
+   */
   issue(
     { principal }: Pick<Identity, 'principal'>,
     proof: string,
     isHttps: boolean,
+    browserHost?: string,
   ): readonly (readonly [name: string, value: string])[] {
     const { maxAgeSecs, sameSite } = this.#options
-    return this.#render(this.#sealFor(principal, proof), { maxAgeSecs, sameSite, isHttps })
+    return this.#render(this.#sealFor(principal, proof, this.#bind(browserHost)), { maxAgeSecs, sameSite, isHttps })
   }
 
   /** Makes the next `issue` seal a new cookie instead of repeating a recent one. */
-  forgetIssued({ principal }: Pick<Identity, 'principal'>, proof: string): void {
-    this.#issued.delete(`${proof} ${principal}`)
+  forgetIssued({ principal }: Pick<Identity, 'principal'>, proof: string, browserHost?: string): void {
+    this.#issued.delete(issueKey(principal, proof, this.#bind(browserHost)))
   }
 
   /** `set-cookie` fields for an OpenID login, which is over https: backends get its token as long as the cookie lasts. */
@@ -92,13 +101,18 @@ export class AuthCookies {
     const maxAgeSecs = Math.min(login.maxAgeSecs, this.#options.maxAgeSecs)
     const seal = (webToken: string | undefined): Issued => {
       const { principal } = login
-      const content = writeAuthCookie({ principal, proof: PROOF.openId, webToken }, nowMs(), maxAgeSecs)
+      const host = this.#bind(login.host)
+      const content = writeAuthCookie({ principal, proof: PROOF.openId, webToken, host }, nowMs(), maxAgeSecs)
       return { untilMs: 0, value: box.seal(content), expiresAtSecs: content[2]['expires-at'] }
     }
     const whole = seal(login.webToken)
     // Browsers keep no longer one: then the login is without the token.
     const issued = whole.value.length > BROWSER_CHARS_MAX ? seal(undefined) : whole
     return this.#render(issued, { maxAgeSecs, sameSite: login.sameSite, isHttps: true })
+  }
+
+  #bind(host: string | undefined): string | undefined {
+    return host !== undefined && this.#options.isTokenHost?.(host) ? host : undefined
   }
 
   #render(
@@ -122,19 +136,20 @@ export class AuthCookies {
       this.#opened.delete(value)
       return undefined
     }
-    const { principal, expiresAtMs, webToken } = cookie
-    const known: Known = { kind: 'known', identity: createIdentity(principal, 'cookie', webToken), expiresAtMs }
+    const { principal, expiresAtMs, webToken, host } = cookie
+    const identity = createIdentity(principal, 'cookie', webToken)
+    const known: Known = { kind: 'known', identity, expiresAtMs, ...(host === undefined ? {} : { cookieHost: host }) }
     this.#opened.set(value, known)
     return known
   }
 
-  #sealFor(principal: string, proof: string): Issued {
+  #sealFor(principal: string, proof: string, host: string | undefined): Issued {
     const { box, maxAgeSecs, nowMs } = this.#options
     const now = nowMs()
-    const key = `${proof} ${principal}`
+    const key = issueKey(principal, proof, host)
     const earlier = this.#issued.get(key)
     if (earlier !== undefined && now < earlier.untilMs) return earlier
-    const content = writeAuthCookie({ principal, proof, webToken: undefined }, now, maxAgeSecs)
+    const content = writeAuthCookie({ principal, proof, webToken: undefined, host }, now, maxAgeSecs)
     const issued = {
       untilMs: now + Math.min(REISSUE_MS, maxAgeSecs * 100),
       value: box.seal(content),
@@ -143,6 +158,10 @@ export class AuthCookies {
     this.#issued.set(key, issued)
     return issued
   }
+}
+
+function issueKey(principal: string, proof: string, host = ''): string {
+  return `${host} ${proof} ${principal}`
 }
 
 export const SAME_SITE: Readonly<Record<SameSite, string>> = { lax: 'Lax', strict: 'Strict', none: 'None' }

@@ -1,7 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
-import type { RequestError } from '../errors/error-response.ts'
 import type { Identity } from '../client/identity.ts'
+import type { RequestError } from '../errors/error-response.ts'
 
 /** What became of asking who a request comes from. */
 export type Authentication =
@@ -12,6 +12,8 @@ export type Authentication =
       readonly expiresAtMs: number
       /** What a cookie names as its origin, where users get one for this proof. */
       readonly proof?: string
+      /** The only host on which the request's cookie is valid. */
+      readonly cookieHost?: string
     }
   | { readonly kind: 'refused'; readonly error: RequestError }
 
@@ -19,6 +21,8 @@ export type Authentication =
 export interface Authenticator {
   /** The single user, if there is only one. Consents and cookies are then unnecessary. */
   readonly onlyPrincipal: string | null
+  /** Users prove themselves with API keys. */
+  readonly hasKeys?: true
   /** Request headers that carry the proof: they never reach a backend. */
   readonly privateHeaders: readonly string[]
   /** Does this `authorization` hold a credential that would authenticate a user? Then it must not reach a backend. */

@@ -1,11 +1,11 @@
 import type { Logger } from '@waiter/base'
 import type { Entitlements } from '@waiter/services'
-import type { ClientFacts } from '../client/client-facts.ts'
 import { createAddressTest } from '../client/address-list.ts'
+import type { ClientFacts } from '../client/client-facts.ts'
+import { createIdentityFactory, type IdentityFactory } from '../client/identity.ts'
 import { type ApiKey, createApiKeys } from './api-keys.ts'
 import { AuthCookies, COOKIE_CHARS_MAX, type SameSite } from './auth-cookies.ts'
 import type { Authenticator } from './authenticator.ts'
-import { createIdentityFactory, type IdentityFactory } from '../client/identity.ts'
 import { IdentityProvider, type IdentityProviderSettings } from './identity-provider.ts'
 import { createLoginTest } from './login-test.ts'
 import { NOBODY } from './nobody.ts'
@@ -56,7 +56,8 @@ export function createAuthentication(
     entitlements: parts.entitlements,
     hasOpenId: identityProvider?.openId !== undefined,
   })
-  const cookies = new AuthCookies({ ...settings.cookie, box, createIdentity, isValid, nowMs: Date.now })
+  const isTokenHost = (host: string): boolean => !parts.isWaiterHost(host) && parts.isServedHost(host)
+  const cookies = new AuthCookies({ ...settings.cookie, box, createIdentity, isValid, isTokenHost, nowMs: Date.now })
   const isOnlyWay = authenticator.kind === 'jwt'
   const provider =
     identityProvider &&

@@ -1,5 +1,5 @@
 import type { Exchange } from '@waiter/proxy'
-import type { WaiterHeaders } from '@waiter/services'
+import { type Credential, isFromBrowser, type WaiterHeaders } from '@waiter/services'
 import { AUTH_COOKIE, type AuthCookies } from './auth-cookies.ts'
 import type { Authentication, Authenticator } from './authenticator.ts'
 import type { IdentityProvider } from './identity-provider.ts'
@@ -89,6 +89,16 @@ export class RequestAuthentication {
     return this.identityProvider?.ownTokens.isOurs(authorization, host) ?? false
   }
 
+  /** Classifies the request's credential, for the rules about hosts (`judgeNaming`). */
+  credentialOf(exchange: Exchange): Credential {
+    const { hasKeys = false } = this.#authenticator
+    if (hasKeys && this.#authenticator.readShown?.(exchange) !== undefined)
+      return /^bearer /i.test(exchange.head.get('authorization') ?? '') ? 'bearer-key' : 'key'
+    const cookie = this.#readCookie(exchange)
+    if (cookie?.cookieHost !== undefined) return 'host-cookie'
+    return hasKeys && cookie !== undefined ? 'key' : 'other'
+  }
+
   /** The user of the request's cookie. */
   byCookie(exchange: Exchange): Known | undefined {
     return bearerTokenOf(exchange.head.get('authorization')) === undefined ? this.#readCookie(exchange) : undefined
@@ -97,7 +107,7 @@ export class RequestAuthentication {
   #readCookie({ head }: Exchange): Known | undefined {
     const cookie = head.get('cookie')
     // Most requests have cookies of their own only.
-    return cookie === undefined || !cookie.includes(AUTH_COOKIE) ? undefined : this.#cookies.read(cookie)
+    return cookie === undefined || !cookie.includes(AUTH_COOKIE) ? undefined : this.#cookies.read(cookie, head.host)
   }
 
   /**
@@ -118,15 +128,26 @@ export class RequestAuthentication {
   }
 
   /** Cookies for a user who has just authenticated. None if the request has a cookie or a bearer token. */
-  cookiesFor(known: Known, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
-    return known.proof === undefined ? [] : this.#cookies.issue(known.identity, known.proof, isHttps)
+  cookiesFor(known: Known, exchange: Exchange, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
+    return known.proof === undefined
+      ? []
+      : this.#cookies.issue(known.identity, known.proof, isHttps, browserHostOf(exchange))
   }
 
   /** The same, but always with a new value and the full lifetime. */
-  renewCookies(known: Known, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
-    if (known.proof !== undefined) this.#cookies.forgetIssued(known.identity, known.proof)
-    return this.cookiesFor(known, isHttps)
+  renewCookies(
+    known: Known,
+    exchange: Exchange,
+    isHttps: boolean,
+  ): readonly (readonly [name: string, value: string])[] {
+    if (known.proof !== undefined) this.#cookies.forgetIssued(known.identity, known.proof, browserHostOf(exchange))
+    return this.cookiesFor(known, exchange, isHttps)
   }
+}
+
+/** The host of a request that comes from a browser, or asks for a page as browsers do. */
+function browserHostOf({ head }: Exchange): string | undefined {
+  return isFromBrowser(head) || (head.get('accept') ?? '').includes('text/html') ? head.host : undefined
 }
 
 const NO_SUCH_HEADER: Authentication = {

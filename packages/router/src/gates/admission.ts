@@ -2,17 +2,17 @@ import type { ServiceId } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { type Descriptor, type Discovery, redirectToHttps, type WaiterHeaders } from '@waiter/services'
 import type { Authentication } from '../auth/authenticator.ts'
-import type { Identity } from '../client/identity.ts'
 import type { RequestAuthentication } from '../auth/request-authentication.ts'
-import type { RequestError } from '../errors/error-response.ts'
 import type { ClientFacts } from '../client/client-facts.ts'
-import type { HeaderPair } from '../http/headers.ts'
-import type { CorsGate } from './cors-gate.ts'
-import type { Requester, Selection } from '../versions/descriptor-cache.ts'
-import { FOREIGN_HOST, FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
-import type { Interstitials } from './interstitials.ts'
+import type { Identity } from '../client/identity.ts'
 import type { RequestContext } from '../client/request-context.ts'
+import type { RequestError } from '../errors/error-response.ts'
+import type { HeaderPair } from '../http/headers.ts'
 import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
+import type { Requester, Selection } from '../versions/descriptor-cache.ts'
+import type { CorsGate } from './cors-gate.ts'
+import { FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
+import type { Interstitials } from './interstitials.ts'
 
 /** What the gates before a service say about one request. */
 export type Admission =
@@ -107,7 +107,11 @@ export class AdmissionGates {
     if (authentication.kind === 'refused') return refuse(authentication.error)
     const { identity } = authentication
     const answerHeaders = this.#getsCookie(visit)
-      ? this.#options.authentication.cookiesFor(authentication, this.#options.clientFacts.isHttps(visit.exchange))
+      ? this.#options.authentication.cookiesFor(
+          authentication,
+          visit.exchange,
+          this.#options.clientFacts.isHttps(visit.exchange),
+        )
       : NO_HEADERS
     return this.#permit(visit, identity, answerHeaders)
   }
@@ -128,7 +132,8 @@ export class AdmissionGates {
     const page = origin === undefined ? this.#admitWithoutOrigin(visit) : this.#admitPage(visit, origin)
     if ('status' in page) return refuse(page, identity)
     let answerHeaders = page.answerHeaders.length === 0 ? cookies : [...cookies, ...page.answerHeaders]
-    if (headers !== undefined && !foreignPages.mayDescribe(exchange, headers)) return refuse(FOREIGN_HOST, identity)
+    const misplaced = headers && foreignPages.refuseHeaders(exchange, headers)
+    if (misplaced !== undefined) return refuse(misplaced, identity)
     let resolution = selection.resolveFor(identity ?? NOBODY, exchange.head)
     if (!resolution.ok && resolution.error.kind === 'consent-required' && consent && identity) {
       const outcome = consent(visit, identity)

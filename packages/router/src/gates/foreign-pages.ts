@@ -1,7 +1,18 @@
 import type { Exchange } from '@waiter/proxy'
-import { isCacheableSelection, type WaiterHeaders } from '@waiter/services'
+import {
+  type HostKind,
+  isCacheableSelection,
+  isFromBrowser,
+  isUntrustedPage,
+  judgeNaming,
+  type Naming,
+  type Sender,
+  type WaiterHeaders,
+  withoutPort,
+} from '@waiter/services'
 import type { RequestError } from '../errors/error-response.ts'
 import type { HeaderPair } from '../http/headers.ts'
+import type { TokenReplica } from '../tokens/token-replica.ts'
 
 /** A browser sent the request from a page that is not Waiter's. */
 export const FOREIGN_ORIGIN: RequestError = {
@@ -11,12 +22,22 @@ export const FOREIGN_ORIGIN: RequestError = {
 }
 
 /** Something that a foreign page must not do came on a host name that is neither Waiter's nor a token. */
-export const FOREIGN_HOST: RequestError = {
+const FOREIGN_HOST: RequestError = {
   status: 403,
   message:
     "This is answered on Waiter's own host names only (descriptions in x-waiter- headers, tokens by name): add the name to `hostname` in Waiter's configuration, or use an address",
   errorClass: 'waiter.CorsRequestForbidden',
 }
+
+/** A page on a token's host wanted to use its visitor's login for something else. */
+const PAGE_OF_A_TOKEN: RequestError = {
+  status: 403,
+  message:
+    "On the host of a token, a browser's login is valid for that token only. To describe a service or name another token, use one of Waiter's own host names",
+  errorClass: 'waiter.CorsRequestForbidden',
+}
+
+const REFUSALS = { allowed: undefined, 'page-of-a-token': PAGE_OF_A_TOKEN, 'foreign-name': FOREIGN_HOST } as const
 
 /** Values of `sec-fetch-site` that only a browser on a foreign page sends. */
 const FOREIGN_SITES: ReadonlySet<string> = new Set(['cross-site', 'same-site'])
@@ -27,15 +48,14 @@ export interface ForeignPagesOptions {
   readonly isWaiterHost: (host: string) => boolean
   /** The machine's own name in lower case, unless Waiter has it to itself. */
   readonly machineHostname?: string | undefined
-  /** Does a token answer under this host name? */
-  readonly isToken: (host: string) => boolean
+  readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'mayHavePages'>
+  readonly credentialOf: (exchange: Exchange) => Sender['credential']
+  /** May a page of this origin use the API? */
+  readonly isAllowedInApi: (exchange: Exchange, origin: string) => boolean
   readonly unsupportedHeaders: readonly string[]
 }
 
-/**
- * A web page of another origin must not start commands here, nor read what only Waiter's users may. A page whose own
- * name its owner let point to this machine (DNS rebinding) is of another origin, too, though its browser does not know.
- */
+/** Finds out which page or program sent a request, and applies the rules about hosts (`judgeNaming`) to it. */
 export class ForeignPages {
   readonly #options: ForeignPagesOptions
 
@@ -62,11 +82,11 @@ export class ForeignPages {
   }
 
   /**
-   * Headers for a service's response that a plain link can fetch on any host. On Waiter's own hosts, a script in it could
-   * use the API as the user who followed the link. The sandbox runs no scripts, and gives the page an origin of its own.
+   * Headers for a service's response that a plain link can fetch on any host. On a host other than its token's, a script in
+   * it could act as the user who followed the link. The sandbox runs no scripts, and gives the page an origin of its own.
    */
-  sandboxHeaders({ head }: Exchange): readonly HeaderPair[] {
-    return this.#options.isWaiterHost(head.host) ? [['content-security-policy', 'sandbox allow-downloads']] : []
+  sandboxHeaders(exchange: Exchange, token: string | undefined): readonly HeaderPair[] {
+    return this.#isHostOf(exchange, token) ? [] : [['content-security-policy', 'sandbox allow-downloads']]
   }
 
   /** Does a browser tell that a foreign page sent it, though there is no `origin`? */
@@ -80,20 +100,72 @@ export class ForeignPages {
   }
 
   /**
-   * Descriptions in headers are taken on Waiter's own names, on addresses and on tokens only: a page that was made to
-   * point here sends no `origin` with a GET, but its name as `host`.
+   * Drops a page's `x-waiter-token` if it names the token of the page's host. The header would otherwise skip the
+   * user's consent, also for former versions of the token.
    */
-  mayDescribe(exchange: Exchange, headers: WaiterHeaders): boolean {
-    return !this.describes(headers) || !this.isForeignHost(exchange)
+  withoutOwnToken(exchange: Exchange, headers: WaiterHeaders): WaiterHeaders {
+    if (!this.#isHostOf(exchange, headers.get('token')?.trim()) || !this.isPageOfToken(exchange)) return headers
+    return new Map([...headers].filter(([name]) => name !== 'token'))
   }
 
   /**
-   * A page whose name was made to point here could read tokens as if it were ours. So a request that names a token
-   * other than its host must have come by one of Waiter's own names, by an address, or by a token.
+   * Refuses headers that name a service which this sender may not name under this host.
+   *
+   * @param isIdOnly the request starts nothing
    */
-  isForeignHost({ head }: Exchange): boolean {
-    const { host } = head
-    if (host === '' || ADDRESS.test(host) || this.#options.isWaiterHost(host)) return false
-    return !this.#options.isToken(head.authority.replace(/:\d*$/, '')) && !this.#options.isToken(host)
+  refuseHeaders(exchange: Exchange, headers: WaiterHeaders, isIdOnly = false): RequestError | undefined {
+    if (this.#isOwnHost(exchange)) return undefined
+    if (this.describes(headers)) return this.#judge(exchange, isIdOnly ? 'service' : 'description')
+    return headers.has('token') ? this.#judge(exchange, 'service') : undefined
+  }
+
+  /** Refuses to show a token that this sender may not read under this host. */
+  refuseRecord(exchange: Exchange, token: string): RequestError | undefined {
+    return this.#isHostOf(exchange, token) ? undefined : this.#judge(exchange, 'record')
+  }
+
+  /** Refuses a page that follows an asynchronous request of another token. Only a client that was given the address knows it. */
+  refuseTicket(exchange: Exchange, token: string): RequestError | undefined {
+    return this.isPageOfToken(exchange) && !this.#isHostOf(exchange, token) ? PAGE_OF_A_TOKEN : undefined
+  }
+
+  /** May a page that a token's owner wrote have sent this request? */
+  isPageOfToken(exchange: Exchange): boolean {
+    return this.#kindOf(exchange) === 'token' && isUntrustedPage(this.#senderOf(exchange))
+  }
+
+  #judge(exchange: Exchange, naming: Naming): RequestError | undefined {
+    const host = { name: exchange.head.host, kind: this.#kindOf(exchange) }
+    return REFUSALS[judgeNaming(naming, host, this.#senderOf(exchange))]
+  }
+
+  #senderOf(exchange: Exchange): Sender {
+    const origin = exchange.head.get('origin')
+    return {
+      isBrowser: isFromBrowser(exchange.head),
+      isTrustedOrigin: origin !== undefined && this.#options.isAllowedInApi(exchange, origin),
+      credential: this.#options.credentialOf(exchange),
+    }
+  }
+
+  #kindOf(exchange: Exchange): HostKind {
+    if (this.#isOwnHost(exchange)) return 'waiter'
+    return this.#options.tokens.mayHavePages(withoutPort(exchange.head.authority)) ? 'token' : 'other'
+  }
+
+  #isOwnHost({ head: { host } }: Exchange): boolean {
+    return host === '' || this.#options.isWaiterHost(host) || ADDRESS.test(host)
+  }
+
+  /** Is this the live token that the request's host means? */
+  #isHostOf(exchange: Exchange, token: string | undefined): boolean {
+    if (token === undefined || this.#isOwnHost(exchange)) return false
+    const { tokens } = this.#options
+    const known = tokens.find(token)
+    return (
+      known !== undefined &&
+      known.record.deleted !== true &&
+      known === tokens.findByHost(withoutPort(exchange.head.authority))
+    )
   }
 }

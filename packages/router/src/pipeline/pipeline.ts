@@ -122,7 +122,13 @@ export class Pipeline {
       isWaiterHost,
       isServedHost: host => isWaiterHost(host) || isToken(host),
     })
-    this.foreignPages = new ForeignPages({ ...services, isWaiterHost, isToken })
+    this.foreignPages = new ForeignPages({
+      ...services,
+      isWaiterHost,
+      tokens: parts.tokens,
+      credentialOf: exchange => this.authentication.credentialOf(exchange),
+      isAllowedInApi: (exchange, origin) => this.cors.isAllowedInApi(exchange, origin),
+    })
     const { clientFacts, foreignPages, authentication } = this
     this.answers = new OwnAnswers({ ...options, tokens: parts.tokens, onlyPrincipal: authentication.onlyPrincipal })
     const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
@@ -244,7 +250,8 @@ export class Pipeline {
     return ownerOfPath(request, { discovery, hasIdentityProvider: this.authentication.identityProvider !== undefined })
   }
 
-  #serveByService(exchange: Exchange, context: RequestContext, waiterHeaders: WaiterHeaders | undefined): void {
+  #serveByService(exchange: Exchange, context: RequestContext, given: WaiterHeaders | undefined): void {
+    const waiterHeaders = given && this.foreignPages.withoutOwnToken(exchange, given)
     const selection = this.#descriptors.select(exchange.head, waiterHeaders)
     if (isPerhapsNew(selection)) void this.#admitAfresh(exchange, context, waiterHeaders)
     else this.#admit({ exchange, context, headers: waiterHeaders, selection })
@@ -332,13 +339,15 @@ export class Pipeline {
     const token = headers?.get('token') ?? found ?? host
     // Waiter's own name is no token, though a request to it may bring a description in headers.
     const isToken = headers?.has('token') || !this.#isWaiterHost(host)
+    // An error names the token's owner, which a sender that may not name the token must not learn.
+    const isShown = isToken && (headers && this.foreignPages.refuseHeaders(exchange, headers)) === undefined
     const { identity, answerHeaders, error, descriptor } = admission
     const context = { ...visit.context, identity, answerHeaders }
     const service = descriptor && this.#planOf(descriptor).logPart
     const own = this.#own(exchange, context, 'waiter-proxy', isToken ? { service, token } : { service })
     this.answerError(own, context, error, {
       serviceId: descriptor?.serviceId ?? null,
-      token: isToken ? token : undefined,
+      token: isShown ? token : undefined,
     })
   }
 

@@ -1,3 +1,4 @@
+import type { Descriptor } from '@waiter/services'
 import type { Slot } from '@waiter/slots'
 import { fieldsOfLines } from '../async/ask-status.ts'
 import type { AnsweredRequest } from '../async/async-requests.ts'
@@ -27,7 +28,12 @@ export function answeredRequest(
     times: timeouts,
     isOpen: descriptor.isAuthenticationDisabled,
     isPreauthorized: descriptor.isPreauthorized,
+    token: onlyTokenOf(descriptor),
     authorizationMode: mode,
     headers: () => ({ ...fieldsOfLines(lines), 'x-cid': cid }),
   }
+}
+
+function onlyTokenOf({ tokens, hasDescriptionHeaders, discovery }: Descriptor): string {
+  return hasDescriptionHeaders || discovery.names.length !== 1 ? '' : (tokens[0]?.token ?? '')
 }

@@ -1,13 +1,13 @@
 import type { WaiterError } from '@waiter/base'
 import {
+  findUnmetCondition,
   isPermitted,
+  type JsonObject,
   roleTowards,
   roleTowardsToken,
   type TokenPostDecision,
   type TokenRecord,
   tokenEtag,
-  findUnmetCondition,
-  type JsonObject,
 } from '@waiter/services'
 import {
   type DeploymentReport,
@@ -16,8 +16,8 @@ import {
   type HistoryEntry,
   historyOf,
   planRollback,
-  resolveVersion,
   type Restart,
+  resolveVersion,
   type ServiceStatus,
   type TokenStanding,
   type VersionWritten,
@@ -60,12 +60,13 @@ export class Deployments {
   }
 
   async rollback(to: string | undefined): Promise<VersionWritten> {
-    const { token } = this.#call
+    const { token, requester } = this.#call
     const latest = await this.#readToChange()
     const body = planRollback({
       token,
       latest,
       to,
+      viewer: { requester, entitlements: this.#parts.options.entitlements },
       withdrawals: this.#parts.withdrawals.find(token)?.withdrawals ?? [],
     })
     if (!body.ok) throw tokenFailure(body.error)

@@ -1,5 +1,14 @@
 import type { Logger } from '@waiter/base'
-import { findHostToken, hostKey, type OwnedName, STORE_PREFIXES, type TokenRecord, tokenEtag } from '@waiter/services'
+import {
+  findHostToken,
+  foldHost,
+  hostKey,
+  hostReadings,
+  type OwnedName,
+  STORE_PREFIXES,
+  type TokenRecord,
+  tokenEtag,
+} from '@waiter/services'
 import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/port'
 import { HostNames } from './host-names.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
@@ -32,10 +41,11 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   readonly #usages = new Map<string, OwnerUsage>()
   readonly #listeners: Set<TokenListener>
   readonly #hostNames: HostNames
+  readonly #deletedNames: HostNames
 
   constructor(store: KeyValueStore, log: Logger) {
     const listeners = new Set<TokenListener>()
-    const hostNames = new HostNames()
+    const [hostNames, deletedNames] = [new HostNames(), new HostNames()]
     super({
       store,
       prefix: TOKEN_PREFIX,
@@ -59,12 +69,14 @@ export class TokenReplica extends StoreMirror<KnownToken> {
         if (before !== undefined) this.#count(before, -1)
         if (after !== undefined) this.#count(after, 1)
         hostNames.note(name, after !== undefined && after.record.deleted !== true)
+        deletedNames.note(name, after?.record.deleted === true)
         for (const listener of listeners) listener(name, before, after)
       },
       log,
     })
     this.#listeners = listeners
     this.#hostNames = hostNames
+    this.#deletedNames = deletedNames
   }
 
   /** The token that a host name means, also a deleted one. */
@@ -73,6 +85,14 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       find: name => this.find(name),
       findIgnoringCase: folded => this.find(this.#hostNames.findOnly(folded) ?? folded),
     })
+  }
+
+  /** May a page of a token, live or deleted, be open under this host name? */
+  mayHavePages(host: string): boolean {
+    if (this.findByHost(host) !== undefined) return true
+    const names = [...this.#hostNames.namesOf(hostKey(host)), ...this.#deletedNames.namesOf(hostKey(host))]
+    const readings = hostReadings(host).map(foldHost)
+    return names.some(name => readings.includes(foldHost(name)) && this.find(name) !== undefined)
   }
 
   /** The name of the only live token that differs from a folded name (`foldHost`) by capitals or a dot at its end. */

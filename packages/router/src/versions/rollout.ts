@@ -4,6 +4,7 @@ import {
   type Descriptor,
   type FormerVersion,
   formerVersions,
+  isOfFormerOwner,
   latestUpdateMs,
   type ResolveInput,
   type SourceToken,
@@ -41,11 +42,14 @@ export class Rollout {
   /** The change that made the newest version. */
   readonly newestChange: SourceToken | undefined
   readonly #fallbackUntilMs: number
+  /** Versions of former owners. They serve only as long as they run. */
+  readonly #inherited: ReadonlySet<Descriptor>
 
   private constructor(latest: Descriptor, former: readonly FormerVersion[], fallbackUntilMs: number) {
     this.versions = [latest, ...former.map(version => version.descriptor)]
     this.newestChange = former[0]?.supersededBy
     this.#fallbackUntilMs = fallbackUntilMs
+    this.#inherited = new Set(this.versions.filter(version => isOfFormerOwner(latest.discovery, version.discovery)))
   }
 
   /** Undefined when the newest version serves, whatever happens. */
@@ -68,7 +72,8 @@ export class Rollout {
       // An older version that is the same service is as bad.
       const isWithdrawn = withdrawnIds.has(version.serviceId) || facts.isWithdrawn(version)
       if (isWithdrawn) withdrawnIds.add(version.serviceId)
-      return { isWithdrawn, isHealthy: facts.isHealthy(version.serviceId) }
+      const isHealthy = facts.isHealthy(version.serviceId)
+      return { isWithdrawn: isWithdrawn || (!isHealthy && this.#inherited.has(version)), isHealthy }
     })
     const newestIndex = Math.max(
       0,

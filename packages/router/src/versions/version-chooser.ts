@@ -8,10 +8,10 @@ import {
   findWithdrawal,
   type ResolveInput,
 } from '@waiter/services'
-import type { Resolution, Selected } from './descriptor-cache.ts'
+import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import type { ReferenceRecorder } from '../services/reference-recorder.ts'
+import type { Resolution, Selected } from './descriptor-cache.ts'
 import { Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { SuccessionBook } from './succession-book.ts'
 import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'
@@ -74,7 +74,8 @@ export class VersionChooser implements VersionFacts {
     const { requester } = input
     const rollout = isLatest ? undefined : Rollout.of(latest, input, this, this.#options.clocks.wallMs())
     const resolution = this.#permit(latest, undefined, requester)
-    if (rollout === undefined) {
+    // A user whom the tokens refuse now gets no former version either.
+    if (rollout === undefined || !resolution.ok) {
       if (resolution.ok) this.#options.references.note(latest)
       return { resolution, splitter: undefined }
     }

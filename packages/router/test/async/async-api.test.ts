@@ -281,10 +281,19 @@ t.test('work whose router is lost is taken over by the router that its client as
   t.match(counts(second), { outstanding: 0, async: 0, successful: 1 })
 })
 
-t.test("a service's page runs no scripts on Waiter's own host", async t => {
+t.test("a service's page runs scripts only on the host of its token", async t => {
   const { first, accept, ask } = await start(t)
   const url = await accept()
-  const own = await ask(first, url, { headers: { host: 'localhost' } })
-  t.match(own, { status: 200, headers: { 'content-security-policy': /^sandbox allow-downloads$/ } })
+  await first.call({ method: 'POST', path: '/token?token=other', headers: ALICE, body: JSON.stringify(TOKEN) })
+  for (const host of ['localhost', '192.0.2.1', 'other']) {
+    const elsewhere = await ask(first, url, { headers: { host } })
+    t.match(elsewhere, { status: 200, headers: { 'content-security-policy': /^sandbox allow-downloads$/ } }, host)
+  }
+  const fromPage = (host: string) => ask(first, url, { headers: { host, 'sec-fetch-site': 'same-origin' } })
+  t.strictSame(
+    [(await fromPage(HOST)).status, (await fromPage('other')).status],
+    [200, 403],
+    'only its own page follows it',
+  )
   t.equal((await ask(first, url)).headers['content-security-policy'], undefined, 'on its own host it does')
 })

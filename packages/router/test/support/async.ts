@@ -13,6 +13,7 @@ export function exampleTicket(changes: Partial<AsyncTicket> = {}): AsyncTicket {
     checkIntervalMs: 3_000,
     isOpen: false,
     isPreauthorized: true,
+    token: 'app',
     ...changes,
   }
 }

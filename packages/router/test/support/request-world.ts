@@ -82,6 +82,7 @@ export class World {
       serviceId: ID,
       isAuthenticationDisabled: false,
       isPreauthorized: true,
+      discovery: { names: ['hello'] },
       tokens: [{ token: 'hello', version: 'E-1' }],
     } as unknown as Descriptor
     this.table.connect({

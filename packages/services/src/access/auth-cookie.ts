@@ -7,24 +7,40 @@ export interface AuthCookie {
   readonly webToken: string | undefined
   /** How the user authenticated; undefined: release 0.1.0 gave the cookie. */
   readonly proof: string | undefined
+  /** The token's host on which a browser got the cookie. It is valid only there. Undefined: it is valid on every host. */
+  readonly host: string | undefined
 }
 
 const PRINCIPAL_CHARS_MAX = 256
 const MS_PER_S = 1000
 
-/** `[principal, created-ms, {"expires-at": epoch seconds, "proof": …, "jwt-access-token": of an OpenID login}]` */
+/** `[principal, created-ms, {"expires-at": epoch seconds, "proof": …, "host": …, "jwt-access-token": of an OpenID login}]` */
 export type AuthCookieContent = readonly [
   principal: string,
   createdAtMs: number,
-  { readonly 'expires-at': number; readonly proof: string; readonly 'jwt-access-token'?: string },
+  {
+    readonly 'expires-at': number
+    readonly proof: string
+    readonly host?: string
+    readonly 'jwt-access-token'?: string
+  },
 ]
 
 export function writeAuthCookie(
-  { principal, proof, webToken }: Pick<AuthCookie, 'principal' | 'webToken'> & { readonly proof: string },
+  {
+    principal,
+    proof,
+    webToken,
+    host,
+  }: Pick<AuthCookie, 'principal' | 'webToken'> & { readonly proof: string; readonly host?: string | undefined },
   nowMs: number,
   maxAgeSecs: number,
 ): AuthCookieContent {
-  const expiry = { 'expires-at': Math.floor(nowMs / MS_PER_S) + maxAgeSecs, proof }
+  const expiry = {
+    'expires-at': Math.floor(nowMs / MS_PER_S) + maxAgeSecs,
+    proof,
+    ...(host === undefined ? {} : { host }),
+  }
   return [principal, nowMs, webToken === undefined ? expiry : { ...expiry, 'jwt-access-token': webToken }]
 }
 
@@ -41,8 +57,8 @@ export function readAuthCookie(content: unknown, nowMs: number, maxAgeSecs: numb
   if (!isTime(createdAtMs) || !isTime(expiresAtSecs)) return undefined
   const expiresAtMs = Math.min(expiresAtSecs * MS_PER_S, createdAtMs + maxAgeSecs * MS_PER_S)
   if (expiresAtMs <= nowMs) return undefined
-  const proof = ownValue(more, 'proof')
-  return { principal, createdAtMs, expiresAtMs, webToken: textOrNone(webToken), proof: textOrNone(proof) }
+  const [proof, host] = [textOrNone(ownValue(more, 'proof')), textOrNone(ownValue(more, 'host'))]
+  return { principal, createdAtMs, expiresAtMs, webToken: textOrNone(webToken), proof, host }
 }
 
 function textOrNone(value: unknown): string | undefined {

@@ -1,11 +1,15 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import type { Entitlements } from './entitlements.ts'
+import { type DescriptionSource, mayReadSource } from './env-access.ts'
+
+const ADMINISTRATOR_ADVICE =
+  'To name another user in x-waiter-run-as-user, set entitlement-config.simple.administrators-act-for-others.'
 
 /** May the requester start and use this service? Refusals are 403 with the reason. */
 export function authorizeRequest(
   descriptor: Pick<Descriptor, 'isAuthenticationDisabled' | 'isPreauthorized' | 'effective'> &
-    Partial<Pick<Descriptor, 'runAsUserSource'>>,
+    Partial<Pick<Descriptor, 'runAsUserSource' | 'discovery'>>,
   requester: string | undefined,
   entitlements: Entitlements,
 ): Result<undefined, DescriptorError> {
@@ -16,19 +20,48 @@ export function authorizeRequest(
   const right = descriptor.runAsUserSource === 'header' ? 'mayChooseUser' : 'mayRunAs'
   const mayRun = descriptor.isPreauthorized || (requester !== undefined && entitlements[right](requester, runAsUser))
   if (!mayRun) {
-    return err(
-      forbidden('Authenticated user cannot run service', { 'authenticated-user': user, 'run-as-user': runAsUser }),
-    )
+    const advice =
+      requester !== undefined && entitlements.mayAdminister(requester) ? { advice: ADMINISTRATOR_ADVICE } : {}
+    return err(cannotRun(user, runAsUser, advice))
   }
-  if (permittedUser !== '*' && permittedUser !== user) {
-    return err(
-      forbidden("This user isn't allowed to invoke this service", {
-        'authenticated-user': user,
-        'permitted-user': permittedUser,
-      }),
-    )
+  if (permittedUser !== '*' && permittedUser !== user) return err(notPermitted(user, permittedUser))
+  for (const source of descriptor.discovery?.sources ?? []) {
+    const refusal = refuseSource(source, requester, entitlements)
+    if (refusal !== undefined) return err(refusal)
   }
   return ok(undefined)
+}
+
+/**
+ * Headers and other tokens can replace the users that a token names, so each token must also admit the requester by
+ * itself. Users who may read all of a token could copy it, so they may build on it, too.
+ */
+function refuseSource(
+  source: DescriptionSource,
+  requester: string | undefined,
+  entitlements: Entitlements,
+): DescriptorError | undefined {
+  if (mayReadSource(requester, source, entitlements)) return undefined
+  const user = requester === undefined ? undefined : entitlements.nameOf(requester)
+  const { 'permitted-user': permittedUser, 'run-as-user': runAsUser = '*' } = source.description
+  if (permittedUser === undefined)
+    return runAsUser === '*' || runAsUser === user ? undefined : cannotRun(user, runAsUser)
+  return permittedUser === '*' || permittedUser === user ? undefined : notPermitted(user, permittedUser)
+}
+
+function cannotRun(user: string | undefined, runAsUser: string, advice: object = {}): DescriptorError {
+  return forbidden('Authenticated user cannot run service', {
+    ...advice,
+    'authenticated-user': user,
+    'run-as-user': runAsUser,
+  })
+}
+
+function notPermitted(user: string | undefined, permittedUser: string | undefined): DescriptorError {
+  return forbidden("This user isn't allowed to invoke this service", {
+    'authenticated-user': user,
+    'permitted-user': permittedUser,
+  })
 }
 
 function forbidden(message: string, details: Readonly<Record<string, unknown>>): DescriptorError {

@@ -1,12 +1,11 @@
-import type { ServiceDescription } from '../description/description.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from './entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
 
 /**
- * Names the owner of a service's variables if it runs as another user. That other user cannot read them. Waiter sets
- * it; users cannot, since the name is reserved. Instances do not get it.
+ * Names the owner of a service's variables if it runs as another user, who cannot read them. Only services that release
+ * 0.2.0 defined have it. Users cannot set it, since the name is reserved. Instances do not get it.
  */
 export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
@@ -31,17 +30,11 @@ export interface SourceHeaders {
   readonly params: JsonObject
 }
 
-/** The variables that a request gets from its sources. */
-export interface GivenEnv {
-  readonly env: Readonly<Record<string, string>> | undefined
-  /** Whose variables are among them that the requester may not read. */
-  readonly foreign: readonly ForeignEnv[]
-}
-
-interface ForeignEnv {
-  readonly owner: string
-  /** The source's run-as user, who may read them. If undefined, only the owner may. */
-  readonly runAsUser: string | undefined
+/** Who asks for a service, and as whom it would run. */
+export interface Recipient {
+  readonly requester: string | undefined
+  readonly runAsUser: unknown
+  readonly entitlements: Entitlements
 }
 
 /** May a user read the values of a token's variables? Every user who can change its command may. */
@@ -70,57 +63,45 @@ export function mayInspect(
 }
 
 /**
- * Merges the variables of all sources, later ones over earlier ones. Variables are meant for their owner's program. If
- * another source or the request decides what runs, they are included only for users who may read them.
+ * Removes the `env` and the pod credentials of those sources that do not give them to this service. What the headers
+ * set stays as it is.
+ *
+ * @param merged the parameters of all sources and of the headers
  */
-export function giveEnv(
-  sources: readonly DescriptionSource[],
-  headers: SourceHeaders,
-  { requester, entitlements }: { readonly requester: string | undefined; readonly entitlements: Entitlements },
-): GivenEnv {
-  let env: Record<string, string> | undefined
-  const foreign: ForeignEnv[] = []
-  for (const source of sources) {
-    const { description } = source
-    if (description.env === undefined) continue
-    const isReadable = mayRead(requester, source, entitlements)
-    if (!isReadable && isOverridden(source, sources, headers)) continue
-    const { [ENV_OWNER_VARIABLE]: _, ...variables } = description.env
-    for (const owner of envOwnersOf(description)) foreign.push({ owner, runAsUser: undefined })
-    const owner = authorOf(source)
-    const runAsUser = description['run-as-user'] ?? '*'
-    // An owner who lets users run the program as themselves gives them its variables.
-    if (!isReadable && owner !== undefined && runAsUser !== '*') foreign.push({ owner, runAsUser })
-    env = { ...env, ...variables }
-  }
-  return { env, foreign }
-}
-
-/** The merged sources, without the pod credentials of those that the requester overrides and may not read. */
-export function withholdPodCredentials(
-  { template, sources }: { readonly template: ServiceDescription; readonly sources: readonly DescriptionSource[] },
-  headers: SourceHeaders,
-  { requester, entitlements }: { readonly requester: string | undefined; readonly entitlements: Entitlements },
-): ServiceDescription {
-  const names = POD_CREDENTIALS.filter(name => template[name] !== undefined)
-  if (names.length === 0) return template
-  const giving = sources.filter(one => mayRead(requester, one, entitlements) || !isOverridden(one, sources, headers))
-  const given: Record<string, unknown> = { ...template }
-  for (const name of names) {
-    given[name] = giving.findLast(({ description }) => description[name] !== undefined)?.description[name]
-    if (given[name] === undefined) delete given[name]
+export function withholdSecrets(
+  merged: Readonly<Record<string, unknown>>,
+  { sources, headers }: { readonly sources: readonly DescriptionSource[]; readonly headers: SourceHeaders },
+  recipient: Recipient,
+): Record<string, unknown> {
+  const giving = sources
+    .filter(source => givesSecrets(source, isOverridden(source, sources, headers), recipient))
+    .map(({ description }) => description)
+  const given = { ...merged }
+  for (const name of ['env', ...POD_CREDENTIALS] as const) {
+    if (Object.hasOwn(headers.parameters, name)) continue
+    const values = giving.map(description => description[name]).filter(value => value !== undefined)
+    if (values.length === 0) delete given[name]
+    else given[name] = name === 'env' ? Object.assign({}, ...values) : values.at(-1)
   }
   return given
 }
 
-/** A service's description with a note of whose variables it has beside those of whom it runs as. */
-export function noteEnvOwners(core: ServiceDescription, foreign: GivenEnv['foreign']): ServiceDescription {
-  const owners = new Set(foreign.filter(one => one.runAsUser !== core['run-as-user']).map(one => one.owner))
-  if (owners.size === 0) return core
-  return { ...core, env: { ...core.env, [ENV_OWNER_VARIABLE]: [...owners].sort().join(',') } }
+/** Secrets are meant for the program and the account that their owner chose. A user who may read them may also take them along. */
+function givesSecrets(source: DescriptionSource, isOverridden: boolean, recipient: Recipient): boolean {
+  const { requester, runAsUser, entitlements } = recipient
+  const named = source.description['run-as-user'] ?? '*'
+  const isSameAccount = named === '*' || named === runAsUser
+  if (requester === undefined || !mayReadSource(requester, source, entitlements))
+    return isSameAccount && !isOverridden && envOwnersOf(source.description).length === 0
+  return isSameAccount || (typeof runAsUser === 'string' && entitlements.mayChooseUser(requester, runAsUser))
 }
 
-function mayRead(subject: string | undefined, { description, owner }: DescriptionSource, entitlements: Entitlements) {
+/** May a user read the values of a source's variables? */
+export function mayReadSource(
+  subject: string | undefined,
+  { description, owner }: DescriptionSource,
+  entitlements: Entitlements,
+): boolean {
   return owner === undefined
     ? mayInspect(subject, description, entitlements)
     : mayReadTokenEnv(subject, { ...description, owner }, entitlements)

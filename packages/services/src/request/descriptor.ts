@@ -13,7 +13,7 @@ export interface Discovery {
   readonly source: 'header' | 'host' | 'none'
   /** The tokens that exist, in order, with their records: the way to their history. */
   readonly records: readonly DiscoveredToken[]
-  /** What the names stand for, in order: whose variables a request gets depends on all of them (`giveEnv`). */
+  /** What the names stand for, in order: whose variables a request gets depends on all of them (`withholdSecrets`). */
   readonly sources: readonly DescriptionSource[]
   /** Service parameters of all tokens; later ones win, `env` and `metadata` merge key by key. */
   readonly template: ServiceDescription

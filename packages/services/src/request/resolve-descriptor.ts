@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import { chooseAuthorizationMode } from '../access/authorization-mode.ts'
 import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
-import { type GivenEnv, giveEnv, noteEnvOwners, withholdPodCredentials } from '../access/env-access.ts'
+import { withholdSecrets } from '../access/env-access.ts'
 import { hidePodTemplate } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
@@ -49,22 +49,23 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const headers = read.value
   const refusal = refuseHeaders(discovery, headers, input)
   if (refusal !== undefined) return err(refusal)
-  const { requester, entitlements = EVERYBODY_HIS_OWN } = input
-  const { env, foreign } = giveEnv(discovery.sources, headers, { requester, entitlements })
-  const template = withholdPodCredentials(discovery, headers, { requester, entitlements })
-  const merged = mergeTemplate(template, env, headers)
+  // Headers override the token as a whole: a header's `env` replaces the token's.
+  const merged = { ...discovery.template, ...headers.parameters }
   if (Object.keys(merged).length === 0 && Object.keys(headers.params).length === 0) {
     return err(unknownService(discovery))
   }
   const forbiddenParams = findForbiddenParams(merged, headers)
   if (forbiddenParams !== undefined) return err(forbiddenParams)
-  const users = assignUsers(withParams(merged, headers), discovery, headers, input)
+  const users = assignUsers(merged, discovery, headers, input)
   if (!users.ok) return users
-  const mapped = applyServiceMapping(users.value.description, discovery, input.config)
+  const { description, source: runAsUserSource } = users.value
+  const { requester, entitlements = EVERYBODY_HIS_OWN } = input
+  const recipient = { requester, runAsUser: description['run-as-user'], entitlements }
+  const given = withholdSecrets(description, { sources: discovery.sources, headers }, recipient)
+  const mapped = applyServiceMapping(withParams(given, headers), discovery, input.config)
   const core = validate(mapped, { discovery, headers, config: input.config })
   if (!core.ok) return core
-  const noted = noteEnvOwners(core.value, foreign)
-  return ok(assemble({ core: noted, discovery, headers, input, runAsUserSource: users.value.source }))
+  return ok(assemble({ core: core.value, discovery, headers, input, runAsUserSource }))
 }
 
 /** True when the tokens' services are their own (`exclusive`), or promoted to it. */
@@ -95,16 +96,6 @@ function refuseHeaders(
     return headerError('idle-timeout-mins on-the-fly header configured to a value of zero is not supported', {})
   }
   return undefined
-}
-
-/** Headers override the token as a whole: a header's `env` replaces the token's. */
-function mergeTemplate(
-  template: ServiceDescription,
-  env: GivenEnv['env'],
-  headers: HeaderParameters,
-): Record<string, unknown> {
-  const { env: _, ...others } = template
-  return { ...others, ...(env === undefined ? {} : { env }), ...headers.parameters }
 }
 
 function findForbiddenParams(

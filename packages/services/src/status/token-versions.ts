@@ -1,4 +1,5 @@
 import { err, ok, type Result, type ServiceId } from '@waiter/base'
+import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
@@ -71,15 +72,24 @@ export interface RollbackInput {
   readonly withdrawals: readonly Withdrawal[]
   /** A `version` parameter, or the beginning of an etag. */
   readonly to: string | undefined
+  readonly viewer: TokenViewer
 }
 
 /** A rollback does not change who controls the token, and neither begins nor ends maintenance. */
 const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'])
 
 /** What to write to go back. By default that is the newest write that describes another service and was not withdrawn. */
-export function planRollback({ token, latest, withdrawals, to }: RollbackInput): Result<JsonObject, TokenError> {
+export function planRollback({
+  token,
+  latest,
+  withdrawals,
+  to,
+  viewer,
+}: RollbackInput): Result<JsonObject, TokenError> {
   // The variables of a former owner may be that user's secrets.
-  const earlier = writesOf(latest.previous).filter(({ owner }) => owner === latest.owner)
+  const earlier = writesOf(latest.previous).filter(
+    record => record.owner === latest.owner && mayReadVersion(latest, record, viewer),
+  )
   const isWithdrawn = (record: PreviousToken): boolean => withdrawals.some(one => one.version === tokenEtag(record))
   const target = to === undefined ? findLastGood(latest, earlier, isWithdrawn) : findNamed(earlier, to)
   if (target === undefined) {

@@ -1,11 +1,12 @@
 import { ok, type Result } from '@waiter/base'
+import { hideEnv } from '../access/visible-env.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
-import { formerVersions, latestUpdateMs } from '../versions/former-versions.ts'
+import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { JsonObject } from '../values/json.ts'
-import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
-import { hideEnv } from '../access/visible-env.ts'
+import { formerVersions, latestUpdateMs } from '../versions/former-versions.ts'
 import { type FindWithdrawals, findWithdrawal, type WithdrawalCode } from '../versions/withdrawal.ts'
+import type { PreviousToken } from './token.ts'
 
 /** One element of the answer of `GET /token-history`. */
 export interface TokenHistoryEntry {
@@ -22,8 +23,8 @@ export interface TokenHistoryEntry {
 export const TOKEN_HISTORY_LENGTH_DEFAULT = 10
 
 export interface TokenHistoryOptions {
-  /** May the requester read the values of the token's variables? */
-  readonly isReader: boolean
+  /** May the requester read the values of this version's variables? */
+  readonly mayRead: (version: PreviousToken) => boolean
   readonly lengthMax: number
   readonly findWithdrawals: FindWithdrawals
 }
@@ -44,8 +45,9 @@ export function renderTokenHistory(
   return ok(entries.slice(0, lengthMax))
 }
 
-function renderEntry(descriptor: Descriptor, { isReader, findWithdrawals }: TokenHistoryOptions): TokenHistoryEntry {
-  const { core, serviceId } = descriptor
+function renderEntry(descriptor: Descriptor, { mayRead, findWithdrawals }: TokenHistoryOptions): TokenHistoryEntry {
+  const { core, serviceId, discovery } = descriptor
+  const isReader = discovery.records.length > 0 && discovery.records.every(({ record }) => mayRead(record))
   const updatedMs = latestUpdateMs(descriptor)
   const withdrawn = findWithdrawal(descriptor, findWithdrawals)
   return {

@@ -1,17 +1,18 @@
 import { err, ok, type Result } from '@waiter/base'
+import type { Entitlements } from '../access/entitlements.ts'
+import type { TokenViewer } from '../access/version-access.ts'
+import { visibleToken } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
+import { resolveDescriptor } from '../request/resolve-descriptor.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
 import { compilePattern } from '../values/pattern.ts'
-import { resolveDescriptor } from '../request/resolve-descriptor.ts'
-import type { Entitlements } from '../access/entitlements.ts'
 import type { TokenError, TokenRecord } from './token.ts'
 import { tokenVersion } from './token-etag.ts'
 import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 import { editableKeys } from './token-record.ts'
-import { type TokenViewer, visibleToken } from '../access/visible-env.ts'
 
 /** A parsed `GET /tokens` query; also what a watcher of tokens keeps. Make it with {@link parseTokenListingQuery}. */
 export interface TokenListingQuery {

@@ -1,11 +1,12 @@
 import { err, ok, type Result } from '@waiter/base'
+import type { TokenViewer } from '../access/version-access.ts'
+import { visibleToken } from '../access/visible-env.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { JsonObject } from '../values/json.ts'
 import { type PreviousToken, previousOf, type TokenError, type TokenRecord } from './token.ts'
 import { tokenEtag } from './token-etag.ts'
 import { tokenError } from './token-name.ts'
 import { pickEditable } from './token-record.ts'
-import { type TokenViewer, visibleToken } from '../access/visible-env.ts'
 
 /** What `include=` asks for. */
 export interface TokenInclude {

@@ -120,7 +120,7 @@ async function serveCall(
       ['x-cid', context.cid] as const,
       ['via', viaOf('1.1', options)] as const,
       VARY,
-      ...pipeline.foreignPages.sandboxHeaders(exchange),
+      ...pipeline.foreignPages.sandboxHeaders(exchange, ticket.token),
     ]
       .map(([name, value]) => options.renderHeader(name, value))
       .join(''),
@@ -141,7 +141,10 @@ function isWorking({ status }: CallAnswer): boolean {
 
 /** Authorized like every request of the service. */
 function authorize(parts: ApiParts, call: ApiCall, ticket: AsyncTicket, { definition }: InstancePlace): void {
-  const { isOpen: isAuthenticationDisabled, isPreauthorized } = ticket
+  const { isOpen: isAuthenticationDisabled, isPreauthorized, token } = ticket
+  const needsLogin = !isAuthenticationDisabled && token !== undefined
+  const refusal = needsLogin ? parts.pipeline().foreignPages.refuseTicket(call.env.exchange, token) : undefined
+  if (refusal !== undefined) throw new WaiterError(refusal.message, { code: 'WTR_FORBIDDEN', status: refusal.status })
   const about = { isAuthenticationDisabled, isPreauthorized, effective: definition.effective }
   const verdict = authorizeRequest(about, call.env.identity?.principal, parts.options.entitlements)
   if (verdict.ok) return

@@ -1,4 +1,4 @@
-import { type Discovery, mergeDefaults } from '@waiter/services'
+import { type Discovery, isOfFormerOwner, mergeDefaults } from '@waiter/services'
 import { debugHeadersOf } from '../../client/request-context.ts'
 import type { RequestError } from '../../errors/error-response.ts'
 import { visibleDetails } from '../../errors/visible-details.ts'
@@ -76,7 +76,10 @@ async function ping(
   const descriptor = resolution.value
   const runtime = parts.table.open(descriptor.definition)
   const result = await pingService(parts, call, runtime, descriptor)
-  const isInsider = mayLookInside(call, parts, descriptor.effective)
+  // A page of the present owner must not read a former owner's version with that owner's login.
+  const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
+  const isInsider =
+    mayLookInside(call, parts, descriptor.effective) && !(isInherited && pipeline.foreignPages.isPageOfToken(exchange))
   addHeaders(call, debugHeadersOf(context, runtime.id))
   return call.json({
     'ping-response': renderResult(parts, call, result, { token, serviceId: runtime.id, isInsider }),

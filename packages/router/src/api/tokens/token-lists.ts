@@ -1,7 +1,7 @@
 import { md5, WaiterError } from '@waiter/base'
 import {
   isPermitted,
-  mayReadTokenEnv,
+  mayReadVersion,
   parseIsoTime,
   parseTokenListingQuery,
   renderTokenHistory,
@@ -149,7 +149,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
           entitlements: options.entitlements,
         },
         {
-          isReader: record !== undefined && mayReadTokenEnv(requester, record, options.entitlements),
+          mayRead: version => record !== undefined && mayReadVersion(record, version, { ...options, requester }),
           lengthMax: Math.min(Number(length), HISTORY_LENGTH_MAX),
           findWithdrawals: name => parts.withdrawals.find(name),
         },

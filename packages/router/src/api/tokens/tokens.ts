@@ -13,13 +13,12 @@ import {
   withoutPort,
 } from '@waiter/services'
 import { z } from 'zod'
-import { FOREIGN_HOST } from '../../gates/foreign-pages.ts'
 import { tokenFailure } from '../../tokens/token-service.ts'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
-import { readJsonObject } from './read-json.ts'
 import { descriptionSchema } from '../schemas/service.ts'
+import { readJsonObject } from './read-json.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
 const tokenSchema = z.looseObject({ owner: z.string() })
@@ -67,12 +66,19 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     async call => {
       const name = await requireName(call)
       const { queryToken, headerToken } = nameSources(call)
-      if ((queryToken ?? headerToken) !== undefined && parts.pipeline().foreignPages.isForeignHost(call.env.exchange))
-        throw new WaiterError(FOREIGN_HOST.message, { code: 'WTR_FOREIGN_HOST', status: FOREIGN_HOST.status })
+      const { exchange, requester } = call.env
+      const { foreignPages } = parts.pipeline()
+      const refusal = queryToken || headerToken ? foreignPages.refuseRecord(exchange, name) : undefined
+      if (refusal !== undefined)
+        throw new WaiterError(refusal.message, { code: 'WTR_FOREIGN_HOST', status: refusal.status })
       const include = includesOf(call)
       const { record } = await tokenService.read(name)
       const wanted = { metadata: include.has('metadata'), deleted: include.has('deleted') }
-      const found = readToken(name, record, wanted, { ...options, requester: call.env.requester })
+      const found = readToken(name, record, wanted, {
+        ...options,
+        requester,
+        isPage: foreignPages.isPageOfToken(exchange),
+      })
       if (!found.ok) throw tokenFailure(found.error)
       const { body, etag } = found.value
       const { ifMatch, ifNoneMatch } = conditionsOf(call)

@@ -3,11 +3,11 @@ import type { RequestHead } from '@waiter/proxy'
 import { type Discovery, decideKeepAlive } from '@waiter/services'
 import { z } from 'zod'
 import { identityHeaders } from '../../client/debug-headers.ts'
+import type { Identity } from '../../client/identity.ts'
 import { targetOf } from '../../http/own-targets.ts'
 import { type ApiCall, type ApiParts, addHeaders, answer, answerText, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { text } from '../contract/query.ts'
-import type { Identity } from '../../client/identity.ts'
 
 const MS_PER_S = 1000
 const NOT_IMPLEMENTED = 501
@@ -162,7 +162,7 @@ async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
     if (!exchange.isFinished) pipeline.answerError(exchange, context, outcome.error)
     return takenOver()
   }
-  addHeaders(call, pipeline.authentication.renewCookies(outcome, pipeline.clientFacts.isHttps(exchange)))
+  addHeaders(call, pipeline.authentication.renewCookies(outcome, exchange, pipeline.clientFacts.isHttps(exchange)))
   return done(outcome.identity)
 }
 

@@ -1,8 +1,8 @@
 import { WaiterError } from '@waiter/base'
 import { type ConsentGrant, type Descriptor, findConsentProblem, withBypass, writeConsent } from '@waiter/services'
 import { z } from 'zod'
-import { CONSENT_COOKIE, CONSENT_PATH } from '../../gates/consents.ts'
 import type { Identity } from '../../client/identity.ts'
+import { CONSENT_COOKIE, CONSENT_PATH } from '../../gates/consents.ts'
 import { INTERSTITIAL_PATH } from '../../gates/interstitials.ts'
 import { localPath, targetOf } from '../../http/own-targets.ts'
 import { type ApiCall, type ApiParts, answerText } from '../api-context.ts'
@@ -120,6 +120,9 @@ async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
   const [found] = descriptor?.discovery.records ?? []
   if (problem !== undefined) throw refused(problem)
   if (descriptor === undefined || found === undefined) throw refused('Unable to load description for token')
+  // A page that runs as its owner could otherwise collect consents for a later version.
+  if (descriptor.runAsUserSource === 'token' && pipeline.foreignPages.isPageOfToken(exchange))
+    throw refused('This token names a run-as-user, so it needs no consent')
   const issuedAtMs = Date.now()
   const grant: ConsentGrant =
     form.get('mode') === 'token'

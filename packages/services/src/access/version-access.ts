@@ -1,0 +1,45 @@
+import type { Discovery } from '../request/descriptor.ts'
+import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
+import type { Entitlements } from './entitlements.ts'
+import { mayReadTokenEnv } from './env-access.ts'
+
+/** The user to whom a token is shown. */
+export interface TokenViewer {
+  /** Undefined if the user is unknown. */
+  readonly requester: string | undefined
+  readonly entitlements: Entitlements
+  /** A page of the token asks with the user's login. The present owner wrote that page. */
+  readonly isPage?: boolean
+}
+
+/**
+ * Returns the owner of a version if the token has changed its owner since. That holds even if the token came back:
+ * an owner can give a token to anybody and stay its editor.
+ *
+ * @param version the record itself, or an object of its history
+ */
+function formerOwnerOf(record: TokenRecord, version: PreviousToken): string | undefined {
+  let { owner } = record
+  let hasChanged = false
+  for (let at: PreviousToken | undefined = record; at !== undefined; at = at.previous) {
+    owner = at.owner ?? owner
+    hasChanged ||= owner !== record.owner
+    if (at === version) break
+  }
+  return hasChanged ? owner : undefined
+}
+
+/** Does this former version of a request's tokens come from a former owner? Waiter never starts such a version again. */
+export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
+  return latest.records.some(
+    ({ record }, index) => formerOwnerOf(record, former.records[index]?.record ?? record) !== undefined,
+  )
+}
+
+/** May a user read the `env` of this version? The present owner, editor and run-as user inherit no rights from former owners. */
+export function mayReadVersion(record: TokenRecord, version: PreviousToken, viewer: TokenViewer): boolean {
+  const { requester, entitlements, isPage = false } = viewer
+  const owner = formerOwnerOf(record, version)
+  if (owner === undefined) return mayReadTokenEnv(requester, record, entitlements)
+  return !isPage && mayReadTokenEnv(requester, { owner }, entitlements)
+}
