@@ -2,8 +2,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, type StartedWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { VERSION } from '../packages/server/src/version.ts'
 import { untilLed } from './support/control-nodes.ts'
-import { RELEASED, unpackPrograms } from './support/released.ts'
+import { LATEST_RELEASE, RELEASES, type Release, unpackPrograms } from './support/released.ts'
 import { helloService, postToken, serviceIdOf } from './support/services.ts'
 import { createHosts, type Member, membersOf, untilVoters } from './support/several-hosts.ts'
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
@@ -86,14 +87,24 @@ async function expectJoined(t: Test, newcomer: StartedWaiter, seed: StartedWaite
   return member
 }
 
-t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffic`, async t => {
-  const programs = unpackPrograms()
+/** `waiter cluster members` shows these versions, whichever release leads. */
+async function expectVersions(t: Test, asked: StartedWaiter, upgraded: readonly string[], what: string): Promise<void> {
+  const expected = upgraded.map(name => `${name}-1`).sort()
+  const shown = await eventually(async () => {
+    const nodes = (await membersOf(asked)).filter(({ release }) => release === VERSION).map(({ node }) => node)
+    return nodes.length >= expected.length ? nodes.sort() : undefined
+  }, `${what}: the members to report ${VERSION}`)
+  t.strictSame(shown, expected, `${what}: the members show which hosts are upgraded`)
+}
+
+async function upgradeHosts(t: Test, release: Release): Promise<void> {
+  const programs = unpackPrograms(release)
   t.teardown(() => programs.remove())
   const hosts = createHosts(t, { isHasty: false })
   const config = join(hosts.root, 'config.yaml')
   writeFileSync(config, `shutdown-notice-ms: ${NOTICE_MS}`)
   const args = ['--config', config]
-  const released = { programs: programs.path }
+  const released = programs.options
   const byName = new Map<string, StartedWaiter>()
   const a = await hosts.start('a', [], args, released)
   byName.set('a', a)
@@ -103,7 +114,7 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
   for (const role of ['control', 'router'] as const)
     t.ok(
       a.processes(role)[0]?.words.some(word => word.startsWith(programs.path)),
-      `a ${role} process of ${RELEASED}`,
+      `a ${role} process of ${release}`,
     )
   const tokens = ['before']
   await postToken(a, 'before', helloService('before', { 'min-instances': 3, 'concurrency-level': 4 }))
@@ -114,7 +125,8 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
   const first = leaderId.slice(0, 1)
   const [second = '', third = ''] = ['a', 'b', 'c'].filter(name => name !== first)
   const restartsMs: number[] = []
-  for (const name of [first, second, third]) {
+  const order = [first, second, third]
+  for (const [index, name] of order.entries()) {
     const stoppedAtMs = performance.now()
     t.equal(await byName.get(name)?.interrupt('SIGTERM'), 0, `host ${name} ends in order`)
     const upgraded = await hosts.start(name, [], [...args, '--port', '0'])
@@ -125,6 +137,7 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
     )
     restartsMs.push(Math.round(performance.now() - stoppedAtMs))
     const all = [...byName.values()]
+    await expectVersions(t, upgraded, order.slice(0, index + 1), `host ${name} is back`)
     if (name === first) {
       const old = byName.get(second) ?? a
       for (const [leader, who] of [
@@ -133,6 +146,7 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
       ] as const) {
         const leads = `${who} programs lead`
         await transferTo(t, leader, leads)
+        await expectVersions(t, old, [first], leads)
         await expectScaling(t, all, `scaled-by-${who}`, leads)
         await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
@@ -146,25 +160,36 @@ t.test(`three hosts of ${RELEASED} are upgraded one after the other under traffi
         t.equal(await statusOf(waiter, token), 200, `once host ${name} is upgraded, every host serves ${token}`)
   }
   const { failures, served, latencyMs } = await end()
-  t.same(failures, [], 'no request fails during the upgrade')
+  t.strictSame(failures, [], 'no request fails during the upgrade')
   t.ok(served > 100)
 
-  const seed = byName.get(first) ?? a
-  const next = await hosts.start('d', [seed], args, NEXT_RELEASE)
-  t.match(await expectJoined(t, next, seed, 'a host of the next release joins'), { release: '99.0.0' })
+  const figures = { from: release, served, failed: failures.length, latencyMs, restartsMs }
+  // At the exit, so that the line follows the summary of the tests.
+  process.once('exit', () => console.log(JSON.stringify(figures)))
+
+  const running = [...byName.values()]
+  if (release === LATEST_RELEASE) {
+    const seed = byName.get(first) ?? a
+    const next = await hosts.start('d', [seed], args, NEXT_RELEASE)
+    t.match(await expectJoined(t, next, seed, 'a host of the next release joins'), { release: '99.0.0' })
+    await expectRefusal(t, running, next)
+    running.push(next)
+  }
+  // Nobody is left to whom anything could be moved.
+  await Promise.all(running.map(waiter => waiter.kill9()))
+}
+
+async function expectRefusal(t: Test, all: readonly StartedWaiter[], next: StartedWaiter): Promise<void> {
   const outdated = await eventually(
     () => {
       for (const { pid } of next.processes('control')) process.kill(pid, 'SIGUSR2')
-      return [...byName.values()].find(waiter => waiter.log().includes("waiter: The cluster's store has format 2"))
+      return all.find(waiter => waiter.log().includes("waiter: The cluster's store has format 2"))
     },
     'a host to refuse newer records',
     { everyMs: 500 },
   )
   t.equal(await outdated.ended(), 1, 'a host ends when the cluster moves to records that it cannot read')
+}
 
-  const figures = { from: RELEASED, served, failed: failures.length, latencyMs, restartsMs }
-  // At the exit, so that the line follows the summary of the tests.
-  process.once('exit', () => console.log(JSON.stringify(figures)))
-  // Nobody is left to whom anything could be moved.
-  await Promise.all([...byName.values(), next].map(waiter => waiter.kill9()))
-})
+for (const release of RELEASES)
+  t.test(`three hosts of ${release} are upgraded one after the other under traffic`, t => upgradeHosts(t, release))

@@ -1,9 +1,9 @@
 /**
- * Keeps a release for the upgrade tests: `node test/released/record.ts COMMIT` writes its programs and a data directory
- * that they have filled to `test/released/COMMIT/`.
+ * Keeps a release for the upgrade tests: `node test/released/record.ts VERSION` writes its programs and a data directory
+ * that they have filled to `test/released/VERSION/`.
  */
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { brotliCompressSync, constants } from 'node:zlib'
@@ -12,9 +12,11 @@ import { untilLed } from '../support/control-nodes.ts'
 import {
   type Answers,
   archiveOf,
+  COMMITS,
   RECORDED_CONFIG,
   RECORDED_USER,
-  RELEASED,
+  RELEASES,
+  type Release,
   unpackPrograms,
 } from '../support/released.ts'
 import { type Description, postToken, serviceIdOf } from '../support/services.ts'
@@ -35,18 +37,21 @@ const SERVER: Description = {
   version: '1',
 }
 
-if (process.argv[2] !== RELEASED) {
-  console.error(`usage: node test/released/record.ts ${RELEASED} (RELEASED in test/support/released.ts)`)
+const release = process.argv[2] as Release
+if (!RELEASES.includes(release)) {
+  console.error(`usage: node test/released/record.ts ${RELEASES.join('|')} (add new ones to test/support/released.ts)`)
   process.exit(2)
 }
-mkdirSync(dirname(archiveOf('programs')), { recursive: true })
-save('programs', run('git', ['archive', '--format=tar', RELEASED, '--', ...PROGRAMS]))
-const programs = unpackPrograms()
+mkdirSync(dirname(archiveOf(release, 'programs')), { recursive: true })
+save('programs', run('git', ['archive', '--format=tar', COMMITS[release], '--', ...PROGRAMS]))
+const programs = unpackPrograms(release)
 const folder = mkdtempSync(join(tmpdir(), 'waiter-record-'))
+// Services may run as another user, who must reach their working directories.
+chmodSync(folder, 0o711)
 try {
   const answers = await fill(join(folder, 'waiter'))
   writeFileSync(join(folder, 'answers.json'), JSON.stringify(answers, undefined, 2))
-  const left = ['logs', 'lock', 'test-config.yaml'].map(name => `--exclude=waiter/${name}`)
+  const left = ['logs', 'lock', 'lock.held', 'test-config.yaml'].map(name => `--exclude=waiter/${name}`)
   save('data', run('tar', ['-c', '-C', folder, '--owner=0', '--group=0', '--sort=name', ...left, '.']))
 } finally {
   programs.remove()
@@ -65,15 +70,16 @@ function run(command: string, args: readonly string[]): Buffer {
 
 function save(name: 'programs' | 'data', tar: Buffer): void {
   const packed = brotliCompressSync(tar, { params: { [constants.BROTLI_PARAM_LGWIN]: WINDOW_BITS } })
-  writeFileSync(archiveOf(name), packed)
-  console.log(`${archiveOf(name)}: ${packed.length} bytes`)
+  writeFileSync(archiveOf(release, name), packed)
+  console.log(`${archiveOf(release, name)}: ${packed.length} bytes`)
 }
 
 async function fill(dataDirectory: string): Promise<Answers> {
   const start = (nodes: number): Promise<StartedWaiter> =>
     startWaiter({
       dataDirectory,
-      programs: programs.path,
+      ...programs.options,
+      hasDefaultPolicy: true,
       args: ['--nodes', String(nodes)],
       config: RECORDED_CONFIG,
     })

@@ -4,12 +4,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
+import { guestEnvironment, type StartWaiterOptions } from '@waiter/testkit'
 
-/** The commit that counts as released; `test/released/README.md` says what is kept of it. */
-export const RELEASED = 'ea603dc'
+/** The commit of each release, oldest first. 0.2.0 reports itself as 0.1.0. */
+export const COMMITS = { '0.1.0': 'ea603dc', '0.2.0': '71d9f08' } as const
+export type Release = keyof typeof COMMITS
+export const RELEASES = Object.keys(COMMITS) as readonly Release[]
+export const LATEST_RELEASE = RELEASES.at(-1) as Release
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
-const ARCHIVES = join(ROOT, 'test', 'released', RELEASED)
 
 /** Not a user of any machine: the ids of services do not depend on who runs the tests. */
 export const RECORDED_USER = 'recorded-user'
@@ -25,24 +28,30 @@ export interface Unpacked {
   remove(): void
 }
 
-/** Where the archive of this name lies. */
-export const archiveOf = (name: 'programs' | 'data'): string => join(ARCHIVES, `${name}.tar.br`)
+export const archiveOf = (release: Release, name: 'programs' | 'data'): string =>
+  join(ROOT, 'test', 'released', release, `${name}.tar.br`)
+
+export interface ReleasedPrograms extends Unpacked {
+  /** Makes `startWaiter` run these programs. */
+  readonly options: Pick<StartWaiterOptions, 'programs' | 'environment'>
+}
 
 /**
- * The released programs in a folder of their own: `startWaiter({ programs: path })` runs them. Their libraries are those
- * that are installed here.
+ * Unpacks the programs of a release into a temporary folder. They use the libraries that are installed here.
  *
  * @throws {Error} when an installed library is of another major version than the released programs ask for
  */
-export function unpackPrograms(): Unpacked {
-  const unpacked = unpack('programs')
+export function unpackPrograms(release: Release): ReleasedPrograms {
+  const unpacked = unpack(release, 'programs')
   try {
     linkLibraries(unpacked.path)
   } catch (error) {
     unpacked.remove()
     throw error
   }
-  return unpacked
+  // 0.1.0 runs users without an account as root, and has no guest account.
+  const environment = release === '0.1.0' ? {} : guestEnvironment(ROOT)
+  return { ...unpacked, options: { programs: unpacked.path, environment } }
 }
 
 /** What the released programs stored (see `test/released/record.ts`). */
@@ -54,8 +63,8 @@ export interface ReleasedData extends Unpacked {
   readonly snapshot: Buffer
 }
 
-export function unpackData(): ReleasedData {
-  const unpacked = unpack('data')
+export function unpackData(release: Release): ReleasedData {
+  const unpacked = unpack(release, 'data')
   const read = (name: string): Buffer => readFileSync(join(unpacked.path, name))
   return {
     ...unpacked,
@@ -65,17 +74,19 @@ export function unpackData(): ReleasedData {
   }
 }
 
-function unpack(name: 'programs' | 'data'): Unpacked {
+function unpack(release: Release, name: 'programs' | 'data'): Unpacked {
   const path = mkdtempSync(join(tmpdir(), `waiter-released-${name}-`))
   const remove = (): void => rmSync(path, { recursive: true, force: true, maxRetries: 5 })
-  const tar = spawnSync('tar', ['-x', '-C', path], { input: brotliDecompressSync(readFileSync(archiveOf(name))) })
+  const tar = spawnSync('tar', ['-x', '-C', path], {
+    input: brotliDecompressSync(readFileSync(archiveOf(release, name))),
+  })
   // Services of other users have their directories below; the archive has set other rights.
   if (tar.status === 0) {
     chmodSync(path, 0o711)
     return { path, remove }
   }
   remove()
-  throw new Error(`cannot unpack ${archiveOf(name)}: ${tar.error?.message ?? tar.stderr}`)
+  throw new Error(`cannot unpack ${archiveOf(release, name)}: ${tar.error?.message ?? tar.stderr}`)
 }
 
 interface Manifest {
@@ -114,5 +125,5 @@ function linkLibraries(programs: string): void {
 const majorOf = (version: string): string => version.split('.')[version.startsWith('0.') ? 1 : 0] ?? ''
 
 const misfit = (name: string, wanted: string): string =>
-  `The programs of ${RELEASED} need ${name} ${wanted}, and another major version is installed. They can have one of their ` +
+  `The released programs need ${name} ${wanted}, and another major version is installed. They can have one of their ` +
   `own: "released-${name.replace('/', '-')}": "npm:${name}@${wanted}" in the root's devDependencies.`

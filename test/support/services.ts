@@ -20,6 +20,12 @@ export function witnessService(name: string, reportFile: string, changes: Descri
   return describeService(`${backendCommand(script)} $PORT0 '${reportFile}'`, { name, ...changes })
 }
 
+/** The backend that answers with its request and environment: see `echo-backend.ts`. */
+export function echoService(name: string, changes: Description = {}): Description {
+  const script = fileURLToPath(new URL('echo-backend.ts', import.meta.url))
+  return describeService(backendCommand(script), { name, ...changes })
+}
+
 /** A description as `x-waiter-` headers, for a request without a token. */
 export function onTheFly(description: Description): Record<string, string> {
   return Object.fromEntries(

@@ -10,6 +10,7 @@ export interface Member {
   readonly host: string
   readonly role: string
   readonly address: string
+  readonly release: string
   readonly 'active?': boolean
 }
 

@@ -33,7 +33,7 @@ export const growthCase: GrowthCase = {
   unit: 'ms of cpu of the control process per start',
   measure: async (scale, say) => {
     const services = new SmallServices()
-    const released = unpackPrograms()
+    const released = unpackPrograms('0.1.0')
     try {
       const today: Round[] = []
       const before: Round[] = []

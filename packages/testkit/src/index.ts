@@ -29,7 +29,7 @@ export {
 export { type ClaimedPorts, claimPorts } from './waiter/claim-ports.ts'
 export { freePort } from './waiter/free-port.ts'
 export { type Guard, startGuard } from './waiter/guard.ts'
-export { isOpenToAll } from './waiter/guests.ts'
+export { guestEnvironment, isOpenToAll } from './waiter/guests.ts'
 export { makeZombie, type Zombie } from './waiter/make-zombie.ts'
 export { isRunning, type ListedProcess, listProcesses, residentBytes } from './waiter/processes.ts'
 export {
