@@ -4,8 +4,8 @@ import {
   DEFAULT_ALGORITHMS,
   DEFAULT_SCOPES,
   DEFAULT_SUBJECT_PATTERN,
-  type IdentityProviderConfig,
-} from './identity-provider-schema.ts'
+} from './identity-provider-defaults.ts'
+import type { IdentityProviderConfig } from './identity-provider-schema.ts'
 
 const MS_PER_S = 1_000
 /** The default up to 0.2.0. A user whose `email` matches it keeps that name, even if the `sub` matches today's default. */
