@@ -22,6 +22,18 @@ const openOn = (data: MembersPaths, count: number, group?: string) =>
   openMembers({ data, nodes: nodesOf(count), group, hasOthers: false })
 const nodesOf = (count: number): string[] => Array.from({ length: count }, (_, index) => `node-${index + 1}`)
 
+t.test('a host forgets its highest term only when it joins another group', async t => {
+  const data = pathsIn(t.testdir())
+  const fence = join(data.scheduler, 'fence.json')
+  const [former, restored] = ['ab'.repeat(16), 'cd'.repeat(16)]
+  openOn(data, 0, former)
+  writeFileSync(fence, '{"term":9}')
+  for (const group of [former, undefined]) openOn(data, 0, group)
+  t.ok(existsSync(fence))
+  openOn(data, 0, restored)
+  t.notOk(existsSync(fence))
+})
+
 t.test('how many control nodes there are', async t => {
   t.same([1, 2, 3, 4, 5, 6, 9].map(countControlNodes), [1, 1, 3, 3, 5, 5, 5])
 })

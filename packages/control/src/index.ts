@@ -18,6 +18,8 @@
  *
  * Not here: what to decide (`@waiter/scaling`, `@waiter/slots`) and how instances run (`@waiter/schedulers`).
  */
+
+export { detailsOfView } from './agent/describe-service.ts'
 export type {
   AgentHost,
   AnswerQuestion,
@@ -58,7 +60,6 @@ export {
   type MemberAddress,
   type RouterState,
 } from './generated/waiter/v1/cluster.ts'
-export { CoordinatorServiceService } from './rpc/coordinator-service.ts'
 export { HostSchedulerServiceService } from './generated/waiter/v1/host_scheduler.ts'
 export { KeyValueServiceService } from './generated/waiter/v1/key_value.ts'
 export { type MetricFamily, RouterServiceService } from './generated/waiter/v1/router.ts'
@@ -71,13 +72,10 @@ export {
 export { RemoteHost, type RemoteHostOptions } from './hosts/remote-host.ts'
 export { createCoordinatorHandlers } from './leader/coordinator-handlers.ts'
 export { Leader } from './leader/leader.ts'
-export { detailsOfView } from './agent/describe-service.ts'
-export type { LeaderOptions } from './state/leader-options.ts'
-export type { LeaderSettings } from './state/leader-settings.ts'
-export type { RouterIntroduction } from './routers/router-registry.ts'
-export type { SuccessionSettings } from './services/succession.ts'
 export { createMeasureHandler, type Measures, type SiblingMeasures, Siblings } from './peers/sibling-measures.ts'
 export { type ExchangeCounts, type PeerChange, SlotExchange, type SlotExchangeOptions } from './peers/slot-exchange.ts'
+export type { LeaderQuestions } from './routers/reachability.ts'
+export type { RouterIntroduction } from './routers/router-registry.ts'
 export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
 export { notLeader } from './rpc/call-unary.ts'
 export { createRpcClients, type RpcClients } from './rpc/clients.ts'
@@ -89,10 +87,14 @@ export {
   type LeaderNews,
   type MembersView,
 } from './rpc/cluster-service.ts'
+export { confirmTerm } from './rpc/confirm-term.ts'
 export { ControlDirectory, type KnownLeader } from './rpc/control-directory.ts'
 export { type ControlLocator, onlyControl } from './rpc/control-locator.ts'
+export { CoordinatorServiceService } from './rpc/coordinator-service.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, type NodeAuth, type NodeAuthOptions, type NodeTls } from './rpc/node-auth.ts'
 export { createRemoteStore } from './rpc/remote-store.ts'
 export { type RpcServer, type RpcService, startRpcServer } from './rpc/rpc-server.ts'
-export type { LeaderQuestions } from './routers/reachability.ts'
+export type { SuccessionSettings } from './services/succession.ts'
+export type { LeaderOptions } from './state/leader-options.ts'
+export type { LeaderSettings } from './state/leader-settings.ts'

@@ -108,6 +108,60 @@ t.test('whoever says so first, the leader of the highest term is known', async t
   t.same(told.items, [3, 5, 6], 'an old one, and that nobody leads, are no news')
 })
 
+t.test('a lower term is followed only with a majority, and only when the former cluster is gone', async t => {
+  const [former, other] = [await serve(t), await serve(t)]
+  const { address } = other.server
+  const asked = createRecorder<PromiseWithResolvers<number>>()
+  const versions = createRecorder<number>()
+  const directory = new ControlDirectory({
+    controls: [address, former.server.address],
+    clients,
+    confirmTerm: () => {
+      const answer = Promise.withResolvers<number>()
+      asked.push(answer)
+      return answer.promise
+    },
+    onMembers: (_, version) => versions.push(version),
+    log: silentLogger,
+  })
+  t.teardown(() => directory.close())
+  const answer = async (count: number) => {
+    await asked.waitForCount(count)
+    return asked.items[count - 1] as PromiseWithResolvers<number>
+  }
+  former.control.say({ term: 7, leaderId: 'old', address, membersVersion: 50 })
+  await eventually(() => directory.known?.term === 7 || undefined, 'the first leader')
+  other.control.say({ term: 2, leaderId: 'new', address, membersVersion: 51 })
+  await versions.waitFor(version => version === 51)
+  t.strictSame([asked.items.length, directory.any()], [0, former.server.address], 'a node of term 7 still answers')
+
+  other.control.say({ membersVersion: 3 })
+  const { generation } = directory
+  former.server.close()
+  ;(await answer(1)).reject(new Error('no majority'))
+  ;(await answer(2)).resolve(7)
+  const third = await answer(3)
+  t.strictSame([directory.known?.term, directory.restored], [7, undefined], 'a deposed leader proves neither way')
+  t.not(directory.generation, generation)
+  third.resolve(2)
+  await versions.waitFor(version => version === 3)
+  t.strictSame([directory.known?.term, directory.restored?.term], [2, 2])
+})
+
+t.test('the members of a new cluster with a higher term replace a list with a higher version', async t => {
+  const { control, server } = await serve(t)
+  const versions = createRecorder<number>()
+  const onMembers = (_: unknown, version: number) => versions.push(version)
+  const directory = new ControlDirectory({ controls: [server.address], clients, onMembers, log: silentLogger })
+  t.teardown(() => directory.close())
+  control.say({ term: 2, leaderId: 'old', address: server.address, membersVersion: 50 })
+  await versions.waitForCount(1)
+  control.say({ term: 3, leaderId: '', membersVersion: 2 })
+  control.say({ leaderId: 'new', membersVersion: 3 })
+  await versions.waitForCount(2)
+  t.strictSame(versions.items, [50, 3])
+})
+
 t.test('who answers is asked when the leader is gone', async t => {
   const [one, two] = [await serve(t), await serve(t)]
   const directory = open(t, [one.server, two.server])

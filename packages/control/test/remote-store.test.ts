@@ -269,3 +269,24 @@ t.test('a read that a former leader does not answer is put to the next one', asy
   secondLeads()
   t.match(await reading, { value: '1' })
 })
+
+t.test('a session is not used again after the cluster may have been replaced', async t => {
+  const local = createMemoryStore()
+  const used: number[] = []
+  let opened = 0
+  const sessions: WriteSessions = {
+    openSession: async () => ++opened,
+    compareAndSetOnce: ({ key, expected, value }, { session }) => {
+      used.push(session)
+      return local.compareAndSet(key, expected, value)
+    },
+  }
+  const { port } = await serve(t, { ...local, ...sessions })
+  const locator = { ...onlyControl(`127.0.0.1:${port}`), generation: 1 }
+  const remote = createRemoteStore(locator, auth)
+  t.teardown(() => remote.close())
+  for (const key of ['a', 'b']) await remote.compareAndSet(key, 0, '')
+  locator.generation += 1
+  await remote.compareAndSet('c', 0, '')
+  t.strictSame(used, [1, 1, 2])
+})

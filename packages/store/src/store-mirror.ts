@@ -1,5 +1,6 @@
+import { crc32 } from 'node:zlib'
 import type { Logger } from '@waiter/base'
-import type { Key, KeyValueStore, Version } from './key-value-store.ts'
+import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.ts'
 
 /** A lost watch is opened anew after this, doubling up to the maximum. */
 const RETRY_MS_FIRST = 50
@@ -21,11 +22,16 @@ export interface StoreMirrorOptions<T> {
 interface Mirrored<T> {
   readonly value: T
   readonly version: Version
+  /** Of the stored text. A restored store may use a version again for another text. */
+  readonly checksum: number
 }
 
 /**
  * Everything below one prefix of the store, parsed, in memory, a few milliseconds behind. Before `ready` resolves it
  * knows nothing; when the store is away it keeps what it had.
+ *
+ * Higher versions win. If a new watch contradicts what is known, either its node lags or the store was restored and counts
+ * from a lower version. A linearizable list then decides.
  */
 export class StoreMirror<T> {
   readonly #options: StoreMirrorOptions<T>
@@ -33,6 +39,8 @@ export class StoreMirror<T> {
   readonly #stopped = new AbortController()
   /** The watch has delivered all changes up to this version. An older entry that is missing here has been deleted. */
   #watchedVersion: Version = 0
+  /** No version above this one was seen. */
+  #highestVersion: Version = 0
   /** Deleted by ourselves; the watch may still tell of earlier writes. */
   readonly #deleted = new Map<string, Version>()
   #isSynced = false
@@ -99,6 +107,12 @@ export class StoreMirror<T> {
     const known = this.#entries.get(name)
     if (known !== undefined && known.version >= version) return known.value
     if ((this.#deleted.get(name) ?? 0) > version) return undefined
+    return this.#set(name, text, version)
+  }
+
+  #set(name: string, text: string | undefined, version: Version): T | undefined {
+    const known = this.#entries.get(name)
+    this.#highestVersion = Math.max(this.#highestVersion, version)
     const { parse, onChange } = this.#options
     if (text === undefined) {
       this.#entries.delete(name)
@@ -106,7 +120,7 @@ export class StoreMirror<T> {
       return undefined
     }
     const value = parse(text, version)
-    this.#entries.set(name, { value, version })
+    this.#entries.set(name, { value, version, checksum: crc32(text) })
     onChange?.(name, known?.value, value)
     return value
   }
@@ -114,14 +128,17 @@ export class StoreMirror<T> {
   async #follow(onSynced: () => void): Promise<void> {
     const { store, prefix } = this.#options
     const seen = new Set<string>()
+    const highestBefore = this.#highestVersion
     let isListing = true
+    let isContradicted = false
     for await (const change of store.watch(prefix, this.#stopped.signal)) {
       switch (change.kind) {
         case 'put': {
           const name = change.entry.key.slice(prefix.length)
           if (isListing) seen.add(name)
           else this.#watched(change.entry.version)
-          this.#takeWatched(name, change.entry.value, change.entry.version)
+          const isRead = this.#read(change.entry, () => this.#take(name, change.entry.value, change.entry.version))
+          isContradicted ||= isListing && isRead && !this.#has(name, change.entry)
           break
         }
         case 'delete':
@@ -131,6 +148,7 @@ export class StoreMirror<T> {
         case 'synced':
           isListing = false
           this.#forgetUnseen(seen, change.version)
+          if (this.#isSynced && (isContradicted || change.version < highestBefore)) await this.#relist(change.version)
           this.#watched(change.version)
           seen.clear()
           this.#isSynced = true
@@ -144,21 +162,46 @@ export class StoreMirror<T> {
   /** Entries that are missing from a fresh listing have been deleted. */
   #forgetUnseen(seen: ReadonlySet<string>, version: Version): void {
     for (const [name, entry] of this.#entries)
-      if (!seen.has(name) && entry.version <= version) this.#take(name, undefined, version + 1)
+      if (!seen.has(name) && entry.version <= version) this.#set(name, undefined, version)
   }
 
-  /** One value that cannot be read must not keep all others from being known. */
-  #takeWatched(name: string, text: string, version: Version): void {
+  #has(name: string, { value, version }: Versioned): boolean {
+    const known = this.#entries.get(name)
+    return known?.version === version && known.checksum === crc32(value)
+  }
+
+  /** Replaces all that was known before the call, whatever its versions. It fails, and changes nothing, without a majority. */
+  async #relist(watchedVersion: Version): Promise<void> {
+    const { store, prefix } = this.#options
+    const [before, deletedBefore] = [new Map(this.#entries), new Map(this.#deleted)]
+    const listed = new Map<string, Versioned>()
+    for await (const entry of store.list(prefix)) listed.set(entry.key.slice(prefix.length), entry)
+    for (const [name, version] of deletedBefore) if (this.#deleted.get(name) === version) this.#deleted.delete(name)
+    this.#highestVersion = watchedVersion
+    for (const name of new Set([...before.keys(), ...listed.keys()])) {
+      const entry = listed.get(name)
+      const isLearnedSince = this.#entries.get(name) !== before.get(name) || this.#deleted.has(name)
+      if (isLearnedSince) continue
+      if (entry === undefined) this.#set(name, undefined, watchedVersion)
+      else if (!this.#has(name, entry)) this.#read(entry, () => this.#set(name, entry.value, entry.version))
+    }
+    for (const { version } of this.#entries.values()) this.#highestVersion = Math.max(this.#highestVersion, version)
+  }
+
+  /** One value that cannot be read must not keep all others from being known. Returns whether `take` succeeded. */
+  #read({ key, version }: Versioned, take: () => void): boolean {
     try {
-      this.#take(name, text, version)
+      take()
+      return true
     } catch (error) {
-      const { log, prefix } = this.#options
-      log.error({ err: error, key: prefix + name, version }, 'a stored value cannot be read; it is ignored')
+      this.#options.log.error({ err: error, key, version }, 'a stored value cannot be read; it is ignored')
+      return false
     }
   }
 
   #watched(version: Version): void {
     this.#watchedVersion = version
+    this.#highestVersion = Math.max(this.#highestVersion, version)
     for (const [name, deletedAt] of this.#deleted) if (deletedAt <= version) this.#deleted.delete(name)
   }
 }

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 
@@ -9,11 +9,20 @@ import { WaiterError } from '@waiter/base'
  * @throws WaiterError WTR_DATA_DIR when the file is damaged
  */
 export function highestTermOf(schedulerDirectory: string): number {
-  const file = join(schedulerDirectory, 'fence.json')
+  const file = fenceFileOf(schedulerDirectory)
   if (!existsSync(file)) return 0
   const term = /^\{"term":(\d{1,15})\}$/.exec(readFileSync(file, 'utf8'))?.[1]
   if (term !== undefined) return Number(term)
   throw new WaiterError(`${file} is damaged: write {"term":N} into it, with an N greater than any term in the logs`, {
     code: 'WTR_DATA_DIR',
   })
+}
+
+/** Lets the leaders of another group command this host's scheduler. Their terms may be lower. */
+export function forgetHighestTerm(schedulerDirectory: string): void {
+  rmSync(fenceFileOf(schedulerDirectory), { force: true })
+}
+
+function fenceFileOf(schedulerDirectory: string): string {
+  return join(schedulerDirectory, 'fence.json')
 }

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { type MembersFile, type Newcomer, planMembers, type StoredMember, withMember } from '../decide/plan-members.ts'
-import { highestTermOf } from './highest-term.ts'
+import { forgetHighestTerm, highestTermOf } from './highest-term.ts'
 import { readMembersFile, writeMembersFile } from './members-file.ts'
 
 const GROUP_BYTES = 16
@@ -54,7 +54,9 @@ export function openMembers({ data, nodes, group, hasOthers }: OpenMembersOption
   const file = membersFileOf(data)
   const directoryOf = (id: number): string => join(data.raft, String(id))
   mkdirSync(data.raft, { recursive: true, mode: 0o700 })
-  const stored = fitting(readMembersFile(file), group)
+  const before = readMembersFile(file)
+  const stored = fitting(before, group)
+  if (stored !== before) forgetHighestTerm(data.scheduler)
   const plan = planMembers(stored, nodes, {
     founding: () => ({
       group: randomBytes(GROUP_BYTES).toString('hex'),

@@ -22,13 +22,19 @@ export interface ControlDirectoryOptions {
   /** The control nodes say where all of them are. */
   readonly onMembers?: (members: readonly MemberAddress[], version: number) => void
   readonly clients: Pick<RpcClients, 'cluster'>
+  /** See `confirmTerm`. Without it, a leader of a lower term is never followed. */
+  readonly confirmTerm?: (address: string) => Promise<Term>
   readonly clock?: MonotonicClock
   readonly log: Logger
 }
 
 /**
  * Knows who leads by listening to all control nodes: the others tell of a new leader while a router may still wait for
- * an old one that hangs. Terms only grow.
+ * an old one that hangs.
+ *
+ * Terms only grow, unless the cluster is restored or founded again. So a leader of a lower term is followed if it proves that it
+ * has a majority now, which a deposed leader cannot. As long as a node of the known term answers, the former cluster still exists
+ * and is preferred: one node that has lost its disk and founded a cluster of its own must not take the routers along.
  */
 export class ControlDirectory implements ControlLocator {
   readonly #options: Omit<ControlDirectoryOptions, 'controls'>
@@ -38,6 +44,10 @@ export class ControlDirectory implements ControlLocator {
   #fromLauncher: readonly string[] = []
   #fromCluster: readonly string[] = []
   #clusterVersion = 0
+  #restored: KnownLeader | undefined
+  #generation = 0
+  #isConfirming = false
+  #cancelConfirm: () => void = () => undefined
   #isClosed = false
 
   constructor({ controls, ...options }: ControlDirectoryOptions) {
@@ -47,6 +57,14 @@ export class ControlDirectory implements ControlLocator {
 
   get known(): KnownLeader | undefined {
     return this.#known
+  }
+
+  get restored(): KnownLeader | undefined {
+    return this.#restored
+  }
+
+  get generation(): number {
+    return this.#generation
   }
 
   get hasOthers(): boolean {
@@ -59,7 +77,8 @@ export class ControlDirectory implements ControlLocator {
 
   any(): string {
     const leader = this.#known?.address
-    if (leader !== undefined && this.#watches.get(leader)?.isUp) return leader
+    if (leader !== undefined && this.#isCurrent(this.#watches.get(leader)?.news)) return leader
+    for (const [address, watch] of this.#watches) if (this.#isCurrent(watch.news)) return address
     for (const [address, watch] of this.#watches) if (watch.isUp) return address
     // No node is reachable. Any address will do, because the call reports the failure.
     const [first] = this.#watches.keys()
@@ -92,6 +111,7 @@ export class ControlDirectory implements ControlLocator {
 
   close(): void {
     this.#isClosed = true
+    this.#cancelConfirm()
     for (const watch of this.#watches.values()) watch.close()
     this.#watches.clear()
     this.#listeners.clear()
@@ -99,50 +119,119 @@ export class ControlDirectory implements ControlLocator {
 
   #watch(address: string): ControlWatch {
     const { clients, clock = systemClock } = this.#options
-    return new ControlWatch(clients.cluster(address), clock, news => this.#onNews(news))
+    return new ControlWatch(clients.cluster(address), clock, news =>
+      news === undefined ? this.#onLost() : this.#onNews(news),
+    )
   }
 
   #onMembers(members: readonly MemberAddress[], version: number): void {
-    if (version <= this.#clusterVersion) return
     this.#clusterVersion = version
     this.#fromCluster = members.map(({ grpc }) => grpc).filter(address => address !== '')
     this.#options.onMembers?.(members, version)
     this.#followAll()
   }
 
-  #onNews({ term, leaderId, address, members, membersVersion }: WatchLeaderResponse): void {
-    this.#onMembers(members, membersVersion)
-    if (leaderId === '' || address === '' || term < (this.#known?.term ?? 0)) return
-    const isSame = this.#known?.term === term && this.#known.address === address
-    if (isSame) return
+  /** Whether a node is connected and has reached the known term. */
+  #isCurrent(news: WatchLeaderResponse | undefined): boolean {
+    return news !== undefined && news.term >= (this.#known?.term ?? 0)
+  }
+
+  #onNews(news: WatchLeaderResponse): void {
+    if (news.membersVersion > this.#clusterVersion) this.#onMembers(news.members, news.membersVersion)
+    const isSame = this.#known?.term === news.term && this.#known.address === news.address
+    if (namesLeader(news) && this.#isCurrent(news) && !isSame) this.#setLeader(news)
+    this.#review()
+  }
+
+  #onLost(): void {
+    this.#generation += 1
+    this.#review()
+  }
+
+  #setLeader({ term, leaderId, address }: KnownLeader): void {
     this.#known = { term, leaderId, address }
+    this.#generation += 1
     this.#options.log.debug({ term, leaderId, address }, 'a control node says who leads')
     for (const listener of [...this.#listeners]) listener()
   }
+
+  /** Looks for signs of a restore: all connected nodes have a lower term, or an older list of members. */
+  #review(): void {
+    const all = [...this.#watches.values()].flatMap(({ news }) => news ?? [])
+    const current = all.find(news => this.#isCurrent(news) && namesLeader(news) && news.membersVersion > 0)
+    if (current !== undefined && all.every(({ membersVersion }) => membersVersion < this.#clusterVersion))
+      this.#onMembers(current.members, current.membersVersion)
+    const address = this.#findRestored()
+    if (address !== undefined && !this.#isConfirming) void this.#confirm(address)
+  }
+
+  /** The address of a node that names a leader, if no connected node has reached the known term. */
+  #findRestored(): string | undefined {
+    const watches = [...this.#watches]
+    if (watches.some(([, { news }]) => this.#isCurrent(news))) return undefined
+    return watches.find(([, { news }]) => news !== undefined && namesLeader(news))?.[0]
+  }
+
+  async #confirm(address: string): Promise<void> {
+    const { confirmTerm, clock = systemClock, log } = this.#options
+    if (confirmTerm === undefined) return
+    this.#isConfirming = true
+    const known = this.#known
+    const term = await confirmTerm(address).catch(() => undefined)
+    if (this.#isClosed) return
+    const news = this.#watches.get(address)?.news
+    if (news !== undefined && news.term === term && known === this.#known && this.#findRestored() === address) {
+      const { leaderId } = news
+      log.warn(
+        { term, knownTerm: known?.term, leaderId },
+        'the cluster was restored or founded again; following its leader',
+      )
+      this.#restored = { term, leaderId, address: news.address }
+      this.#setLeader(news)
+      if (news.membersVersion > 0) this.#onMembers(news.members, news.membersVersion)
+    }
+    this.#cancelConfirm = clock.schedule(RETRY_MS_MAX, () => {
+      this.#isConfirming = false
+      this.#review()
+    })
+  }
+}
+
+function namesLeader({ leaderId, address }: WatchLeaderResponse): boolean {
+  return leaderId !== '' && address !== ''
 }
 
 /** Listens to one control node, again and again. */
 class ControlWatch {
   readonly #client: ClusterServiceClient
   readonly #clock: MonotonicClock
-  readonly #onNews: (news: WatchLeaderResponse) => void
+  /** Gets undefined when an open connection breaks. */
+  readonly #onNews: (news: WatchLeaderResponse | undefined) => void
   #stream: ClientReadableStream<WatchLeaderResponse> | undefined
   #retryMs = RETRY_MS_FIRST
   #cancelRetry: () => void = () => undefined
   #isClosed = false
-  /** It has said something, and the connection has not broken since. */
-  isUp = false
+  /** The node's last message. Undefined if the connection has broken since. */
+  news: WatchLeaderResponse | undefined
 
-  constructor(client: ClusterServiceClient, clock: MonotonicClock, onNews: (news: WatchLeaderResponse) => void) {
+  constructor(
+    client: ClusterServiceClient,
+    clock: MonotonicClock,
+    onNews: (news: WatchLeaderResponse | undefined) => void,
+  ) {
     this.#client = client
     this.#clock = clock
     this.#onNews = onNews
     this.#open()
   }
 
+  get isUp(): boolean {
+    return this.news !== undefined
+  }
+
   close(): void {
     this.#isClosed = true
-    this.isUp = false
+    this.news = undefined
     this.#cancelRetry()
     this.#stream?.cancel()
     this.#client.close()
@@ -152,7 +241,7 @@ class ControlWatch {
     const stream = this.#client.watchLeader({})
     this.#stream = stream
     stream.on('data', (news: WatchLeaderResponse) => {
-      this.isUp = true
+      this.news = news
       this.#retryMs = RETRY_MS_FIRST
       if (!this.#isClosed) this.#onNews(news)
     })
@@ -163,8 +252,10 @@ class ControlWatch {
   #onLost(stream: ClientReadableStream<WatchLeaderResponse>): void {
     if (stream !== this.#stream || this.#isClosed) return
     this.#stream = undefined
-    this.isUp = false
+    const wasUp = this.isUp
+    this.news = undefined
     this.#cancelRetry = this.#clock.schedule(this.#retryMs, () => this.#open())
     this.#retryMs = Math.min(RETRY_MS_MAX, this.#retryMs * 2)
+    if (wasUp) this.#onNews(undefined)
   }
 }

@@ -1,3 +1,5 @@
+import type { Term } from '@waiter/base'
+
 /** Where the control nodes are, for those who call them. All addresses are `host:port`. */
 export interface ControlLocator {
   /** Of the leader, as far as is known; it may be gone. */
@@ -6,6 +8,10 @@ export interface ControlLocator {
   any(): string
   /** Whether another node may lead after this one. */
   readonly hasOthers: boolean
+  /** The first known leader since the cluster was last restored or founded again. Terms from before then do not count. */
+  readonly restored?: { readonly term: Term } | undefined
+  /** Changes whenever the cluster may have been replaced: with each new leader, and each lost connection. */
+  readonly generation?: number
   /** Calls the listener when another one leads. @returns what ends that */
   onLeader(listener: () => void): () => void
 }

@@ -1,7 +1,7 @@
 import type { ServiceError } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
 import type { KeyValueServiceClient } from '../generated/waiter/v1/key_value.ts'
-import { type ClientCall, CALL_TIMEOUT_MS, callUnary } from './call-unary.ts'
+import { CALL_TIMEOUT_MS, type ClientCall, callUnary } from './call-unary.ts'
 import type { ClientPool } from './client-pool.ts'
 import { type ControlLocator, leaderChange } from './control-locator.ts'
 
@@ -26,6 +26,10 @@ export class LedCalls {
   constructor(locator: ControlLocator, clients: ClientPool<KeyValueServiceClient>) {
     this.#locator = locator
     this.#clients = clients
+  }
+
+  get generation(): number {
+    return this.#locator.generation ?? 0
   }
 
   /** @param mayRepeat asked after each failed attempt whether there may be another; called also when there will be none */

@@ -15,6 +15,7 @@ export class RemoteWrites {
   readonly #calls: LedCalls
   readonly #gate = new WriteGate()
   #session: Promise<number> | undefined
+  #generation = 0
 
   constructor(calls: LedCalls) {
     this.#calls = calls
@@ -24,6 +25,9 @@ export class RemoteWrites {
     const sequence = await this.#gate.enter()
     try {
       for (let isRenewed = false; ; isRenewed = true) {
+        // A restored cluster gives out the same session ids again, and would answer with another router's results.
+        if (this.#generation !== this.#calls.generation) this.#session = undefined
+        this.#generation = this.#calls.generation
         this.#session ??= this.#openSession()
         const opening = this.#session
         const outcome = await this.#attempt(write, { session: await opening, sequence })

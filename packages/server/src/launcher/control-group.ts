@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url'
+import { isDeepStrictEqual } from 'node:util'
 import { type Logger, WaiterError } from '@waiter/base'
 import type { AddressFile, Members } from '@waiter/cluster/host'
 import type { MemberAddress } from '@waiter/control'
@@ -185,7 +186,10 @@ export class ControlGroup {
 
   /** A child of this host says where all control nodes are. */
   learn(members: readonly MemberAddress[], version: number): void {
-    if (this.#options.known.take(members, version)) this.#announce()
+    const { known } = this.#options
+    // A restored cluster counts from a lower version. Without control nodes here, the routers' judgement is all there is.
+    if (this.isEmpty && !isDeepStrictEqual(known.all, members)) known.begin(members)
+    if (known.take(members, version)) this.#announce()
   }
 
   /** Stops all, and leaves the instances running. `start` may follow. */

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
   ControlDirectory,
+  confirmTerm,
   createClusterCalls,
   createMeasureHandler,
   createRemoteStore,
@@ -42,7 +43,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const { settings, nodeId, worker, clusterSecrets, bind } = message
   const auth = openNodeAuth(message)
   const clients = createRpcClients(auth)
-  const { directory, cluster, siblings, measureControl, closeCluster } = openCluster(message, auth, parent, log)
+  const { directory, store, cluster, siblings, measureControl, closeCluster } = openCluster(message, auth, parent, log)
   const services = toServicesConfig(settings)
   const routerId = createRouterId(message)
   const tls =
@@ -63,7 +64,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     hasPrivateMetrics: !settings['authenticator-config']['public-metrics'],
     httpsPort: () => securePort,
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
-    store: createRemoteStore(directory, auth),
+    store,
     cluster,
     spoolDirectory: message.spoolDirectory,
     gossip: toGossip(settings),
@@ -138,6 +139,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     controls: message.controls.map(({ grpc }) => grpc),
     onMembers: (members, version) => parent.tell({ kind: 'controls', members, version }),
     clients: createRpcClients(auth),
+    confirmTerm: address => confirmTerm(createRpcClients(auth), address),
     log,
   })
   const calls = createClusterCalls(auth)
@@ -146,13 +148,21 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     controls = members
     directory.setControls(members.map(({ grpc }) => grpc))
   })
+  const measureControl = () => {
+    const own = controls.findLast(({ nodeId, hostId }) => nodeId === message.nodeId && hostId === message.host.hostId)
+    return own && calls.measure(own.grpc)
+  }
+  const remote = createRemoteStore(directory, auth)
+  const describeShared = async () => {
+    if (message.settings['kv-config'].kind !== 'redis') return undefined
+    // A leader of release 0.2.0 does not describe Redis, but the control process of this node does.
+    return (await remote.describeShared?.()) ?? (await measureControl()?.catch(() => undefined))?.redis
+  }
   return {
     directory,
+    store: { ...remote, describeShared },
     siblings,
-    measureControl: () => {
-      const own = controls.findLast(({ nodeId, hostId }) => nodeId === message.nodeId && hostId === message.host.hostId)
-      return own && calls.measure(own.grpc)
-    },
+    measureControl,
     cluster: {
       members: () => calls.members(directory),
       transferLeader: (node: string) => calls.transferLeader(directory, node),
