@@ -158,6 +158,14 @@ t.test('a ping reports maintenance and redirects', async t => {
   t.hasStrict(await get('secure', '/waiter-ping', as('nobody')), { status: 301, text: '' })
 })
 
+t.test('a ping of an incomplete token says what is missing, and is not redirected', async t => {
+  for (const [token, parameters] of Object.entries({ partial: { cmd: 'serve', 'run-as-user': 'alice' }, empty: {} })) {
+    await postToken(router, token, { ...parameters, 'https-redirect': true })
+    const response = await router.call({ path: '/waiter-ping', headers: { host: token, ...as('alice') } })
+    t.strictSame([response.status, JSON.parse(response.text)['ping-response'].result], [200, 'descriptor-error'], token)
+  }
+})
+
 t.test('the period of the starting page begins when the leader says', async t => {
   const browser = { accept: 'text/html', 'x-waiter-queue-timeout': '1' }
   for (const [ageSecs, status] of [

@@ -1,4 +1,4 @@
-import { type Discovery, isOfFormerOwner, mergeDefaults } from '@waiter/services'
+import { type DescriptorError, type Discovery, isOfFormerOwner, mergeDefaults } from '@waiter/services'
 import { debugHeadersOf } from '../../client/request-context.ts'
 import type { RequestError } from '../../errors/error-response.ts'
 import { visibleDetails } from '../../errors/visible-details.ts'
@@ -16,6 +16,8 @@ import { visibleDescription } from './visible-description.ts'
 const AGREE_TIMEOUT_MS = 5_000
 /** A question needs a moment to get there and back. */
 const ROUND_TRIP_MS = 1_000
+
+const INCOMPLETE: ReadonlySet<DescriptorError['kind']> = new Set(['invalid-description', 'unknown-service'])
 
 const NO_SERVICE = {
   'service-description': null,
@@ -62,16 +64,16 @@ async function ping(
       ...NO_SERVICE,
     })
   const early = discovery && pipeline.refuseEarly(exchange, discovery)
-  if (discovery !== undefined && early !== undefined)
-    return early.status < 400
-      ? redirect(parts, call, early, discovery)
-      : refuse({ result: 'waiter-response', error: early })
+  if (early !== undefined && early.status >= 400) return refuse({ result: 'waiter-response', error: early })
   const resolution = await pipeline.resolveAfresh(
     exchange,
     waiterHeaders,
     { principal: identity?.principal },
     { isLatest },
   )
+  // A redirect cannot help an incomplete token, so the caller learns at once what is missing.
+  const isIncomplete = !resolution.ok && INCOMPLETE.has(resolution.error.kind)
+  if (discovery !== undefined && early !== undefined && !isIncomplete) return redirect(parts, call, early, discovery)
   if (!resolution.ok) return refuse({ result: 'descriptor-error', error: requestErrorOf(resolution.error) })
   const descriptor = resolution.value
   const runtime = parts.table.open(descriptor.definition)
