@@ -7,11 +7,18 @@ const SEEDS = process.env.TEST_LONG ? 20 : 4
 const MUTANT_SEEDS = 8
 /** A bug that the first seeds do not show has seeds of its own. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  'hasty-leader': 4,
-  'returned-early': 7,
-  'any-term': 6,
-  'struck-off-is-believed': 9,
-  'wall-clock': 12,
+  'hasty-leader': 3,
+  'returned-early': 5,
+  'lost-release': 5,
+  'no-borrowing': 2,
+  impatient: 3,
+  'no-fence': 37,
+  'any-term': 2,
+  'struck-off-is-believed': 54,
+  'silence-is-health': 22,
+  'endless-wait': 4,
+  'no-final-report': 12,
+  'no-repeated-load': 2,
 }
 
 t.test('a whole cluster under faults keeps its promises (simulation/README.md)', async t => {

@@ -1,6 +1,7 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
 import type { AgentHost } from '@waiter/control'
 import type { MemoryService } from '@waiter/schedulers/memory'
+import { isReportMissing, SilentPeerChecks } from './silent-peer-checks.ts'
 import type { SimControl } from './sim-control.ts'
 import { SETTINGS } from './sim-control.ts'
 import type { SimRequest, SimRouter } from './sim-router.ts'
@@ -25,6 +26,7 @@ interface DemandSample {
 export class Checks {
   readonly #world: World
   violation: { readonly check: string; readonly message: string; readonly atMs: number } | undefined
+  readonly silentPeers: SilentPeerChecks
   accepts = 0
   answers = 0
   vanishes = 0
@@ -41,6 +43,7 @@ export class Checks {
 
   constructor(world: World) {
     this.#world = world
+    this.silentPeers = new SilentPeerChecks(world)
   }
 
   fail(check: string, message: string): void {
@@ -59,6 +62,7 @@ export class Checks {
     this.#sampledAtMs = nowMs
     this.#sampleDemand()
     this.#checkWaits()
+    this.silentPeers.sample()
   }
 
   // -- S1: slots -----------------------------------------------------------------------------------------------------
@@ -115,7 +119,9 @@ export class Checks {
   }
 
   #checkDemand(service: MemoryService, term: Term, isDelete: boolean): void {
-    const left = isDelete ? 0 : service.requested - 1
+    const left = isDelete
+      ? 0
+      : service.requested - 1 + this.#world.scheduler.silentHosts.givenUp(service.definition.id, 0).length
     const { effective } = service.definition
     const leader = this.#world.controls.find(({ reign }) => reign?.term === term)
     if (leader === undefined) return
@@ -140,6 +146,7 @@ export class Checks {
         samples?.[0] !== undefined &&
         samples[0].atMs <= nowMs - DEMAND_WINDOW_MS + SAMPLE_MS * 2 &&
         !router.isGivenUp &&
+        !isReportMissing(router, nowMs) &&
         this.#world.calmMs(router, leader.process) >= DEMAND_WINDOW_MS
       )
     })
@@ -201,15 +208,7 @@ export class Checks {
 
   #couldBorrow(router: SimRouter, id: ServiceId): boolean {
     const { agent } = router
-    const isCalm = (other: SimRouter): boolean => {
-      const control = this.#world.controls.find(({ name }) => name === other.agent.leader.leaderId)
-      return (
-        other.agent.leader.isConnected &&
-        control?.leads === true &&
-        this.#world.calmMs(other, control.process) >= WAIT_BOUND_MS &&
-        !other.isGivenUp
-      )
-    }
+    const isCalm = (other: SimRouter): boolean => this.#world.isCalm(other, WAIT_BOUND_MS)
     if (!isCalm(router)) return false
     return this.#world
       .livingRouters()
@@ -229,7 +228,8 @@ export class Checks {
     this.accepts += 1
   }
 
-  answered(_request: SimRequest): void {
+  answered({ runtime }: SimRequest): void {
+    this.silentPeers.noteUse(runtime.id)
     this.answers += 1
   }
 
@@ -268,7 +268,12 @@ export class Checks {
         table.applyAssignment(change)
       },
       leaderLost: () => table.leaderLost(),
-      collectLoads: (all: boolean) => table.collectLoads(all),
+      collectLoads: (all: boolean) => {
+        const rows = table.collectLoads(all)
+        if (this.#world.mutant?.forgetsSilently !== true) return rows
+        return rows.filter(({ serviceId, total }) => total === table.get(serviceId)?.counts.total)
+      },
+      markLoaded: () => table.markLoaded(),
       collectUse: (ids: readonly ServiceId[]) => table.collectUse(ids),
       collectReducedUse: () => table.collectReducedUse(),
       collectBeliefs: () => table.collectBeliefs(),

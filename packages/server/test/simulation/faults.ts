@@ -1,4 +1,5 @@
 import type { Prng } from '@waiter/base'
+import { INSTANCE_HOSTS } from './silent-hosts.ts'
 import type { SimHost } from './sim-host.ts'
 import type { SimProcess } from './sim-time.ts'
 import type { World } from './world.ts'
@@ -20,6 +21,9 @@ export const FAULT_KINDS = [
   'scheduler-errors',
   'scheduler-watch',
   'instance-death',
+  'silent-host',
+  'leaving-clients',
+  'lost-reports',
 ] as const
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
@@ -27,6 +31,8 @@ export type FaultKind = (typeof FAULT_KINDS)[number]
 const PARTITION_MS_MAX = 16_000
 const PAUSE_MS_MAX = 12_000
 const DOWN_MS_MAX = 4_000
+const VISITS = 4
+const VISIT_MS_MAX = 16
 /** A wall clock is set by up to so much, ahead or back. */
 const SET_MS_MAX = 7_200_000
 
@@ -68,6 +74,11 @@ export class FaultInjector {
   /** All clocks are set, if any are in this run: also while nothing else happens. */
   setClocks(): void {
     if (this.#kinds.includes('wall-clock')) for (const host of this.#world.hosts) this.#setClock(host)
+  }
+
+  /** Clients leave and reports are lost once more. No later request or leader corrects what this leaves behind. */
+  disturbLastRequests(): void {
+    for (const kind of ['leaving-clients', 'lost-reports'] as const) if (this.#kinds.includes(kind)) this.#inject(kind)
   }
 
   #setClock(host: SimHost | undefined): void {
@@ -137,6 +148,18 @@ export class FaultInjector {
       case 'instance-death':
         this.#killInstance()
         return
+      case 'silent-host':
+        this.#silenceHost()
+        return
+      case 'leaving-clients':
+        this.#loseClients()
+        return
+      case 'lost-reports':
+        world.reportLossPerMille = 100 + this.#random.below(900)
+        this.#later(() => {
+          world.reportLossPerMille = 0
+        }, 4_000)
+        return
     }
   }
 
@@ -203,6 +226,23 @@ export class FaultInjector {
     const { scheduler, definitions } = this.#world
     const instance = this.#pick(definitions.flatMap(({ id }) => scheduler.running(id)))
     if (instance !== undefined) scheduler.die(instance)
+  }
+
+  /** Every second host stays silent for good. */
+  #silenceHost(): void {
+    const repair = this.#world.scheduler.silenceHost(this.#random.below(INSTANCE_HOSTS))
+    if (this.#random.below(2) === 0) this.#later(repair, PARTITION_MS_MAX)
+  }
+
+  /** Clients of the usual services leave at any moment. Others ask for a new service, and leave within milliseconds. */
+  #loseClients(): void {
+    const world = this.#world
+    world.leavePerMille = 100 + this.#random.below(900)
+    this.#later(() => {
+      world.leavePerMille = 0
+    }, 4_000)
+    for (let visit = 0; visit < VISITS; visit++)
+      this.#pick(world.livingRouters())?.visit(world.defineVisited(), this.#random.below(VISIT_MS_MAX))
   }
 
   #later(repair: () => void, msMax: number): void {

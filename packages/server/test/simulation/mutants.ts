@@ -1,5 +1,6 @@
 import type { LeaderSettings } from '@waiter/control'
 import type { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse } from '@waiter/control/messages'
+import type { InstanceRecord } from '@waiter/schedulers'
 
 /**
  * A bug planted on purpose, to prove that the checks see. Production code has no switches for that: each is planted
@@ -16,6 +17,10 @@ export interface Mutant {
   readonly routerSays?: (message: AttachRequest, saidBefore: number) => readonly AttachRequest[]
   readonly lenderSays?: (message: BorrowResponse, forge: (message: BorrowRequest) => void) => readonly BorrowResponse[]
   readonly borrowerSays?: (message: BorrowRequest) => readonly BorrowRequest[]
+  /** Changes what the scheduler tells the leader of an instance. */
+  readonly schedulerSays?: (record: InstanceRecord) => InstanceRecord
+  /** A router does not report the end of the last request of a service that it forgets. */
+  readonly forgetsSilently?: boolean
   readonly settings?: Partial<LeaderSettings>
   /** A new leader finds no routers in the store. */
   readonly isForgetful?: boolean
@@ -154,5 +159,35 @@ export const MUTANTS: readonly Mutant[] = [
     shownBy: 'collected',
     story: 'A leader measures with the clock on the wall.',
     measuresByWall: true,
+  },
+  {
+    name: 'silence-is-health',
+    shownBy: 'lost host',
+    story: 'The leader assigns the instances of a lost host like all others.',
+    schedulerSays: ({ hostContact: _, ...record }) => record,
+  },
+  {
+    name: 'endless-wait',
+    shownBy: 'served',
+    story: 'Routers are not told to end the requests on a host that was given up.',
+    leaderSays: response => {
+      if (response.message?.$case !== 'assignment') return [response]
+      return [{ message: { $case: 'assignment', value: { ...response.message.value, unreachable: [] } } }]
+    },
+  },
+  {
+    name: 'no-final-report',
+    shownBy: 'load',
+    story: 'A router forgets a removed service without reporting that its last client has left.',
+    forgetsSilently: true,
+  },
+  {
+    name: 'no-repeated-load',
+    shownBy: 'load',
+    story: 'The leader ignores that a report is complete, so a lost report is not corrected.',
+    routerSays: request => {
+      if (request.message?.$case !== 'report') return [request]
+      return [{ message: { $case: 'report', value: { ...request.message.value, isComplete: false } } }]
+    },
   },
 ]

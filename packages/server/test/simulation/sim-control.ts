@@ -1,4 +1,4 @@
-import type { Logger, Term } from '@waiter/base'
+import type { Logger, ServiceId, Term } from '@waiter/base'
 import { Leadership, type Reign } from '@waiter/cluster'
 import {
   type ClusterNode,
@@ -59,6 +59,11 @@ export class SimControl {
   /** Leads, and says so to routers. */
   get leads(): boolean {
     return this.isAlive && this.raft.leads && this.#leadership.current !== undefined
+  }
+
+  /** The requests that the leader counts for a service. */
+  outstanding(id: ServiceId): number {
+    return this.#leadership.current?.leader.view(id).services[0]?.summary.outstanding ?? 0
   }
 
   start(): void {

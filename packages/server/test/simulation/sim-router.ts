@@ -17,6 +17,7 @@ import type { World } from './world.ts'
 
 /** Requests never time out in the queue, so every accepted request must be served. */
 const QUEUE_TIMEOUT_MS = 3_600_000
+const CONNECT_TIMEOUT_MS = 5_000
 
 interface Bytes<T> {
   encode(message: T): { finish(): Uint8Array }
@@ -52,6 +53,8 @@ export class SimRouter {
   isGivenUp = false
   givenUpIn: Term = 0
   givenUpAtMs = 0
+  /** When one of its load reports was last lost. */
+  lostReportAtMs: number = Number.NEGATIVE_INFINITY
   /** The present line to a leader. */
   stream: SimStream | undefined
 
@@ -68,6 +71,9 @@ export class SimRouter {
       random: world.random,
       time: { nowMs: clock.elapsedMs, epochMs: clock.wallMs, schedule: clock.schedule },
       onInstanceRetired: () => undefined,
+      onInstanceUnreachable: (_host, port) => {
+        for (const request of [...this.requests]) request.breakConnectionTo(port)
+      },
       references: new ReferenceRecorder(),
       successions: () => [],
     })
@@ -111,14 +117,22 @@ export class SimRouter {
     return this.process.isAlive
   }
 
-  request(definition: ServiceDefinition, tookMs: number): void {
+  /** @param patienceMs the client leaves after this time */
+  request(definition: ServiceDefinition, tookMs: number, patienceMs?: number): void {
     this.unread += 1
     this.process.run(() => {
       this.unread -= 1
       const request = new SimRequest(this.#world, this, this.table.open(definition), tookMs)
       this.requests.add(request)
       request.start()
+      if (patienceMs !== undefined) this.process.clock.schedule(patienceMs, () => request.leave())
     })
+  }
+
+  /** The first request for an updated token. The router follows the service before the leader knows it. */
+  visit(definition: ServiceDefinition, patienceMs: number): void {
+    this.process.run(() => this.table.follow(definition.id))
+    this.request(definition, 1, patienceMs)
   }
 
   crash(): void {
@@ -145,6 +159,9 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
   isExempt = false
   #slot: Slot | undefined
   #isAnswered = false
+  #hasLeft = false
+  /** Its attempt on a silent host. The object is replaced with each attempt. */
+  #silence: { readonly isConnecting: boolean } | undefined
 
   constructor(world: World, router: SimRouter, runtime: ServiceRuntime, tookMs: number) {
     super()
@@ -160,11 +177,13 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     this.#world.checks.accepted(this)
     runtime.accept()
     const slot = runtime.machine.reserve(this.arrivedAtMs)
-    if (slot !== undefined) {
-      this.granted(slot)
-      return
-    }
-    const refusal = runtime.machine.enqueue(this, this.arrivedAtMs + QUEUE_TIMEOUT_MS, 0, this.arrivedAtMs)
+    if (slot === undefined) this.#wait(0)
+    else this.granted(slot)
+  }
+
+  #wait(priority: number): void {
+    const { runtime } = this
+    const refusal = runtime.machine.enqueue(this, this.arrivedAtMs + QUEUE_TIMEOUT_MS, priority, this.arrivedAtMs)
     if (refusal !== undefined) {
       this.failed(refusal)
       return
@@ -180,6 +199,12 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     this.#slot = slot
     this.isExempt = this.router.isGivenUp
     time.note(() => [this.router.id, slot.instanceId, this.arrivedAtMs])
+    if (scheduler.silentHosts.has(slot.instanceId)) {
+      checks.silentPeers.sentToSilentHost(this, slot)
+      // A pooled connection takes the request, and so does a host that only hangs.
+      this.#meetSilence(slot, this.#world.random.below(2) === 0)
+      return
+    }
     const instance = scheduler.find(this.runtime.id, slot.instanceId)
     if (instance === undefined || instance.record.endedAtMs !== null) {
       // Nobody listens there any more.
@@ -189,7 +214,7 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     this.instance = instance
     instance.runs.add(this)
     checks.began(this, instance)
-    time.after(this.#tookMs, () => this.#workIsDone())
+    time.after(this.#tookMs, () => this.#workIsDone(instance))
   }
 
   failed(_failure: QueueFailure): void {
@@ -203,14 +228,63 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     this.#world.time.after(1, () => this.router.process.run(() => this.#end('instance-error')))
   }
 
+  hang(): void {
+    this.#leaveInstance()
+    if (this.#slot !== undefined) this.#meetSilence(this.#slot, false)
+  }
+
+  /** The client leaves. A request that was sent keeps its slot until the instance is done. */
+  leave(): void {
+    if (this.#isAnswered) return
+    this.#hasLeft = true
+    if (this.runtime.machine.cancel(this)) {
+      this.runtime.armTimer()
+      this.#answer()
+      this.runtime.finish()
+    } else if (this.#silence?.isConnecting) this.#end('client-error')
+  }
+
+  /** The router was told that the instance at this port is unreachable. */
+  breakConnectionTo(port: number): void {
+    if (this.#slot?.port !== port) return
+    if (this.instance !== undefined)
+      this.#world.checks.fail(
+        'lost host',
+        `${this.router.id} ends a request on ${this.#slot.instanceId}, which answers`,
+      )
+    if (this.#silence !== undefined) this.#retry(this.#slot)
+  }
+
+  #meetSilence(slot: Slot, isConnecting: boolean): void {
+    const silence = { isConnecting }
+    this.#silence = silence
+    const fail = (): void => {
+      if (this.#silence === silence) this.#retry(slot)
+    }
+    const { process } = this.router
+    if (isConnecting) process.clock.schedule(CONNECT_TIMEOUT_MS, fail)
+    this.#world.scheduler.silentHosts.onRepair(slot.instanceId, () => process.run(fail))
+  }
+
+  #retry(slot: Slot): void {
+    if (this.#hasLeft) {
+      this.#end('instance-error')
+      return
+    }
+    this.#silence = undefined
+    this.#slot = undefined
+    this.runtime.release(slot, 'instance-error')
+    this.#wait(1)
+  }
+
   /** Its router has ended. */
   vanish(): void {
     this.#leaveInstance()
     this.#world.checks.vanished(this)
   }
 
-  #workIsDone(): void {
-    if (this.instance === undefined) return
+  #workIsDone(instance: SimInstance): void {
+    if (this.instance !== instance) return
     this.#leaveInstance()
     this.router.process.run(() => this.#end('success'))
   }
@@ -220,9 +294,10 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     this.instance = undefined
   }
 
-  #end(status: 'success' | 'instance-error' | 'connect-failed'): void {
+  #end(status: 'success' | 'instance-error' | 'connect-failed' | 'client-error'): void {
     const slot = this.#slot
     if (slot === undefined) return
+    this.#silence = undefined
     this.#answer()
     this.runtime.finish()
     if (!this.#world.losesRelease()) this.runtime.release(slot, status)
@@ -251,7 +326,13 @@ function createSimClients(world: World, router: SimRouter): RpcClients {
         router.stream = stream
         const { routerSays } = mutant ?? {}
         let said = 0
-        if (routerSays !== undefined) stream.tamperUp = message => routerSays(message as AttachRequest, said++)
+        stream.tamperUp = message => {
+          const request = message as AttachRequest
+          if (request.message?.$case !== 'report' || !world.happens(world.reportLossPerMille))
+            return routerSays?.(request, said++) ?? [request]
+          router.lostReportAtMs = world.time.nowMs
+          return []
+        }
         return stream.clientEnd
       },
     }),

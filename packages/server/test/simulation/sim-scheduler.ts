@@ -1,12 +1,15 @@
 import { type Clocks, type InstanceId, type Prng, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { Fence, InstanceRecord, KillResult, Scheduler, SchedulerEvent } from '@waiter/schedulers'
 import { MemoryMachine, type MemoryService } from '@waiter/schedulers/memory'
+import { SilentHosts } from './silent-hosts.ts'
 import type { SimProcess, SimTime } from './sim-time.ts'
 
 /** A request at work on an instance. */
 export interface RunningRequest {
   /** The instance is gone, and the connection with it. */
   broke(): void
+  /** The instance's host drops all packets from now on. */
+  hang(): void
 }
 
 export interface SimInstance {
@@ -38,6 +41,10 @@ export class SimScheduler {
   readonly #random: Prng
   readonly #watches = new Set<SimWatch>()
   readonly #runs = new Map<InstanceId, Set<RunningRequest>>()
+  readonly silentHosts: SilentHosts
+  #lastPort = 0
+  /** Planted bug: changes what the leader learns of an instance. */
+  tamper = (record: InstanceRecord): InstanceRecord => record
   onStop: OnStop = () => undefined
   onCall: (term: Term) => void = () => undefined
   /** Planted bug: orders of deposed leaders are carried out. */
@@ -63,12 +70,26 @@ export class SimScheduler {
       restartMs: RESTART_MS,
       program: {
         startsAs: () => 'starting',
-        started: instance =>
-          time.after(50 + random.below(START_MS_MAX), () => this.#machine.become(instance, 'healthy')),
+        started: instance => time.after(50 + random.below(START_MS_MAX), () => this.#becomeHealthy(instance)),
         stopMs: () => random.below(STOP_MS_MAX),
       },
     })
     this.#machine.subscribe(event => this.#hear(event))
+    this.silentHosts = new SilentHosts(time, this.#machine)
+  }
+
+  /** Routers tell instances apart by their ports. */
+  #becomeHealthy(instance: InstanceRecord): void {
+    this.#machine.become(instance, 'healthy', { port: ++this.#lastPort })
+  }
+
+  /** A host drops all packets, with the instances that serve there now. @returns what repairs it */
+  silenceHost(host: number): () => void {
+    const serving = [...this.services.keys()].flatMap(id => this.running(id))
+    const hit = serving.filter(({ record }) => record.state === 'healthy' && this.silentHosts.wouldHit(record, host))
+    const repair = this.silentHosts.silence(hit.map(({ record }) => record))
+    for (const { runs } of hit) for (const run of [...runs]) run.hang()
+    return repair
   }
 
   get services(): ReadonlyMap<ServiceId, MemoryService> {
@@ -92,9 +113,11 @@ export class SimScheduler {
   /** The scheduler as one control node has it. */
   portFor(process: SimProcess): Scheduler {
     const machine = this.#machine
+    const sinceMs = this.#time.nowMs
     return {
       name: 'simulated',
-      watch: signal => this.#watch(process, signal),
+      watch: signal => this.#watch(process, sinceMs, signal),
+      hasGivenUpHost: () => this.silentHosts.isAnyGivenUp,
       create: (definition, count, fence) => this.#call(process, fence, () => machine.create(definition, count)),
       scale: (id, to, fence) => this.#call(process, fence, () => machine.scale(id, to)),
       kill: async (request, fence) => {
@@ -110,6 +133,7 @@ export class SimScheduler {
       delete: (id, fence) =>
         this.#call(process, fence, () => {
           this.#askBeforeStop(id, fence)
+          this.silentHosts.forget(id)
           return machine.delete(id)
         }),
       update: (definition, fence) => this.#call(process, fence, () => machine.update(definition)),
@@ -164,7 +188,8 @@ export class SimScheduler {
 
   #hear(event: SchedulerEvent): void {
     this.#time.note(() => [event])
-    for (const watch of this.#watches) watch.push(event)
+    const told = event.kind === 'instance' ? { ...event, instance: this.tamper(event.instance) } : event
+    for (const watch of this.#watches) watch.push(told)
     if (event.kind !== 'instance' || event.instance.endedAtMs === null) return
     const { instanceId } = event.instance
     const runs = this.#runs.get(instanceId) ?? []
@@ -178,11 +203,16 @@ export class SimScheduler {
     return { record, runs }
   }
 
-  #watch(process: SimProcess, signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+  /** @param sinceMs when the leader began. It does not know the instances of hosts that were given up before. */
+  #watch(process: SimProcess, sinceMs: number, signal: AbortSignal): AsyncIterable<SchedulerEvent> {
     const watch: SimWatch = new SimWatch(process, this.#time, () => this.#watches.delete(watch))
     this.#watches.add(watch)
     signal.addEventListener('abort', () => watch.end(), { once: true })
-    watch.push({ kind: 'listing', services: this.#machine.list() })
+    const services = this.#machine.list().map(service => ({
+      ...service,
+      instances: [...service.instances, ...this.silentHosts.givenUp(service.definition.id, sinceMs)].map(this.tamper),
+    }))
+    watch.push({ kind: 'listing', services })
     return watch
   }
 }

@@ -36,6 +36,8 @@ export interface SimulationResult {
 const FAULTS_MS = 30_000
 /** After everything is repaired, all waiting requests must be served and all must follow one leader within this. */
 const HEALING_MS_MAX = 45_000
+/** The leader waits so long for the requests on a host that it has given up, and routers repeat their load as often. */
+const SILENCE_MS_MAX = 30_000
 /** A request that comes then is served within this, a cold start included. */
 const PROBE_MS_MAX = 10_000
 /** Unused services are deleted after a minute; with what came before, all must be gone by then. */
@@ -68,10 +70,13 @@ export async function simulate({
     await time.runUntil(2_000 + FAULTS_MS)
     injector.heal()
     workload.stop()
-    await requireServed(world)
+    const isSilent = faults.includes('silent-host') || faults.includes('lost-reports')
+    await requireServed(world, HEALING_MS_MAX + (isSilent ? SILENCE_MS_MAX : 0))
+    world.scheduler.silentHosts.repairAll()
+    injector.disturbLastRequests()
     await requireProbes(world)
     injector.setClocks()
-    await requireCollected(world)
+    await requireCollected(world, COLLECTION_MS_MAX + (faults.includes('lost-reports') ? SILENCE_MS_MAX : 0))
   } catch (error) {
     if (error instanceof Violation) checks.fail(error.check, error.message)
     else checks.fail('crash', error instanceof Error ? (error.stack ?? error.message) : String(error))
@@ -83,7 +88,7 @@ export async function simulate({
   return { seed, routers, faults, injected: injector.injected, events, virtualMs, ...counts, ...digest, violation }
 }
 
-async function requireServed(world: World): Promise<void> {
+async function requireServed(world: World, withinMs: number): Promise<void> {
   const { time, checks } = world
   const isServed = (): boolean => world.livingRouters().every(({ requests }) => requests.size === 0)
   const areAgreed = (): boolean => {
@@ -92,12 +97,12 @@ async function requireServed(world: World): Promise<void> {
       .livingRouters()
       .every(({ agent }) => agent.leader.isConnected && agent.leader.leaderId === leader?.name)
   }
-  await time.runUntil(time.nowMs + HEALING_MS_MAX, () => isServed() && areAgreed())
+  await time.runUntil(time.nowMs + withinMs, () => isServed() && areAgreed())
   if (!areAgreed()) throw new Violation('agreed', 'not all routers follow the one leader')
   if (!isServed()) {
     const left = world.livingRouters().filter(({ requests }) => requests.size > 0)
     const where = left.map(({ id, requests }) => `${requests.size} at ${id}`).join(', ')
-    throw new Violation('served', `${HEALING_MS_MAX} ms after everything was repaired requests are left: ${where}`)
+    throw new Violation('served', `${withinMs} ms after everything was repaired requests are left: ${where}`)
   }
   if (checks.answers + checks.vanishes !== checks.accepts)
     throw new Violation(
@@ -119,9 +124,9 @@ async function requireProbes(world: World): Promise<void> {
     if (requests.size > 0) throw new Violation('served', `${requests.size} probes at ${id} were not served`)
 }
 
-async function requireCollected(world: World): Promise<void> {
+async function requireCollected(world: World, withinMs: number): Promise<void> {
   const { time, scheduler } = world
-  await time.runUntil(time.nowMs + COLLECTION_MS_MAX, () => scheduler.services.size === 0)
+  await time.runUntil(time.nowMs + withinMs, () => scheduler.services.size === 0)
   const left = [...scheduler.services.keys()]
   if (left.length > 0) throw new Violation('collected', `unused services are still there: ${left.join(', ')}`)
 }

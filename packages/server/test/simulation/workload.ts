@@ -50,9 +50,14 @@ export class Workload {
       )
       const unread = routers.reduce((sum, one) => sum + one.unread, 0)
       if (router !== undefined && outstanding < OUTSTANDING_MAX && unread < UNREAD_MAX)
-        router.request(definition, this.#tookMs())
+        router.request(definition, this.#tookMs(), this.#patienceMs())
       this.#arrive(definition, gapMs, endMs, only)
     })
+  }
+
+  /** A client that leaves is as patient as a request is long, so it leaves at any stage. */
+  #patienceMs(): number | undefined {
+    return this.#world.happens(this.#world.leavePerMille) ? this.#tookMs() : undefined
   }
 
   #tookMs(): number {

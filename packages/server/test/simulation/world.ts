@@ -1,14 +1,14 @@
 import { createPrng, type Logger, type Prng, type RouterId, silentLogger } from '@waiter/base'
-import type { PolicyName } from '@waiter/scaling'
 import type { AttachRequest, AttachResponse } from '@waiter/control/messages'
+import type { PolicyName } from '@waiter/scaling'
 import { createExampleDefinition } from '@waiter/schedulers/contract'
 import type { ServiceDefinition } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { Checks } from './checks.ts'
 import type { Mutant } from './mutants.ts'
 import { SimControl } from './sim-control.ts'
-import { type ServerEnd, SimNetwork, type SimStream } from './sim-network.ts'
 import { SimHost } from './sim-host.ts'
+import { type ServerEnd, SimNetwork, type SimStream } from './sim-network.ts'
 import { SimRaft } from './sim-raft.ts'
 import { SimRouter } from './sim-router.ts'
 import { SimScheduler } from './sim-scheduler.ts'
@@ -35,6 +35,10 @@ export class World {
   readonly definitions: readonly ServiceDefinition[]
   readonly controls: readonly SimControl[]
   readonly routers: SimRouter[] = []
+  /** The services that only one leaving client has asked for. */
+  readonly visited: ServiceDefinition[] = []
+  leavePerMille = 0
+  reportLossPerMille = 0
   #routersMade = 0
   #requestsEnded = 0
   readonly #hosts = new Map<string, SimHost>()
@@ -53,6 +57,7 @@ export class World {
     this.scheduler = new SimScheduler(this.time, this.host('s'), this.random)
     this.checks = new Checks(this)
     this.scheduler.ignoresFences = mutant?.ignoresFences === true
+    if (mutant?.schedulerSays !== undefined) this.scheduler.tamper = mutant.schedulerSays
     this.scheduler.onStop = stop => this.checks.stopping(stop.service, stop.instances, stop.term, stop.isDelete)
     this.scheduler.onCall = term => this.checks.ordered(term)
     this.time.onMoment = () => {
@@ -81,6 +86,28 @@ export class World {
   startRouter(seat: string): void {
     this.#routersMade += 1
     this.routers.push(new SimRouter(this, seat, `${seat}-${this.#routersMade}`))
+  }
+
+  defineVisited(): ServiceDefinition {
+    const definition = define(`visited-${this.visited.length}`, {})
+    this.visited.push(definition)
+    return definition
+  }
+
+  /** Draws whether something with this chance happens. */
+  happens(perMille: number): boolean {
+    return perMille > 0 && this.random.below(1_000) < perMille
+  }
+
+  /** Whether a router is attached to the leader, and nothing has stood between them for so long. */
+  isCalm(router: SimRouter, forMs: number): boolean {
+    const control = this.controls.find(({ name }) => name === router.agent.leader.leaderId)
+    return (
+      router.agent.leader.isConnected &&
+      control?.leads === true &&
+      this.calmMs(router, control.process) >= forMs &&
+      !router.isGivenUp
+    )
   }
 
   livingRouters(): SimRouter[] {
