@@ -7,6 +7,7 @@ import type { Hosts } from './namespaces.ts'
 const HTTP_PORT = 9091
 const GRPC_PORT = 9190
 const START_MS_MAX = 60_000
+const IDLE_SERVICE = { cmd: 'true', cpus: 1, mem: 64, version: '1' }
 const START = fileURLToPath(new URL('../../scripts/start.mjs', import.meta.url))
 
 interface RunningHost {
@@ -76,20 +77,20 @@ export class Cluster {
     this.#running.clear()
   }
 
-  writeOnce(host: number, token: string): Promise<TestResponse> {
+  writeOnce(host: number, token: string, description: object = IDLE_SERVICE): Promise<TestResponse> {
     return request({
       host: this.#hosts.address(host),
       port: HTTP_PORT,
       method: 'POST',
       path: `/token?token=${token}`,
       headers: { 'content-type': 'application/json', accept: 'application/json' },
-      body: JSON.stringify({ cmd: 'true', cpus: 1, mem: 64, version: '1' }),
+      body: JSON.stringify(description),
       signal: AbortSignal.timeout(START_MS_MAX),
     })
   }
 
-  async write(host: number, token: string): Promise<void> {
-    const { status, text } = await this.writeOnce(host, token)
+  async write(host: number, token: string, description?: object): Promise<void> {
+    const { status, text } = await this.writeOnce(host, token, description)
     if (status !== 200) throw new Error(`writing ${token} at host ${host} was answered ${status}: ${text}`)
   }
 
@@ -121,6 +122,12 @@ export class Cluster {
   read(host: number, path: string, method = 'GET'): Promise<TestResponse> {
     const signal = AbortSignal.timeout(START_MS_MAX)
     return request({ host: this.#hosts.address(host), port: HTTP_PORT, path, method, signal })
+  }
+
+  /** Sends a request to the service of a token. */
+  call(host: number, token: string, method: string, timeoutMs: number, path = '/'): Promise<TestResponse> {
+    const target = { host: this.#hosts.address(host), port: HTTP_PORT, path, method }
+    return request({ ...target, headers: { 'x-waiter-token': token }, signal: AbortSignal.timeout(timeoutMs) })
   }
 
   #dataOf(host: number): string {

@@ -1,15 +1,17 @@
 /**
  * `npm run bench:hosts`: three hosts (network namespaces; needs root and iproute2) become one cluster. Leading hosts are cut off and
- * healed, killed, hang, lose power and move. How long can tokens not be written, and how soon is a host connected that is back? The last
- * line is JSON.
+ * healed, killed, hang, lose power and move. How long can tokens not be written, and how soon is a host connected that is back? With
+ * `--traffic`, hosts fall silent under traffic instead. The last line is JSON.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 import { eventually } from '../../packages/testkit/src/index.ts'
 import { Cluster } from './cluster.ts'
 import { createHosts } from './namespaces.ts'
+import { measureTraffic } from './traffic.ts'
 
 const HOSTS = [0, 1, 2]
 const RUN_MS_MAX = 480_000
@@ -21,6 +23,7 @@ const HANG_MS = 20_000
 /** Linux tries to connect at ever longer intervals: at the end of this time, the last attempt was long ago. */
 const OFF_MS = 30_000
 
+const { values: options } = parseArgs({ options: { traffic: { type: 'boolean' }, json: { type: 'boolean' } } })
 const directory = mkdtempSync(join(tmpdir(), 'waiter-bench-hosts-'))
 const hosts = createHosts(HOSTS.length)
 const cluster = new Cluster(hosts, directory)
@@ -32,14 +35,39 @@ process.on('exit', () => {
 })
 
 const joinedMs = await join3()
-const cut = await cutOff()
-const writableAfterKillMs = await killLeader()
-const sameAddress = await losePower(false)
-const otherAddress = await losePower(true)
+const figures = options.traffic ? await silenceHosts() : await failLeaders()
 await cluster.stop()
 clearTimeout(deadline)
-const reconnectedMs = { sameAddress, otherAddress }
-console.log(JSON.stringify({ hosts: HOSTS.length, joinedMs, ...cut, writableAfterKillMs, reconnectedMs }))
+console.log(JSON.stringify({ hosts: HOSTS.length, joinedMs, ...figures }))
+
+async function failLeaders(): Promise<object> {
+  const cut = await cutOff()
+  const writableAfterKillMs = await killLeader()
+  const sameAddress = await losePower(false)
+  const otherAddress = await losePower(true)
+  return { ...cut, writableAfterKillMs, reconnectedMs: { sameAddress, otherAddress } }
+}
+
+/** A follower's host and the leader's drop all packets in turn, and then hang. The exit code is 1 if a late request fails. */
+async function silenceHosts(): Promise<object> {
+  const figures: Record<string, unknown> = {}
+  for (const name of ['cut-follower', 'cut-leader', 'hung-follower', 'hung-leader']) {
+    await untilLeads(0)
+    const host = name.endsWith('leader') ? 0 : 1
+    const isCut = name.startsWith('cut')
+    const traffic = await measureTraffic(cluster, {
+      name,
+      address: hosts.address(host),
+      others: HOSTS.filter(other => other !== host),
+      begin: () => (isCut ? hosts.dropPackets(host) : hosts.signalAll(host, 'SIGSTOP')),
+      end: () => (isCut ? hosts.passPackets() : hosts.signalAll(host, 'SIGCONT')),
+    })
+    console.error(name, JSON.stringify(traffic))
+    if (traffic.late.failed > 0) process.exitCode = 1
+    figures[name] = traffic
+  }
+  return figures
+}
 
 async function join3(): Promise<number[]> {
   await cluster.start(0)

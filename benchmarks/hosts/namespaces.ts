@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 
 /** The prefix of our names. A whole name may have at most 15 characters. */
 const PREFIX = 'wtr'
@@ -15,6 +15,11 @@ export interface Hosts {
   /** Cuts one off from the others, both ways; this process still reaches all. */
   cut(host: number): void
   heal(host: number): void
+  /** Drops all packets between one host and the others. Unlike with `cut`, the sender gets no error. Needs nftables. */
+  dropPackets(host: number): void
+  passPackets(): void
+  /** Sends a signal to every process of a host, including the instances. */
+  signalAll(host: number, signal: NodeJS.Signals): void
   /** Takes a host off the wire in the middle of a word. Its kernel forgets all connections with `plugIn`. */
   pullOut(host: number): void
   /** Reconnects the host with nothing running, at the same address or at a new one. */
@@ -32,6 +37,7 @@ export function createHosts(count: number): Hosts {
   const addressOf = (host: number): string => addresses[host] as string
   const remove = (): void => {
     for (const [host, name] of names.entries()) {
+      signalAll(name, 'SIGKILL')
       // The namespace itself lives on as long as a dead program's connections do.
       tryIp('link', 'delete', `${cable}o${host}`)
       tryIp('netns', 'delete', name)
@@ -70,6 +76,18 @@ export function createHosts(count: number): Hosts {
     command: (host, words) => ['ip', ['netns', 'exec', nameOf(host), ...words]],
     cut: host => change(host, 'add'),
     heal: host => change(host, 'delete'),
+    dropPackets: host => {
+      const others = `{ ${addresses.filter((_, other) => other !== host).join(', ')} }`
+      for (const [at, name] of names.entries()) {
+        const rule = `ip saddr ${at === host ? others : addressOf(host)} drop`
+        const table = `table ip cut { chain input { type filter hook input priority 0; ${rule}; }; }`
+        ip('netns', 'exec', name, 'nft', table)
+      }
+    },
+    passPackets: () => {
+      for (const name of names) ip('netns', 'exec', name, 'nft', 'delete table ip cut')
+    },
+    signalAll: (host, signal) => signalAll(nameOf(host), signal),
     pullOut: host => ip('link', 'delete', `${cable}o${host}`),
     plugIn: (host, moves = false) => {
       if (moves) addresses[host] = `${NETWORK}.${host + 1 + MOVED_BY}`
@@ -82,6 +100,17 @@ export function createHosts(count: number): Hosts {
 
 function ip(...words: string[]): void {
   execFileSync('ip', words, { stdio: ['ignore', 'ignore', 'pipe'] })
+}
+
+function signalAll(namespace: string, signal: NodeJS.Signals): void {
+  const { stdout } = spawnSync('ip', ['netns', 'pids', namespace], { encoding: 'utf8' })
+  for (const pid of stdout?.match(/\d+/g) ?? []) {
+    try {
+      process.kill(Number(pid), signal)
+    } catch {
+      // The process has ended meanwhile.
+    }
+  }
 }
 
 function tryIp(...words: string[]): void {
