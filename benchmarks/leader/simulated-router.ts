@@ -125,6 +125,10 @@ export class SimulatedRouter implements AgentHost {
     })
   }
 
+  markLoaded(): void {
+    for (const service of this.#services.values()) if (service.outstanding > 0) this.#changed.add(service)
+  }
+
   collectUse(serviceIds: readonly string[]): { serviceId: string; instances: [] }[] {
     return serviceIds.map(serviceId => ({ serviceId, instances: [] }))
   }

@@ -50,6 +50,24 @@ t.test('one acknowledgement covers all that happened while the previous one wait
   )
 })
 
+t.test('a repeated load is marked as complete, also if it is empty or has to wait for an earlier report', async t => {
+  const { host, written, drain, uplink } = world()
+  host.markLoaded = () => {
+    host.collectLoads = () => []
+  }
+  uplink.report()
+  uplink.repeatLoads()
+  drain()
+  uplink.report()
+  t.strictSame(
+    written.map(({ value }) => [value.services.length, value.isComplete]),
+    [
+      [1, false],
+      [0, true],
+    ],
+  )
+})
+
 t.test('a closed uplink leaves the figures for the next stream', async t => {
   const { host, written, drain, uplink } = world()
   for (const version of [1, 2]) {

@@ -166,6 +166,11 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     for (const each of [pool, securePool, http2Pool]) each.closeTarget(host, port)
   }
 
+  breakUpstream(host: string, port: number): void {
+    const { pool, securePool, http2Pool } = this.context
+    for (const each of [pool, securePool, http2Pool]) each.breakTarget(host, port)
+  }
+
   stats(): ProxyStats {
     const { context } = this
     const pools = [context.pool, context.securePool, context.http2Pool]

@@ -91,5 +91,7 @@ export interface ProxyServer {
   close(deadlineMs: number): Promise<void>
   /** Drops pooled connections to a retired instance and keeps those in use out of the pool. */
   closeUpstream(host: string, port: number): void
+  /** Breaks all connections to an unreachable backend. Their requests end as after the error EHOSTUNREACH. */
+  breakUpstream(host: string, port: number): void
   stats(): ProxyStats
 }

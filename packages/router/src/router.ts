@@ -10,24 +10,24 @@ import { createAsyncRequests } from './async/create-async-requests.ts'
 import { createAnswers } from './cluster/answers.ts'
 import { Drain } from './cluster/drain.ts'
 import { RouterGossip } from './gossip/router-gossip.ts'
-import { measureForPrometheus } from './reports/render-prometheus.ts'
-import { RouterMetrics } from './metrics/router-metrics.ts'
-import { OverrideService } from './services/override-service.ts'
-import { Pipeline } from './pipeline/pipeline.ts'
-import { FORWARDED_FIELDS } from './request/forwarded-fields.ts'
 import { OWN_COOKIES, withoutOwnCookies } from './http/own-cookies.ts'
+import { RouterMetrics } from './metrics/router-metrics.ts'
+import { Pipeline } from './pipeline/pipeline.ts'
+import { measureForPrometheus } from './reports/render-prometheus.ts'
+import { FORWARDED_FIELDS } from './request/forwarded-fields.ts'
 import type { RouterOptions } from './router-options.ts'
 import { KnownDescriptions } from './services/known-descriptions.ts'
+import { OverrideService } from './services/override-service.ts'
+import { ReferenceRecorder } from './services/reference-recorder.ts'
 import { ServiceTable } from './services/service-table.ts'
+import { SuspensionService } from './services/suspension-service.ts'
 import type { Overview } from './status/overview.ts'
 import { stopServing } from './stop-serving.ts'
-import { SuspensionService } from './services/suspension-service.ts'
 import { logNameCollisions } from './tokens/log-name-collisions.ts'
 import { TokenReplica } from './tokens/token-replica.ts'
 import { TokenService } from './tokens/token-service.ts'
-import { ReferenceRecorder } from './services/reference-recorder.ts'
-import { VersionChooser } from './versions/version-chooser.ts'
 import { systemClocks } from './util/system-clocks.ts'
+import { VersionChooser } from './versions/version-chooser.ts'
 
 /** A router: takes clients' requests and serves them, with or without a leader. */
 export interface Router {
@@ -88,6 +88,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     ejection: options.ejection,
     random: createPrng(randomInt(2 ** 32)),
     onInstanceRetired: (host, port) => proxy?.closeUpstream(host, port),
+    onInstanceUnreachable: (host, port) => proxy?.breakUpstream(host, port),
     references,
     successions: () => versions.successions.all(),
   })

@@ -57,6 +57,8 @@ export interface Scheduler {
    * after the first listing, and only this watcher saw it. If the method is absent, this is not known for any instance.
    */
   isUnheard?(instance: InstanceRef): boolean
+  /** True while some host is given up. An instance that is not listed may then be one of that host. */
+  hasGivenUpHost?(): boolean
   /** Why the platform is unreachable at present; null while it answers. Absent: the scheduler depends on no remote API. */
   outage?(): PlatformOutage | null
   /** Reports the state of all platforms to one listener: now, and after each change. Absent: instances are local processes. */
@@ -230,9 +232,13 @@ export interface InstanceRecord extends InstanceRef {
   /**
    * Absent while its host answers. `lost`: the host is not answering, so this record may be stale and the instance
    * cannot be stopped. `given-up`: the host has been silent for so long that the instance no longer counts as
-   * requested.
+   * requested. An instance that has ended keeps it if nothing may have closed its connections.
    */
   readonly hostContact?: 'lost' | 'given-up'
+  /** Its health is checked from the leader, so `state` is current even without contact to its host. */
+  readonly isStillChecked?: true
+  /** Its platform can remove it even without contact to its host. */
+  readonly isRemovable?: true
   /** Its platform is unreachable, so it cannot be stopped. Its health is still checked. */
   readonly isPlatformDown?: true
   /** Its host is about to stop, and other hosts can run it. It should be replaced there and then stopped. */

@@ -402,14 +402,31 @@ t.test('P9 a slot is kept for a few requests only: others may have come meanwhil
   t.equal(isDone.size, KEEPS_MAX + 1)
 })
 
-t.test('P9 after an error the slot goes back', async t => {
+t.test('P9 the slot goes back after an error, and after a client has left without an answer', async t => {
+  for (const status of ['instance-error', 'client-error'] as const) {
+    const { lender, borrower } = pair()
+    const first = borrower.wait(900)
+    const second = borrower.wait(901)
+    borrower.tell(lender)
+    borrower.take(lender)
+    borrower.release(first.slot, status)
+    t.equal(second.slot, undefined, status)
+  }
+})
+
+t.test('a borrower names its slots on an unreachable instance, and refuses a grant that was under way', async t => {
   const { lender, borrower } = pair()
+  lender.assign(2)
   const first = borrower.wait(900)
-  const second = borrower.wait(901)
   borrower.tell(lender)
   borrower.take(lender)
-  borrower.release(first.slot, 'instance-error')
+  const second = borrower.wait(901)
+  borrower.tell(lender)
+  t.strictSame(borrower.borrower.refuseSlotsOf(new Set(['i'])), [first.slot])
+  borrower.take(lender)
   t.equal(second.slot, undefined)
+  borrower.tell(lender)
+  t.strictSame(lender.machine.counts().ejectedInstanceIds, ['i'])
 })
 
 t.test('P13 a stream is opened when the service is asked for, not when somebody waits', async t => {

@@ -1,6 +1,7 @@
 import type { InstanceId, Millis, RouterId, ServiceId, Term } from '@waiter/base'
 import type {
   InstanceRecord,
+  InstanceRef,
   LogEntry,
   LogPiece,
   LogRange,
@@ -133,6 +134,8 @@ export interface AssignmentChange {
   readonly upserts: readonly ServiceLeases[]
   readonly removals: readonly ServiceId[]
   readonly peers?: PeerChange
+  /** Instances that nobody can reach. The requests that run there must end. */
+  readonly unreachable?: readonly InstanceRef[]
 }
 
 /** One service's figures on one router. */
@@ -201,6 +204,8 @@ export interface AgentHost {
   leaderLost(): void
   /** Rows that changed since the last call; all rows when `all` is set (after a new leader). */
   collectLoads(all: boolean): readonly ServiceLoadRow[]
+  /** Marks every service that has requests as changed, so that the next rows are complete. */
+  markLoaded?(): void
   /** Requests in flight of the given services, all instances. */
   collectUse(serviceIds: readonly ServiceId[]): readonly ServiceUseRow[]
   /** The same for services with more requests on some instance than is assigned, and once more when that has passed. */

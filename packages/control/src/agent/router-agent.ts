@@ -10,6 +10,7 @@ import type {
   Welcome,
 } from '../generated/waiter/v1/coordinator.ts'
 import { joinAssignments } from './join-pieces.ts'
+import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
 import type {
   AgentHost,
   AnswerQuestion,
@@ -18,12 +19,13 @@ import type {
   SourceToken,
   SuccessionRequest,
 } from './leader-link.ts'
-import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
 import { RouterUplink } from './router-uplink.ts'
 import { fromNeed, fromSuccession, toAssignmentChange, toBelief } from './wire.ts'
 
 /** At most one load report in this time: under load, figures change with every request. */
 const REPORT_FLOOR_MS = 50
+/** The whole load is repeated at this interval, so that a lost report cannot keep an instance alive. */
+const REPEAT_LOADS_MS = 30_000
 /** A lost stream is opened anew after this, doubling up to the maximum. */
 const RECONNECT_MS_FIRST = 20
 const RECONNECT_MS_MAX = 500
@@ -73,6 +75,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #cancelReconnect: () => void = () => undefined
   #lastReportMs = 0
   #cancelReport: () => void = () => undefined
+  #cancelRepeat: () => void = () => undefined
   #isReportDue = false
   #isNeedReportDue = false
   #isAckDue = false
@@ -83,6 +86,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#options = options
     this.#unsubscribe = options.locator.onLeader(() => this.#onLeader())
     this.#attach()
+    this.#repeatLoadsLater()
   }
 
   get leader(): LeaderLink['leader'] {
@@ -150,6 +154,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#uplink = undefined
     this.#cancelReconnect()
     this.#cancelReport()
+    this.#cancelRepeat()
     this.#unsubscribe()
     this.#stream?.cancel()
     this.clients.close()
@@ -274,6 +279,13 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #reconnect(delayMs: number): void {
     this.#cancelReconnect()
     this.#cancelReconnect = this.clock.schedule(delayMs, () => this.#attach())
+  }
+
+  #repeatLoadsLater(): void {
+    this.#cancelRepeat = this.clock.schedule(REPEAT_LOADS_MS, () => {
+      this.#repeatLoadsLater()
+      this.#uplink?.repeatLoads()
+    })
   }
 
   #report(): void {

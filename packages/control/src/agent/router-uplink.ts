@@ -35,6 +35,7 @@ export class RouterUplink {
   #isReportDue = false
   #isReporting = false
   #isFirstReport = true
+  #isRepeatDue = false
   #isClosed = false
 
   constructor(stream: UplinkStream, host: AgentHost, { term, takesNeedBatches }: Welcome) {
@@ -68,13 +69,22 @@ export class RouterUplink {
     this.#isFirstReport = false
     const references = this.#host.collectReferences(all).map(fromReference)
     if (references.length > 0) this.send({ $case: 'referenced', value: { references } })
+    const isComplete = this.#isRepeatDue
+    this.#isRepeatDue = false
+    if (isComplete) this.#host.markLoaded?.()
     const services = this.#host.collectLoads(all).map(fromLoadRow)
-    if (services.length === 0 && !all) return
+    if (services.length === 0 && !all && !isComplete) return
     this.#isReporting = true
-    this.send({ $case: 'report', value: { services } }, () => {
+    this.send({ $case: 'report', value: { services, isComplete } }, () => {
       this.#isReporting = false
       if (this.#isReportDue) this.report()
     })
+  }
+
+  /** Reports all services that have requests, changed or not. This corrects any earlier report that was lost. */
+  repeatLoads(): void {
+    this.#isRepeatDue = this.#host.markLoaded !== undefined
+    this.report()
   }
 
   /** The router has applied an assignment of these services. */

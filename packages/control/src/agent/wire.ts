@@ -33,6 +33,7 @@ export function toAssignmentChange(
     isFull: message.full,
     upserts: message.upserts.map(service => toServiceLeases(service, known)),
     removals: message.removals,
+    ...(message.unreachable.length > 0 && { unreachable: message.unreachable }),
     peers: {
       isFull: message.full,
       peers: message.peers,

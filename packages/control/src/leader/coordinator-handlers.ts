@@ -35,9 +35,9 @@ import type {
 import { toServiceError } from '../rpc/call-unary.ts'
 import { fillPiece } from '../rpc/pieces.ts'
 import { TurnLimit } from '../rpc/turn-limit.ts'
-import { toSessionStream } from './session-stream.ts'
-import type { Leader } from './leader.ts'
 import type { RouterSession } from '../state/router-session.ts'
+import type { Leader } from './leader.ts'
+import { toSessionStream } from './session-stream.ts'
 
 /**
  * Offers the leader to the routers, over gRPC.
@@ -199,7 +199,7 @@ function serveRouter(
     }
     switch (message.$case) {
       case 'report':
-        leader.report(session, message.value.services)
+        leader.report(session, message.value.services, message.value.isComplete)
         return
       case 'needed':
         needs.count(call)

@@ -15,23 +15,23 @@ import type {
   SuccessionRequest,
 } from '../agent/leader-link.ts'
 import type { RouterState } from '../generated/waiter/v1/cluster.ts'
-import { notLeader } from '../rpc/call-unary.ts'
-import { Subscriptions } from '../routers/subscriptions.ts'
-import type { InstanceCounts } from '../rpc/control-measures.ts'
-import { InstanceCommands } from '../scheduler/instance-commands.ts'
-import { applyExternalMetrics } from '../services/external-metrics.ts'
-import type { InstanceWatcher } from '../state/instance-watchers.ts'
-import type { LeaderOptions } from '../state/leader-options.ts'
-import { RouterReports } from './router-reports.ts'
-import { LeaderState } from '../state/leader-state.ts'
 import { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
 import type { RouterIntroduction } from '../routers/router-registry.ts'
+import { Subscriptions } from '../routers/subscriptions.ts'
+import { notLeader } from '../rpc/call-unary.ts'
+import type { InstanceCounts } from '../rpc/control-measures.ts'
+import { InstanceCommands } from '../scheduler/instance-commands.ts'
+import { applyExternalMetrics } from '../services/external-metrics.ts'
+import { viewOf } from '../services/service-view.ts'
+import type { InstanceWatcher } from '../state/instance-watchers.ts'
+import type { LeaderOptions } from '../state/leader-options.ts'
+import { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession, SessionStream } from '../state/router-session.ts'
 import type { StatusReporter } from '../status/status-reporter.ts'
+import { RouterReports } from './router-reports.ts'
 import { SchedulerFeed } from './scheduler-feed.ts'
 import { ServiceLifecycle } from './service-lifecycle.ts'
-import { viewOf } from '../services/service-view.ts'
 
 /** A service deleted on request gets this long to finish what runs. */
 const DELETE_DRAIN_MS = 5_000
@@ -110,8 +110,10 @@ export class Leader {
     this.#routers.ended(routerId)
   }
 
-  report(session: RouterSession, rows: readonly ServiceLoadRow[]): void {
+  /** @param isComplete the router has no requests for any other service */
+  report(session: RouterSession, rows: readonly ServiceLoadRow[], isComplete = false): void {
     this.#reports.takeLoads(session, rows)
+    if (isComplete) this.#reports.clearOtherLoads(session, rows)
   }
 
   acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {

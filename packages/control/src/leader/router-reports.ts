@@ -2,6 +2,7 @@ import { type Clocks, type InstanceId, NO_ENTRIES } from '@waiter/base'
 import type { ServiceLoadRow, ServiceUseRow } from '../agent/leader-link.ts'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import { hasRequests } from '../services/router-load.ts'
 import { isRenewalDue } from '../services/subscribers.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
@@ -29,6 +30,23 @@ export class RouterReports {
     }
   }
 
+  /**
+   * Sets the router's load to zero for every service that a complete report does not list. Only the first such report of a
+   * session looks at all services.
+   */
+  clearOtherLoads(session: RouterSession, rows: readonly ServiceLoadRow[]): void {
+    const { clock, services } = this.#state
+    const listed = new Set(rows.map(({ serviceId }) => serviceId))
+    for (const serviceId of session.loadedServices ?? services.keys()) {
+      const service = services.get(serviceId)
+      const before = service?.loads.of(session.routerId)
+      if (service === undefined || before === undefined || listed.has(serviceId) || !hasRequests(before)) continue
+      const idle = { ...before, serviceId, outstanding: 0, waiting: 0, instances: [], lastRequestMs: 0 }
+      this.#takeLoad(service, session, idle, clock)
+    }
+    session.loadedServices = new Set(rows.filter(hasRequests).map(({ serviceId }) => serviceId))
+  }
+
   #takeLoad(service: ManagedService, session: RouterSession, row: ServiceLoadRow, received: Clocks): void {
     const nowMs = received.nowMs()
     const { failingRevision } = service.loads
@@ -41,6 +59,7 @@ export class RouterReports {
     const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
     if (isUsed) service.noteUse(nowMs)
     if (row.outstanding > 0 && !before?.outstanding) session.catchUp(service.id)
+    if (hasRequests(row)) session.loadedServices?.add(service.id)
     const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
     service.loads.set(session.routerId, row, received)
     service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)

@@ -2,11 +2,11 @@ import { type RouterId, WaiterError } from '@waiter/base'
 import { decideBroken, decideIdle } from '@waiter/scaling'
 import { SMALL_LACK_TURNS } from '@waiter/slots'
 import type { Subscriptions } from '../routers/subscriptions.ts'
-import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
-import type { ManagedService } from '../services/managed-service.ts'
 import type { Autoscaler } from '../scaling/autoscaler.ts'
 import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
@@ -177,12 +177,14 @@ export class ServiceReviewer {
   /**
    * Shares the healthy instances out among the routers and tells those whose share changed.
    *
-   * @returns when to look again whom to ask for slots
+   * @returns when the lenders, or the instances on lost hosts, need another look
    */
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
     // A decision in this review may have chosen instances to stop, so the expired ones are read again.
-    service.shareInstances(service.expired(nowMs, settings.suspectAfterFailures).ids)
+    service.shareInstances(service.expired(nowMs, settings.suspectAfterFailures).ids, nowMs)
+    for (const instanceId of service.lost.takeUnreachable())
+      this.#state.publishUnreachable({ serviceId: service.id, instanceId })
     const changed = service.ledger.rebalance(turnOf(service, nowMs))
     const others = service.lenders.observe(nowMs)
     for (const { routerId, instances } of changed) {
@@ -191,7 +193,7 @@ export class ServiceReviewer {
       else sessions.get(routerId)?.markDirty(service.id)
     }
     if (sessions.size > 1 && others.length > 0) this.#state.publishIfUsed(service, others)
-    return service.lenders.dueMs
+    return Math.min(service.lenders.dueMs, service.lost.nextReviewMs(service.loads, nowMs))
   }
 
   #stopReleased(service: ManagedService, nowMs: number): void {

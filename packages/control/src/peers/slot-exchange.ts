@@ -1,5 +1,5 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
-import { type Logger, type RouterId, type ServiceId, WaiterError } from '@waiter/base'
+import { type InstanceId, type Logger, type RouterId, type ServiceId, WaiterError } from '@waiter/base'
 import {
   type BorrowedSlot,
   type BorrowedUse,
@@ -124,6 +124,11 @@ export class SlotExchange {
 
   release(slot: BorrowedSlot, status: ReleaseStatus, latencyMs?: number): void {
     this.#borrower.release(slot, status, latencyMs)
+  }
+
+  /** Refuses further slots of these instances for a while. @returns the borrowed slots that are in use on them */
+  refuseSlotsOf(instanceIds: ReadonlySet<InstanceId>): readonly BorrowedSlot[] {
+    return this.#borrower.refuseSlotsOf(instanceIds)
   }
 
   /** Counts everything that runs on borrowed slots here too: for a leader that knows nothing yet. */

@@ -3,13 +3,14 @@ import type { PlatformStatus } from '@waiter/schedulers'
 import { notLeader } from '../rpc/call-unary.ts'
 import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import type { Subscriptions } from './subscriptions.ts'
-import { isReachableByOthers } from './reachability.ts'
+import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
+import { checkEarlierInstances } from './earlier-instances.ts'
 import { LostRouters } from './lost-routers.ts'
 import { PendingDeaths } from './pending-deaths.ts'
+import { isReachableByOthers } from './reachability.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import { isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
-import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
+import type { Subscriptions } from './subscriptions.ts'
 
 /** Tracks routers as they attach, drain, get lost, return, and are declared dead. */
 export class RouterLifecycle implements SessionSource {
@@ -144,6 +145,7 @@ export class RouterLifecycle implements SessionSource {
     for (const deadId of this.#deaths.unacknowledgedBy(routerId)) session.markDead(deadId)
     for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
     this.#subscriptions.attached(session, beliefs)
+    checkEarlierInstances(this.#state, beliefs)
     session.begin(leaderId)
     session.reportPlatforms(this.#platforms)
     // It may hold slots only when a later leader would know that.

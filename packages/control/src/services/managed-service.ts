@@ -22,23 +22,23 @@ import {
 } from '@waiter/services'
 import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import type { ExternalMetricsRow, ServiceProblem, ServiceSummary } from '../agent/leader-link.ts'
-import { type TrackedInstance, trackInstance, isEnded } from './tracked-instance.ts'
-import { findStaying, type Staying } from './staying-instances.ts'
-import { Subscribers } from './subscribers.ts'
-import { LenderLists } from './lender-lists.ts'
-import { ServiceReferences } from './service-references.ts'
-import type { Succession } from './succession.ts'
+import { ServiceJournal } from '../journal/service-journal.ts'
+import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
 import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
+import { LenderLists } from './lender-lists.ts'
+import { LostInstances } from './lost-instances.ts'
 import type { Deletion, Removal } from './service-ending.ts'
-import { ServiceJournal } from '../journal/service-journal.ts'
 import { ServiceLoads } from './service-loads.ts'
+import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
-import { DecisionLog, type LoggedDecision } from './decision-log.ts'
+import { findStaying, type Staying } from './staying-instances.ts'
+import { Subscribers } from './subscribers.ts'
+import type { Succession } from './succession.ts'
 import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
+import { isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
-import { Unanswering } from './unanswering.ts'
 
 /** Ended instances that are remembered for people. */
 const FAILED_MAX = 10
@@ -79,6 +79,7 @@ export class ManagedService {
   readonly ledger: SlotLedger
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
+  readonly lost: LostInstances = new LostInstances()
   /** The lenders that each router was given. */
   readonly lenders: LenderLists
   #instances = new Map<InstanceId, TrackedInstance>()
@@ -134,7 +135,6 @@ export class ManagedService {
   #hadHealthyAtMs: Millis = 0
   /** For how long nothing but failures has been seen, and on how many hosts at most. */
   #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
-  readonly #unanswering = new Unanswering()
   readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
   /** These grow with each change of the instances, and of anything that routers get. Caches depend on them. */
@@ -316,6 +316,7 @@ export class ManagedService {
     this.#change()
     for (const record of records) this.journal.observe(record, before.get(record.instanceId), this.definition)
     for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
+    this.lost.keepOnly(this.#instances)
   }
 
   /** Takes an instance's latest record. `isFresh`: it started under this leader, and no other leader knows it. */
@@ -341,7 +342,7 @@ export class ManagedService {
     if (isFirst || (isLost && this.#requested > 0)) this.startingSinceMs = clocks.wallMs()
     this.#instances.set(record.instanceId, record)
     if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
-    this.#unanswering.observe(record)
+    this.lost.observe(record)
     if (isEnded(record)) {
       this.#removals = withoutEntry(this.#removals, record.instanceId)
       this.#fresh = withoutMember(this.#fresh, record.instanceId)
@@ -459,18 +460,18 @@ export class ManagedService {
   }
 
   /** Gives the ledger the healthy instances to share out among routers, if they are others than before. */
-  shareInstances(expired: ReadonlySet<InstanceId>): void {
+  shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
-    if (this.#ledgerKey === key) return
+    if (this.#ledgerKey === key && this.lost.isEmpty) return
     this.#ledgerKey = key
-    const isShared = (record: TrackedInstance): boolean =>
-      record.state === 'healthy' && !this.#unanswering.has(record, this.loads)
-    const shared = this.deletion === undefined ? this.staying().filter(isShared) : []
+    const healthy = this.deletion === undefined ? this.staying().filter(({ state }) => state === 'healthy') : []
     const slots = this.definition.effective['concurrency-level']
+    const shared = this.lost.choose(healthy, slots, this.loads, nowMs)
     const rowOf = (record: TrackedInstance): LedgerInstance =>
       ledgerInstanceOf(record, {
         slots,
-        expired: expired.has(record.instanceId),
+        // Routers choose an expired instance last.
+        expired: expired.has(record.instanceId) || record.hostContact !== undefined,
         isFresh: this.#fresh.has(record.instanceId),
         known: this.ledger.find(record.instanceId),
       })

@@ -64,6 +64,11 @@ export class RouterLoad implements LoadFigures {
   }
 }
 
+/** Whether the router has requests for the service, or has lent slots to other routers. */
+export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
+  return outstanding > 0 || instances.some(({ inUse }) => inUse > 0)
+}
+
 function createEntry({ instanceId }: InstanceLoadRow): InstanceLoad {
   return { instanceId, inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined }
 }

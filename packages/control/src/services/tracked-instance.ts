@@ -41,5 +41,5 @@ export function isEnded(record: InstanceRecord): boolean {
 
 /** An instance cannot be stopped while its host or its platform is unreachable. */
 export function isOutOfReach(record: InstanceRecord | undefined): boolean {
-  return record?.hostContact !== undefined || record?.isPlatformDown === true
+  return (record?.hostContact !== undefined && !record.isRemovable) || record?.isPlatformDown === true
 }

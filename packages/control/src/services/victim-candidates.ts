@@ -1,5 +1,6 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { VictimCandidate } from '@waiter/scaling'
+import type { InstanceRecord } from '@waiter/schedulers'
 import type { ManagedService } from './managed-service.ts'
 
 /** Running instances as the choice of victims sees them. */
@@ -18,10 +19,16 @@ export function victimCandidatesOf(
       // Routers do not report when requests began: now protects them.
       newestRequestStartedAtMs: inUse === 0 ? null : nowMs,
       startedAtMs: record.startedAtMs,
-      health: record.state === 'healthy' ? 'healthy' : record.state === 'starting' ? 'starting' : 'unhealthy',
+      health: healthOf(record),
       isEjected: false,
       isExpired: expired.has(record.instanceId),
       isLeaving: false,
     }
   })
+}
+
+/** An instance on a lost node counts as unhealthy, so that it stops before a reachable one. */
+function healthOf({ state, hostContact }: InstanceRecord): VictimCandidate['health'] {
+  if (hostContact !== undefined) return 'unhealthy'
+  return state === 'healthy' || state === 'starting' ? state : 'unhealthy'
 }

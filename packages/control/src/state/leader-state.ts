@@ -1,5 +1,5 @@
 import type { Logger, Millis, RouterId, ServiceId } from '@waiter/base'
-import type { Fence, Scheduler } from '@waiter/schedulers'
+import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { EVERYBODY_MAX } from '@waiter/slots'
 import type { SourceToken } from '../agent/leader-link.ts'
@@ -86,6 +86,11 @@ export class LeaderState {
   /** Sends the length of the queues, if routers need it to enforce `max-queue-length`. */
   publishWaiting(service: ManagedService, reporter?: RouterSession): void {
     if (service.observeWaiting()) this.publish(service, reporter)
+  }
+
+  /** Makes routers end the requests on an instance. All are told, because any of them may have borrowed a slot of it. */
+  publishUnreachable(instance: InstanceRef): void {
+    for (const session of this.sessions.values()) session.markUnreachable(instance)
   }
 
   /** Runs a task after a delay, unless the leader has stopped by then. */

@@ -1,5 +1,5 @@
-import type { RouterId, ServiceId, Term } from '@waiter/base'
-import type { PlatformStatus } from '@waiter/schedulers'
+import type { InstanceId, RouterId, ServiceId, Term } from '@waiter/base'
+import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import { hashText } from '@waiter/slots'
 import type { ServiceLeases } from '../agent/leader-link.ts'
 import { fromServiceLeases } from '../agent/wire.ts'
@@ -58,6 +58,7 @@ const STRAINED_PERIODS = 8
 /** All sessions together send this many postponed services per period. More would delay urgent assignments. */
 const POSTPONED_PER_PERIOD = 2_000
 
+const NO_INSTANCES: InstanceRef[] = []
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
 
 /**
@@ -76,6 +77,8 @@ export class RouterSession {
   readonly gossipAddress: string
   /** It is to be left out: it gets no slots. */
   isDraining = false
+  /** The services with requests in or since the router's last complete report. Undefined before the first one. */
+  loadedServices: Set<ServiceId> | undefined
   #isIntroduced: boolean
   readonly #stream: SessionStream
   readonly #source: SessionSource
@@ -87,6 +90,7 @@ export class RouterSession {
   readonly #freshPeers = new Set<RouterId>()
   readonly #deadPeers = new Set<RouterId>()
   #deathsSent: { readonly streamVersion: number; readonly routerId: RouterId }[] = []
+  readonly #unreachable = new Map<InstanceId, InstanceRef>()
   #streamVersion = 0
   #isFull = true
   #isFlushDue = false
@@ -180,6 +184,12 @@ export class RouterSession {
     this.#scheduleFlush()
   }
 
+  /** Queues the news that the requests on an instance must end. */
+  markUnreachable(instance: InstanceRef): void {
+    this.#unreachable.set(instance.instanceId, instance)
+    this.#scheduleFlush()
+  }
+
   /** Dead routers that this one knows of, given the stream version that it acknowledged; each is listed once. */
   acknowledgedDeaths(streamVersion: number): readonly RouterId[] {
     if (this.#deathsSent.length === 0) return []
@@ -232,7 +242,8 @@ export class RouterSession {
   }
 
   get #hasNews(): boolean {
-    return this.#isFull || this.#pending.due.size + this.#freshPeers.size + this.#deadPeers.size > 0
+    const count = this.#pending.due.size + this.#freshPeers.size + this.#deadPeers.size + this.#unreachable.size
+    return this.#isFull || count > 0
   }
 
   #flush(): void {
@@ -243,7 +254,8 @@ export class RouterSession {
     // itself.
     const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
-    const value = { term: this.#term, version: this.#streamVersion, ...services, ...routers, moreFollows }
+    const unreachable = moreFollows ? NO_INSTANCES : this.#takeUnreachable()
+    const value = { term: this.#term, version: this.#streamVersion, ...services, ...routers, unreachable, moreFollows }
     if (this.#stream.write({ message: { $case: 'assignment', value } })) {
       if (this.#hasNews) this.#scheduleFlush()
       return
@@ -274,8 +286,15 @@ export class RouterSession {
     return { upserts: [...taken].filter(service => service !== undefined), removals }
   }
 
+  #takeUnreachable(): InstanceRef[] {
+    if (this.#unreachable.size === 0) return NO_INSTANCES
+    const instances = [...this.#unreachable.values()]
+    this.#unreachable.clear()
+    return instances
+  }
+
   /** What there is to say of other routers. */
-  #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'moreFollows'> {
+  #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'unreachable' | 'moreFollows'> {
     const isFull = this.#isFull
     if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS
     this.#isFull = false

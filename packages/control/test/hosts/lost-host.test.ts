@@ -61,7 +61,7 @@ t.test('another one runs instead of one that is given up; back again, the surplu
   w.scheduler.setContact(away, 'given-up', 1)
   await w.pass(1_000)
   test.match(w.scheduler.calls.at(-1), { name: 'scale', serviceId: PAIR.id, count: 2 })
-  test.equal(router.slots(PAIR.id, away), 1, 'while it answers it is of use')
+  test.equal(router.slots(PAIR.id, away), 0)
   w.scheduler.setContact(away, undefined, w.scheduler.running(PAIR.id).length)
   const running = w.scheduler.running(PAIR.id)
   for (const { instanceId } of running) while (router.inUse(PAIR.id, instanceId) > 0) router.finish(PAIR.id, instanceId)

@@ -51,6 +51,10 @@ export class ModelRouter {
   readonly startTroubles = new Map<ServiceId, string>()
   /** Through which all its requests come. */
   sourceTokens = [{ token: TOKEN, version: TOKEN_VERSION }]
+  /** Instances whose requests it was told to end. */
+  readonly unreachable: InstanceId[] = []
+  /** What it reports as `unansweredMs` of these instances. */
+  readonly unansweredMs = new Map<InstanceId, number>()
   /** Instances that it finds failing. */
   readonly failing = new Set<InstanceId>()
   /** Routers that it hears by gossip. */
@@ -171,6 +175,7 @@ export class ModelRouter {
     if (message?.$case === 'assignment') {
       const { upserts, removals, full, version } = message.value
       this.#version = version
+      this.unreachable.push(...message.value.unreachable.map(({ instanceId }) => instanceId))
       const listed = new Set(upserts.map(service => service.serviceId))
       for (const upsert of upserts) this.closing.set(upsert.serviceId, upsert.closingInstanceIds)
       for (const upsert of upserts) this.startTroubles.set(upsert.serviceId, upsert.summary?.startTrouble ?? '')
@@ -283,6 +288,7 @@ export class ModelRouter {
       instances: [...service.inUse].map(([instanceId, inUse]) => ({
         instanceId,
         inUse,
+        unansweredMs: this.unansweredMs.get(instanceId),
         consecutiveFailures: this.failing.has(instanceId) ? 1 : 0,
       })),
     }

@@ -2,6 +2,7 @@ import type { ForwardTarget } from '../contract/exchange.ts'
 import type { AbandonedOutcome, ClientPhase, FailureReason, NotSentReason, Outcome } from '../contract/outcome.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { ErrorCode, type HeaderField } from '../h2/index.ts'
+import { UNREACHABLE } from '../sockets/upstream-socket.ts'
 import { getterOver } from './fields.ts'
 import { isGrpcContentType } from './request-fields.ts'
 import type {
@@ -342,7 +343,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     // Nothing was sent, or the backend says that it has not looked at it: any method may be sent again.
     const isUnseen = isUnsent || kind === 'gone-away'
     const canReplace = isUnseen ? !isUntouched || (isStale && this.#isIdempotent()) : isStale && this.#mayRepeat()
-    if (canReplace && this.#replace(isUnseen)) return
+    if (canReplace && detail !== UNREACHABLE && this.#replace(isUnseen)) return
     if (kind === 'unprocessed' && isUntouched) this.#notSent('unprocessed', detail)
     else if (isUnseen && isUntouched) this.#notSent('stale', detail)
     else if (kind === 'malformed') this.#failBeforeResponse('malformed-response', detail)

@@ -53,3 +53,6 @@ export function openUpstreamSocket(options: UpstreamSocketOptions): Socket {
 export function connectEventOf(tls: UpstreamTls | undefined): 'connect' | 'secureConnect' {
   return tls === undefined ? 'connect' : 'secureConnect'
 }
+
+/** The error code of a connection whose backend cannot be reached. Another connection to it would fail too. */
+export const UNREACHABLE = 'EHOSTUNREACH'

@@ -1,5 +1,5 @@
 import type { EngineContext } from '../engine/engine-context.ts'
-import type { UpstreamTls } from '../sockets/upstream-socket.ts'
+import { UNREACHABLE, type UpstreamTls } from '../sockets/upstream-socket.ts'
 import { Http2Upstream, type Http2UpstreamOwner, type UpstreamSocketFailure } from './http2-upstream.ts'
 
 /** A request that needs a stream. */
@@ -61,6 +61,11 @@ export class Http2UpstreamPool {
     for (const backend of this.#backends()) {
       if (backend.host === host && backend.port === port) backend.shutdown()
     }
+  }
+
+  /** Breaks all connections to a backend, and fails the requests that wait for one. */
+  breakTarget(host: string, port: number): void {
+    for (const backend of this.#backends()) if (backend.host === host && backend.port === port) backend.breakOff()
   }
 
   closeAll(scope: 'idle' | 'all'): void {
@@ -141,6 +146,12 @@ class Backend implements Http2UpstreamOwner {
 
   destroy(): void {
     for (const upstream of [...this.open]) upstream.destroy()
+  }
+
+  breakOff(): void {
+    const waiting = this.#waiting.splice(0)
+    for (const upstream of [...this.open]) upstream.breakOff()
+    for (const taker of waiting) taker.onNoUpstream({ code: UNREACHABLE })
   }
 
   onCapacity(): void {

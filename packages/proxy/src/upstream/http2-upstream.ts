@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { Http2Connection, type Http2ConnectionEnd, type Http2StreamHandler, SocketIo } from '../h2/index.ts'
-import { connectEventOf, openUpstreamSocket, type UpstreamTls } from '../sockets/upstream-socket.ts'
+import { connectEventOf, openUpstreamSocket, UNREACHABLE, type UpstreamTls } from '../sockets/upstream-socket.ts'
 
 /** The owner of an upstream connection: the pool's entry for its backend. */
 export interface Http2UpstreamOwner {
@@ -94,6 +94,11 @@ export class Http2Upstream {
   destroy(): void {
     this.connection.destroy('closed by the proxy')
     this.#close()
+  }
+
+  /** Cuts the connection, and tells its streams that the backend is unreachable. */
+  breakOff(): void {
+    this.#onTransportEnd(UNREACHABLE)
   }
 
   #listen(tls: UpstreamTls | undefined): void {

@@ -5,7 +5,7 @@ import { Scan } from '../h1/head-scanner.ts'
 import { ResponseHead } from '../h1/response-head.ts'
 import { InputBuffer } from '../sockets/input-buffer.ts'
 import { TextWriter } from '../sockets/text-writer.ts'
-import { connectEventOf, openUpstreamSocket, type UpstreamTls } from '../sockets/upstream-socket.ts'
+import { connectEventOf, openUpstreamSocket, UNREACHABLE, type UpstreamTls } from '../sockets/upstream-socket.ts'
 import { WheelTimer } from '../time/timer-wheel.ts'
 
 /** Receives the events of an upstream connection that is in use. */
@@ -247,6 +247,11 @@ export class UpstreamConnection {
   destroy(): void {
     this.handler = null
     this.#close()
+  }
+
+  /** Cuts the connection, and tells the handler that the backend is unreachable. */
+  breakOff(): void {
+    this.#break({ kind: 'error', detail: UNREACHABLE, syscall: '' })
   }
 
   #listen(): void {

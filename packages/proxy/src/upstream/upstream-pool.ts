@@ -101,6 +101,13 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     this.#forgetTarget(host, port)
   }
 
+  /** Breaks all connections to a backend. Idle ones close first, so that no retry takes one of them. */
+  breakTarget(host: string, port: number): void {
+    this.closeTarget(host, port)
+    for (const connection of [...this.#open])
+      if (connection.host === host && connection.port === port) connection.breakOff()
+  }
+
   /** Closes resting connections, or all. */
   closeAll(scope: 'idle' | 'all'): void {
     for (const connection of [...this.#open]) {

@@ -14,7 +14,7 @@ import type {
   SuccessionRequest,
 } from '@waiter/control'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
-import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure } from '@waiter/slots'
+import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
 import { BoundedMap } from '../util/bounded-map.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, type RuntimeTime, ServiceRuntime, systemTime } from './service-runtime.ts'
@@ -23,6 +23,9 @@ import { type RuntimeListener, type RuntimeTime, ServiceRuntime, systemTime } fr
 const NEED_REPEAT_MS = 1_000
 /** Services announced lately. */
 const ANNOUNCED_MAX = 10_000
+
+/** An unreachable instance is ejected for this long, in case the assignment that withdraws it is still to come. */
+const UNREACHABLE_EJECTION_MS = 3_000
 
 /** People and pings that wait for a service to come or go. */
 const ASSIGNMENT_LISTENERS_MAX = 10_000
@@ -34,6 +37,8 @@ export interface ServiceTableOptions {
   readonly time?: RuntimeTime
   /** Nothing is assigned from this instance any more: pooled connections to it can go. */
   readonly onInstanceRetired: (host: string, port: number) => void
+  /** Nobody can reach this instance: its connections must be broken, so that their requests end. */
+  readonly onInstanceUnreachable?: (host: string, port: number) => void
   /** The service's last suspension or resumption. */
   readonly findSuspension?: (id: ServiceId) => SuspensionRecord | undefined
   readonly references: ReferenceRecorder
@@ -57,6 +62,10 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #time: RuntimeTime
   readonly #runtimes = new Map<ServiceId, ServiceRuntime>()
   readonly #dirty = new Set<ServiceRuntime>()
+  /** Services whose last report had requests. The leader counts those until it gets another report. */
+  readonly #reportedInUse = new Set<ServiceRuntime>()
+  /** The final reports of such services, if they were forgotten before the next report. */
+  readonly #finalLoads = new Map<ServiceId, ServiceLoadRow>()
   readonly #assignmentListeners = new Set<() => void>()
   /** Services with requests on instances that were taken away or shrunk. */
   readonly #reduced = new Set<ServiceRuntime>()
@@ -231,7 +240,26 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // After all of it has been applied: what follows from one service may depend on another.
     for (const id of [...listed, ...removed]) this.onServiceChange(id)
     for (const id of listed) this.#runtimes.get(id)?.failIfHopeless()
+    // This comes after the new leases, so that repeated requests get other instances.
+    if (change.unreachable?.length) this.#endRequestsOn(change.unreachable)
     for (const listener of [...this.#assignmentListeners]) listener()
+  }
+
+  #endRequestsOn(unreachable: NonNullable<AssignmentChange['unreachable']>): void {
+    const ids = new Set(unreachable.map(({ instanceId }) => instanceId))
+    const used: Pick<Slot, 'host' | 'port'>[] = [...(this.#exchange?.refuseSlotsOf(ids) ?? [])]
+    for (const serviceId of new Set(unreachable.map(instance => instance.serviceId))) {
+      const runtime = this.#runtimes.get(serviceId)
+      if (runtime === undefined) continue
+      for (const instance of runtime.machine.instanceStates()) {
+        if (!ids.has(instance.instanceId)) continue
+        if (instance.inUse > 0) used.push(instance)
+        runtime.machine.eject(instance.instanceId, UNREACHABLE_EJECTION_MS, this.#time.nowMs(), 'definite')
+      }
+      runtime.armTimer()
+    }
+    const byAddress = new Map(used.map(instance => [`${instance.host} ${instance.port}`, instance]))
+    for (const { host, port } of byAddress.values()) this.#options.onInstanceUnreachable?.(host, port)
   }
 
   #applyPeers({ peers }: AssignmentChange): void {
@@ -284,9 +312,20 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   collectLoads(all: boolean): readonly ServiceLoadRow[] {
-    const rows = [...(all ? this.#runtimes.values() : this.#dirty)].map(runtime => runtime.loadRow())
+    // A service may have been opened again. Its newer row comes later, and replaces the final one.
+    const rows = [...this.#finalLoads.values()]
+    for (const runtime of all ? this.#runtimes.values() : this.#dirty) {
+      rows.push(runtime.loadRow())
+      if (runtime.isInUse) this.#reportedInUse.add(runtime)
+      else this.#reportedInUse.delete(runtime)
+    }
+    this.#finalLoads.clear()
     this.#dirty.clear()
     return rows
+  }
+
+  markLoaded(): void {
+    for (const runtime of this.#reportedInUse) this.#dirty.add(runtime)
   }
 
   collectUse(serviceIds: readonly ServiceId[]): readonly ServiceUseRow[] {
@@ -374,6 +413,11 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#runtimes.delete(runtime.id)
     this.#dirty.delete(runtime)
     this.#forgetReduced(runtime)
+    // The removal may be outdated: the leader may have started the service since, and counted these requests.
+    if (this.#reportedInUse.delete(runtime)) {
+      this.#finalLoads.set(runtime.id, runtime.loadRow())
+      this.#link?.noteLoadChange()
+    }
     runtime.dispose()
     return true
   }

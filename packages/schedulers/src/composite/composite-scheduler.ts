@@ -126,6 +126,10 @@ export class CompositeScheduler implements Scheduler {
     return this.#view.ownerOf(instance.serviceId)?.supervisor?.isUnheard?.(instance) === true
   }
 
+  hasGivenUpHost(): boolean {
+    return [...this.#links.values()].some(({ supervisor }) => supervisor?.hasGivenUpHost?.())
+  }
+
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
     return await (await this.#driverOf(instance)).logs(instance, path)
   }

@@ -93,7 +93,7 @@ export class PlatformLink {
   }
 
   /** The component that currently checks the health of the instances. */
-  get supervisor(): Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard'> | undefined {
+  get supervisor(): Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost'> | undefined {
     return this.#fallback?.inventory ?? this.#driver
   }
 

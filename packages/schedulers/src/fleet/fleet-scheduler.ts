@@ -14,9 +14,9 @@ import type {
   SchedulerEvent,
 } from '../scheduler.ts'
 import { systemTimers, type Timer, type Timers } from '../timers.ts'
+import { AwaitedReports } from './awaited-reports.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { FleetView } from './fleet-view.ts'
-import { AwaitedReports } from './awaited-reports.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS, type HostContact } from './host-contact.ts'
 import { type FleetHost, HostFollower } from './host-follower.ts'
 import { countMissing, Placement } from './placement.ts'
@@ -210,6 +210,10 @@ export class FleetScheduler implements Scheduler {
 
   isUnheard(instance: InstanceRef): boolean {
     return this.#ownerOf(instance)?.host.scheduler.isUnheard?.(instance) === true
+  }
+
+  hasGivenUpHost(): boolean {
+    return [...this.#followers.values()].some(({ contact }) => contact === 'given-up')
   }
 
   noteUse(id: ServiceId): void {

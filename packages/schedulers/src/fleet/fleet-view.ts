@@ -121,13 +121,20 @@ export class FleetView {
 
   /** It is not among the followers any more. */
   hostLeft(follower: HostFollower, wallMs: Millis): void {
+    const away = follower.contact === 'up' ? {} : { hostContact: follower.contact }
     for (const id of follower.mirror.serviceIds) {
       const definition = follower.mirror.find(id)?.definition
       if (definition !== undefined && !this.#isOnAHost(id)) this.#orphans.set(id, definition)
       for (const record of follower.mirror.running(id))
         this.#hub.publish({
           kind: 'instance',
-          instance: { ...record, state: 'killed', endedAtMs: wallMs, message: 'Its host has left the cluster' },
+          instance: {
+            ...record,
+            ...away,
+            state: 'killed',
+            endedAtMs: wallMs,
+            message: 'Its host has left the cluster',
+          },
         })
       this.publishService(id)
     }

@@ -2,7 +2,7 @@ import type { Millis } from '@waiter/base'
 
 /**
  * - `up`: the host answers.
- * - `lost`: it does not, for a while by now. What runs there is unknown, not dead: it stays in use, and is not stopped.
+ * - `lost`: it does not, for a while by now. What runs there is unknown, not dead: it is the last choice, and is not stopped.
  * - `given-up`: for so long that what it ran does not count any more; others may run instead. If it comes back, there are
  *   more than wanted, and the surplus goes as always.
  */

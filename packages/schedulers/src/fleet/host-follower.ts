@@ -1,9 +1,9 @@
 import type { Logger, Millis } from '@waiter/base'
 import type { Scheduler, SchedulerEvent } from '../scheduler.ts'
+import { SchedulerMirror } from '../scheduler-mirror.ts'
 import { pause, type Timer, type Timers } from '../timers.ts'
 import type { HostCapacity } from './choose-hosts.ts'
 import { type ContactLimits, type HostContact, judgeContact } from './host-contact.ts'
-import { SchedulerMirror } from '../scheduler-mirror.ts'
 
 /** A lost watch is opened anew after this, doubling up to the maximum. */
 const RETRY_MS_FIRST = 20
@@ -121,7 +121,7 @@ export class HostFollower {
     log.warn(
       { hostId: host.hostId, contact },
       contact === 'lost'
-        ? 'a host does not answer; what runs there stays in use'
+        ? 'a host does not answer; its instances are the last choice'
         : 'a host has not answered for long; what it ran is started elsewhere when it is needed',
     )
     onContact(this)

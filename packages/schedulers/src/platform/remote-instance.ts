@@ -58,8 +58,9 @@ export class RemoteInstance {
     this.#health.wake(place)
   }
 
+  /** On a lost host, running requests do not explain an unanswered health check. */
   noteBusy(forMs: number): void {
-    this.#health.noteBusy(forMs)
+    if (this.#record.hostContact === undefined) this.#health.noteBusy(forMs)
   }
 
   /** Stops the checks. The instance keeps running. */
@@ -68,10 +69,14 @@ export class RemoteInstance {
   }
 
   /** Reports whether the platform reaches the instance's host. Undefined: it does. */
-  setHostContact(contact: InstanceRecord['hostContact']): void {
-    const { hostContact, ...record } = this.#record
+  setHostContact(contact: InstanceRecord['hostContact'], facts: Pick<InstanceRecord, 'isRemovable'> = {}): void {
+    const { hostContact, isStillChecked: _checked, isRemovable: _removable, ...record } = this.#record
     if (this.hasEnded || hostContact === contact) return
-    this.#record = contact === undefined ? record : { ...record, hostContact: contact }
+    this.#record = contact === undefined ? record : { ...record, ...facts, hostContact: contact, isStillChecked: true }
+    if (contact !== undefined) {
+      this.#health.noteBusy(0)
+      this.#health.wake(0)
+    }
     this.#options.onChange(this.#record)
   }
 
@@ -121,7 +126,7 @@ export class RemoteInstance {
     )
   }
 
-  #onHealth({ state, status, flags, check, isGivenUp }: HealthReport): void {
+  #onHealth({ state, host, status, flags, check, isGivenUp }: HealthReport): void {
     if (this.hasEnded) return
     const { timers, hooks, definition, onChange } = this.#options
     const before = this.#record
@@ -129,6 +134,8 @@ export class RemoteInstance {
     const healthyAtMs = isFirstPass ? timers.wallMs() : before.healthyAtMs
     this.#record = { ...before, state, flags, healthCheckStatus: status, findings: { check }, healthyAtMs }
     if (isGivenUp) {
+      // Its host drops packets. The platform may notice that only after the instance has ended.
+      if (check.problem === 'timeout' && host === null) this.#record = { ...this.#record, hostContact: 'given-up' }
       this.end(describeGivenUp(definition().effective, healthyAtMs !== null))
       hooks.onGivenUp(this)
       return

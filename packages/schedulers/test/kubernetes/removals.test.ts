@@ -150,3 +150,18 @@ t.test('pods of a lost node stay in use while they pass their health checks', as
   await scheduler.scale('s', 2, fence)
   t.same((await view.untilHealthy('s', 2)).map(({ extra }) => extra['k8s/node-name']).sort(), ['node-1', 'node-2'])
 })
+
+t.test('a pod is reported as lost while its node is NotReady', async t => {
+  const { cluster, lead } = await createWorld(t)
+  const { start, view } = await lead()
+  await start(web('s'), 1)
+  const isReady = (): boolean => cluster.pods()[0]?.status.conditions?.some(isTrue('Ready')) ?? false
+  const isTrue = (wanted: string) => (it: { type: string; status: string }) =>
+    it.type === wanted && it.status === 'True'
+  await eventually(async () => isReady() || undefined, 'the pod to be ready')
+  const bringBack = cluster.loseNode('node-1')
+  await view.until('it is lost', () => view.instances('s')[0]?.hostContact === 'lost')
+  t.has(view.instances('s')[0], { state: 'healthy', isStillChecked: true, isRemovable: true })
+  bringBack()
+  await view.until('it is back', () => view.instances('s')[0]?.hostContact === undefined)
+})

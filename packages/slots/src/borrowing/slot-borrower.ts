@@ -1,4 +1,7 @@
-import type { RouterId, ServiceId } from '@waiter/base'
+import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
+import { AGE_SLACK_MS } from '../queue/queue-flow.ts'
+import type { QueuedRequest } from '../queue/queued-request.ts'
+import type { ReleaseStatus } from '../slot.ts'
 import {
   type BorrowedUse,
   type FindService,
@@ -10,9 +13,6 @@ import {
   type SlotReturn,
 } from './borrow-types.ts'
 import { BorrowedSlot } from './borrowed-slot.ts'
-import { AGE_SLACK_MS } from '../queue/queue-flow.ts'
-import type { QueuedRequest } from '../queue/queued-request.ts'
-import type { ReleaseStatus } from '../slot.ts'
 
 export interface SlotBorrowerOptions {
   readonly find: FindService
@@ -45,6 +45,8 @@ const NOTHING: readonly number[] = []
 
 /** A lender that knows this many of the next requests needs no update for later ones. */
 const KNOWN_ENOUGH = 2
+/** Lenders learn within this time that an instance is unreachable. Until then they may still lend its slots. */
+const REFUSED_MS = 3_000
 
 /**
  * Borrows slots of other routers for requests that wait here (rules P1, P7 to P12). A slot goes to the request that is
@@ -55,6 +57,8 @@ export class SlotBorrower {
   readonly #lenders: Map<RouterId, Lender> = new Map()
   readonly #lendersByService: Map<ServiceId, readonly RouterId[]> = new Map()
   readonly #dirty: Set<ServiceId> = new Set()
+  /** Until when slots of these instances are refused. */
+  readonly #refused: Map<InstanceId, number> = new Map()
   #hasNews = false
   /** Counts of borrowed slots, of the unused ones among them, and of the requests that they served. */
   borrowed = 0
@@ -125,9 +129,21 @@ export class SlotBorrower {
     const slot = new BorrowedSlot(lenderId, grant, this.#options.nowMs())
     lender.held.set(grant.grantId, slot)
     this.borrowed += 1
-    if (this.#bind(slot)) return
+    const isRefused = (this.#refused.get(slot.instanceId) ?? Number.NEGATIVE_INFINITY) > this.#options.nowMs()
+    if (!isRefused && this.#bind(slot)) return
     this.borrowedUnused += 1
-    this.#giveBack(slot, 'unused')
+    // The failure makes the lender eject the instance, and lend a slot of another one.
+    this.#giveBack(slot, isRefused ? 'connect-failed' : 'unused')
+    if (isRefused) this.noteQueue(slot.serviceId)
+  }
+
+  /** Refuses further slots of unreachable instances for a while. @returns the slots that are in use on them */
+  refuseSlotsOf(instanceIds: ReadonlySet<InstanceId>): readonly BorrowedSlot[] {
+    const nowMs = this.#options.nowMs()
+    for (const [instanceId, untilMs] of this.#refused) if (untilMs <= nowMs) this.#refused.delete(instanceId)
+    for (const instanceId of instanceIds) this.#refused.set(instanceId, nowMs + REFUSED_MS)
+    const slots = [...this.#lenders.values()].flatMap(({ held }) => [...held.values()])
+    return slots.filter(({ instanceId }) => instanceIds.has(instanceId))
   }
 
   /** A request on a borrowed slot ended. `success-async` keeps it. */
@@ -267,7 +283,8 @@ export class SlotBorrower {
   #mayKeep(slot: BorrowedSlot, status: ReleaseStatus): boolean {
     if (slot.adopted !== undefined || slot.keeps >= KEEPS_MAX || !this.#lenders.get(slot.lenderId)?.isConnected)
       return false
-    if (status === 'instance-error' || status === 'instance-busy' || status === 'connect-failed') return false
+    // Only an answer shows that the instance is still there. The lender may have lost it meanwhile.
+    if (status !== 'success') return false
     const [next] = this.#options.find(slot.serviceId)?.machine.nextRequests(1) ?? []
     return next !== undefined && next.link.sinceMs <= slot.keepBeforeMs + AGE_SLACK_MS
   }

@@ -37,6 +37,8 @@ export interface PodFacts {
   /** Why Kubernetes ends it: an eviction, a preemption, a drained node. */
   readonly disruption: string | null
   readonly isReady: boolean
+  /** Kubernetes has lost contact with the pod's node. */
+  readonly isNodeLost: boolean
   /** Set if Waiter has marked it for removal. */
   readonly stopReason: string | null
   /** The instance that has passed a health check of Waiter, and when. */
@@ -64,11 +66,22 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
     isFinished: status?.phase === 'Failed' || status?.phase === 'Succeeded',
     disruption: readDisruption(status),
     isReady: status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false,
+    isNodeLost: isNodeLost(status),
     stopReason: annotations[ANNOTATIONS.stopReason] ?? null,
     healthy: readHealthy(annotations[ANNOTATIONS.healthy]),
     runs: container === undefined ? [] : readRuns(container, serviceId, metadata.name),
     trouble: readPodTrouble(status),
   }
+}
+
+/**
+ * The kubelet changes `Ready` and `ContainersReady` together, unless a readiness gate is closed. The node controller
+ * changes only `Ready`, when the node is NotReady. So this needs no permission to read nodes.
+ */
+function isNodeLost({ conditions = [] }: Pod['status'] = {}): boolean {
+  const ready = conditions.find(({ type }) => type === 'Ready')
+  if (ready === undefined || ready.status === 'True' || ready.reason === 'ReadinessGatesNotReady') return false
+  return conditions.some(({ type, status }) => type === 'ContainersReady' && status === 'True')
 }
 
 /** The annotation that tells later leaders when an instance first passed a health check. */

@@ -35,6 +35,7 @@ export function syncInstances(service: KubeService, entry: PodEntry, { inventory
       entry.endedBelow = run.restarts + 1
     } else if (pod.ip !== null) {
       entry.instance ??= inventory.addRunning(facts, hooks)
+      entry.instance.setHostContact(pod.isNodeLost ? 'lost' : undefined, { isRemovable: true })
       entry.endedBelow = run.restarts
     }
   }

@@ -130,6 +130,8 @@ export interface Welcome {
 /** Rows of services whose figures changed since the last report; a row replaces the earlier one. */
 export interface LoadReport {
   services: ServiceLoad[];
+  /** The router has no requests for any service that is not listed. Routers of 0.2.0 and earlier never set it. */
+  isComplete: boolean;
 }
 
 export interface ServiceLoad {
@@ -263,6 +265,13 @@ export interface Assignment {
    * lists the routers. Only for routers that join pieces.
    */
   moreFollows: boolean;
+  /** Instances that nobody can reach. The router ends the requests that run there. Routers of 0.2.0 and earlier ignore it. */
+  unreachable: UnreachableInstance[];
+}
+
+export interface UnreachableInstance {
+  serviceId: string;
+  instanceId: string;
 }
 
 export interface PeerRouter {
@@ -1458,13 +1467,16 @@ export const Welcome: MessageFns<Welcome> = {
 };
 
 function createBaseLoadReport(): LoadReport {
-  return { services: [] };
+  return { services: [], isComplete: false };
 }
 
 export const LoadReport: MessageFns<LoadReport> = {
   encode(message: LoadReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.services) {
       ServiceLoad.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.isComplete !== false) {
+      writer.uint32(16).bool(message.isComplete);
     }
     return writer;
   },
@@ -1488,6 +1500,14 @@ export const LoadReport: MessageFns<LoadReport> = {
             }
 
             message.services.push(ServiceLoad.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isComplete = reader.bool();
             continue;
           }
         }
@@ -2318,6 +2338,7 @@ function createBaseAssignment(): Assignment {
     awaitedRouterIds: [],
     namesAllRouters: false,
     moreFollows: false,
+    unreachable: [],
   };
 }
 
@@ -2352,6 +2373,9 @@ export const Assignment: MessageFns<Assignment> = {
     }
     if (message.moreFollows !== false) {
       writer.uint32(112).bool(message.moreFollows);
+    }
+    for (const v of message.unreachable) {
+      UnreachableInstance.encode(v!, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -2447,6 +2471,71 @@ export const Assignment: MessageFns<Assignment> = {
             }
 
             message.moreFollows = reader.bool();
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.unreachable.push(UnreachableInstance.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseUnreachableInstance(): UnreachableInstance {
+  return { serviceId: "", instanceId: "" };
+}
+
+export const UnreachableInstance: MessageFns<UnreachableInstance> = {
+  encode(message: UnreachableInstance, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.instanceId !== "") {
+      writer.uint32(18).string(message.instanceId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UnreachableInstance {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnreachableInstance();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.serviceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.instanceId = reader.string();
             continue;
           }
         }

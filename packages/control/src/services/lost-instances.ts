@@ -1,0 +1,112 @@
+import { type InstanceId, type Millis, NO_ENTRIES, NO_MEMBERS, withEntry, withMember, withoutEntry } from '@waiter/base'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ServiceLoads } from './service-loads.ts'
+import { isEnded } from './tracked-instance.ts'
+
+/** A request on a host that was given up may take twice as long as the slowest recent one, within these limits. */
+const PATIENCE_MS_MIN = 5_000
+const PATIENCE_MS_MAX = 30_000
+/** Routers do not report that a request is still unanswered, so the leader looks again at this interval. */
+const REVIEW_MS = 1_000
+
+interface Lost {
+  record: InstanceRecord
+  /** It has failed requests, or left them unanswered. It gets none until its host is back. */
+  isFailing: boolean
+  /** When it last was in the assignments. Undefined while it still is. */
+  withdrawnAtMs: Millis | undefined
+  /** Routers were told to end its requests. */
+  isUnreachable: boolean
+}
+
+/**
+ * Decides what happens to the instances of one service whose host or node is lost. The leader withdraws them from the
+ * assignments, so the rules hold for every load-balancing policy, for borrowed slots and for routers of earlier releases.
+ */
+export class LostInstances {
+  #lost: ReadonlyMap<InstanceId, Lost> = NO_ENTRIES
+  #unannounced: ReadonlySet<InstanceId> = NO_MEMBERS
+
+  get isEmpty(): boolean {
+    return this.#lost.size === 0
+  }
+
+  /** Takes the scheduler's latest record of an instance. */
+  observe(record: InstanceRecord): void {
+    const { instanceId, hostContact } = record
+    const known = this.#lost.get(instanceId)
+    if (hostContact === undefined || isEnded(record)) this.#lost = withoutEntry(this.#lost, instanceId)
+    else if (known !== undefined) known.record = record
+    else {
+      const lost = { record, isFailing: false, withdrawnAtMs: undefined, isUnreachable: false }
+      this.#lost = withEntry(this.#lost, instanceId, lost)
+    }
+    if (hasEndedOutOfReach(record)) this.#unannounced = withMember(this.#unannounced, instanceId)
+  }
+
+  /** Forgets the instances that the scheduler no longer lists. */
+  keepOnly(listed: ReadonlyMap<InstanceId, unknown>): void {
+    for (const id of [...this.#lost.keys()]) if (!listed.has(id)) this.#lost = withoutEntry(this.#lost, id)
+  }
+
+  /**
+   * Chooses the healthy instances that get requests. One on a lost host gets some only while the reachable ones have too
+   * few slots, and one on a host that was given up only while there is no reachable one.
+   */
+  choose<Record extends InstanceRecord>(
+    healthy: readonly Record[],
+    slotsEach: number,
+    loads: ServiceLoads,
+    nowMs: Millis,
+  ): readonly Record[] {
+    if (this.isEmpty) return healthy
+    const reachableSlots = slotsEach * healthy.filter(({ hostContact }) => hostContact === undefined).length
+    const candidates = new Set(healthy.map(({ instanceId }) => instanceId))
+    const patienceMs = Math.min(PATIENCE_MS_MAX, Math.max(PATIENCE_MS_MIN, 2 * loads.slowestSuccessMs))
+    for (const [instanceId, lost] of this.#lost) {
+      const { hostContact, isStillChecked, state, healthCheckStatus } = lost.record
+      // Health checks know better than the requests, so requests are evidence only where the checks have stopped.
+      const isGivenUp = hostContact === 'given-up' && !isStillChecked
+      const isSilent = isGivenUp && (loads.unansweredMs(instanceId, nowMs) ?? 0) >= patienceMs
+      lost.isFailing ||= isSilent || (!isStillChecked && hasFailed(instanceId, loads))
+      const isNeeded = reachableSlots === 0 || (hostContact === 'lost' && loads.outstanding > reachableSlots)
+      const isShared = candidates.has(instanceId) && isNeeded && !lost.isFailing
+      lost.withdrawnAtMs = isShared ? undefined : (lost.withdrawnAtMs ?? nowMs)
+      const isUnreachable = isStillChecked
+        ? state === 'unhealthy' && healthCheckStatus === null
+        : isSilent || (isGivenUp && nowMs - (lost.withdrawnAtMs ?? nowMs) >= patienceMs)
+      if (isUnreachable && !lost.isUnreachable) this.#unannounced = withMember(this.#unannounced, instanceId)
+      lost.isUnreachable = isUnreachable || (lost.isUnreachable && !isShared)
+    }
+    return healthy.filter(({ instanceId }) => this.#lost.get(instanceId)?.withdrawnAtMs === undefined)
+  }
+
+  /** When `choose` may decide otherwise without any news. */
+  nextReviewMs({ outstanding }: ServiceLoads, nowMs: Millis): Millis {
+    const isOpen = outstanding > 0 && !this.isEmpty && [...this.#lost.values()].some(lost => !lost.isUnreachable)
+    return isOpen ? nowMs + REVIEW_MS : Number.POSITIVE_INFINITY
+  }
+
+  /** Whether the requests on this instance must end. */
+  isUnreachable(record: InstanceRecord): boolean {
+    return hasEndedOutOfReach(record) || this.#lost.get(record.instanceId)?.isUnreachable === true
+  }
+
+  /** The instances that have become unreachable since the last call. */
+  takeUnreachable(): ReadonlySet<InstanceId> {
+    const ids = this.#unannounced
+    this.#unannounced = NO_MEMBERS
+    return ids
+  }
+}
+
+/** Nothing closes the connections of such an instance. */
+function hasEndedOutOfReach(record: InstanceRecord): boolean {
+  return record.hostContact !== undefined && isEnded(record)
+}
+
+function hasFailed(instanceId: InstanceId, loads: ServiceLoads): boolean {
+  for (const { instances } of loads.rows())
+    for (const one of instances) if (one.instanceId === instanceId && one.consecutiveFailures > 0) return true
+  return false
+}
