@@ -46,7 +46,7 @@ async function compare(probe: Probe): Promise<{ gone: string[]; added: string[] 
 for (const [title, probes] of Object.entries({
   requests: REQUESTS,
   commands: COMMANDS,
-  'requests that stop instances': LAST_REQUESTS,
+  'the last requests': LAST_REQUESTS,
   logs: LOGS,
   libraries: LIBRARIES,
 }))

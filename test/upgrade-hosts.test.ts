@@ -10,8 +10,8 @@ import { createHosts, type Member, membersOf, untilVoters } from './support/seve
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
 
 const NEXT_RELEASE = {
-  // The hook changes source files as they are loaded.
-  environment: { TEST_BUNDLES: '{}', NODE_OPTIONS: `--import=${new URL('support/next-release.mjs', import.meta.url)}` },
+  // The hook changes the build's files as they are loaded.
+  environment: { NODE_OPTIONS: `--import=${new URL('support/next-release.mjs', import.meta.url)}` },
 }
 
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>

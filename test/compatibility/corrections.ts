@@ -19,4 +19,14 @@ export const CORRECTIONS: readonly Correction[] = [
     facts: /./,
     reason: 'A misspelled name got 200 and the state of a service that does not exist. It gets 404, as in 0.1.0.',
   },
+  {
+    probe: 'POST /token?token=bens',
+    facts: /./,
+    reason: 'The one user got 403 for naming another owner, which broke programs of 0.1.0.',
+  },
+  {
+    probe: 'the default configuration',
+    facts: /\.administrators-act-for-others = false$/,
+    reason: 'With one-user, this default caused that 403 and protected nothing.',
+  },
 ]

@@ -70,7 +70,6 @@ const TOKENS: readonly Probe[] = [
   create('half', { cpus: 2 }),
   create('gone', helloService('gone')),
   ask('POST /token?token=annas&update-mode=admin', { body: helloService('annas', { owner: 'anna' }) }),
-  create('bens', helloService('bens', { owner: 'ben' })),
   ...Object.entries({
     'no JSON': '{',
     'an array': [],
@@ -232,8 +231,9 @@ const OPERATIONS: readonly Probe[] = [
 /** These leave the token `shop` with one running instance. */
 export const REQUESTS: readonly Probe[] = [...TOKENS, ...SERVICES, ...APPS, ...OPERATIONS]
 
-/** These stop instances, so they come last. */
+/** These stop instances or leave the releases with different tokens, so they come last. */
 export const LAST_REQUESTS: readonly Probe[] = [
+  create('bens', helloService('bens', { owner: 'ben' })),
   ask('POST /close', { ...ECHO, body: 'text' }),
   ask('POST /apps/SERVICE/instance/unknown/kill', KEYS),
   ask('POST /apps/SERVICE/instance/INSTANCE/expire', KEYS),

@@ -8,9 +8,10 @@ import { registerHooks } from 'node:module'
 const UNKNOWN_TAG = 8002
 const ADD_FIELD = [/return writer;/g, `return writer.uint32(${UNKNOWN_TAG}).string('later');`]
 const RAISE_FORMAT = "process.on('SIGUSR2', () => store.compareAndSet(RECORD_FORMAT_KEY, 0, '2').catch(() => {}))"
+/** The bundler drops the path comment of this function's file, together with the constant that it inlines. */
+const FORMAT_WATCH = /^function watchRecordFormat\(store,.*\{\n[\s\S]*?^\}/m
 
 const PATCHES = [
-  ['/group/record-format.ts', /(?:void )?mirror\.run\(\)/, RAISE_FORMAT],
   ['/server/src/version.ts', /(?<=const VERSION\S* = ).*/, "'99.0.0';"],
   ['/generated/waiter/v1/cluster.ts', ...ADD_FIELD],
   ['/generated/waiter/v1/coordinator.ts', ...ADD_FIELD],
@@ -22,7 +23,11 @@ const SOURCE_FILE = /^\/\/ (packages\/.*)\n(?:(?!\/\/ ).*\n)*/gm
 registerHooks({
   load(url, context, nextLoad) {
     const loaded = nextLoad(url, context)
-    return url.includes('/dist/') ? { ...loaded, source: String(loaded.source).replace(SOURCE_FILE, patch) } : loaded
+    if (!url.includes('/dist/')) return loaded
+    const source = String(loaded.source)
+      .replace(SOURCE_FILE, patch)
+      .replace(FORMAT_WATCH, code => code.replace('mirror.run()', RAISE_FORMAT))
+    return { ...loaded, source }
   },
 })
 

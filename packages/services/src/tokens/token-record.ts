@@ -34,7 +34,7 @@ export function truncateHistory(record: PreviousToken | undefined, lengthMax: nu
   return rest === undefined ? version : { ...version, previous: rest }
 }
 
-/** Ends a history with the empty version, unless it already has a version of release ea603dc or a deletion. */
+/** Ends a history with the empty version, unless it already has a version of release 0.1.0 or a deletion. */
 export function markFirstRelease(history: PreviousToken | undefined): PreviousToken {
   if (history === undefined) return {}
   return history.deleted === false ? { ...history, previous: markFirstRelease(history.previous) } : history
