@@ -210,3 +210,25 @@ t.test('recorded demand outlives its service for a day', async t => {
   await w.pass(24 * 60 * MINUTE)
   t.same(w.leader.readDemand('app', 1e9).intervals, [])
 })
+
+t.test('an idle instance that exits with code 0 is replaced only if the service has a minimum', async t => {
+  const w = await begin(t)
+  const services = [service('warm', { wear: 1_000 }), service('minimum', { 'min-instances': 1 })]
+  for (const one of services) await w.serve(one)
+  await w.pass(10_000)
+  for (const { id } of services) {
+    w.scheduler.setState(w.scheduler.running(id)[0]!.instanceId, 'killed', {
+      exitCode: 0,
+      message: 'Exited with code 0',
+    })
+    await w.pass(500)
+    w.scheduler.machine.reconcile(id)
+  }
+  const counts = (): number[] => services.map(one => w.count(one))
+  t.strictSame(counts(), [0, 1])
+  await w.pass(MINUTE)
+  t.strictSame(counts(), [0, 1])
+  await w.serve(services[0])
+  await w.pass(10_000)
+  t.strictSame(counts(), [1, 1], 'a request starts it again')
+})

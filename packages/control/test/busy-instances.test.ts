@@ -1,9 +1,9 @@
 import type { InstanceRecord, Scheduler } from '@waiter/schedulers'
 import { createExampleDefinition } from '@waiter/schedulers/contract'
+import { createInstanceRecord } from '@waiter/schedulers/memory'
 import t from 'tap'
 import { BusyInstances } from '../src/scheduler/busy-instances.ts'
 import { ManagedService } from '../src/services/managed-service.ts'
-import { createInstanceRecord } from '@waiter/schedulers/memory'
 
 const MINUTE = 60_000
 
@@ -87,4 +87,14 @@ t.test('a router that uses the slot of another one sees whether the instance sti
   t.same(review(0), [])
   report(0, 7_000, 'b', 0, 0)
   t.same(review(0), [['s.1', MINUTE - 7_000]])
+})
+
+t.test('a long busy time is cut when its request ends', async t => {
+  const { check, report, review } = setUp()
+  check('s.1', 'timeout')
+  report(0, 0, 'a', 30 * MINUTE)
+  t.strictSame(review(0), [['s.1', 60 * MINUTE]])
+  report(1_000, undefined, 'a', 0, 0)
+  t.strictSame(review(1_000), [['s.1', MINUTE]])
+  t.strictSame(review(10_000), [])
 })

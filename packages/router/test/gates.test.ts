@@ -238,6 +238,8 @@ t.test('consent: a token without a user runs as whoever agrees', async t => {
   const router = await start(t, { app: { 'run-as-user': '*', 'permitted-user': '*', 'interstitial-secs': 0 } })
   const asks = await get(router, 'app', as('bob'), '/a?b=c')
   t.match(asks, { status: 303, headers: { location: '/waiter-consent/a?b=c' } })
+  const form = await router.call({ method: 'POST', path: '/a', headers: { host: 'app', ...as('bob') }, body: 'x' })
+  t.match(form, { status: 403, text: /send the request again/ }, 'a redirect would lose the form')
   t.match(await get(router, 'app', {}, '/waiter-consent/a'), { status: 401 })
   const page = await get(router, 'app', as('bob'), '/waiter-consent/a?b=c')
   t.equal(page.status, 200)
@@ -330,6 +332,14 @@ t.test('interstitial: browsers see a page while a service starts', async t => {
   const [id = ''] = router.link.needs
   t.same(state.interstitial, { 'initialized?': true, 'service-id->interstitial-promise': { [id]: 'not-realized' } })
   t.ok(isAdmitted(await get(router, 'app', { ...browser, accept: '*/*' })), 'programs wait')
+  const headers = { host: 'app', ...AT_ONCE, ...browser }
+  t.equal((await router.call({ method: 'HEAD', path: '/', headers })).status, 303)
+  for (const method of ['POST', 'PUT', 'PATCH', 'DELETE'])
+    t.ok(isAdmitted(await router.call({ method, path: '/', headers })), `the page would lose a ${method}`)
+  t.ok(
+    isAdmitted(await router.call({ path: '/', headers: { ...headers, 'content-length': '1' }, body: 'x' })),
+    'or a body',
+  )
   t.ok(isAdmitted(await get(router, 'localhost', { ...browser, 'x-waiter-token': 'app' })), 'on-the-fly')
   const page = await get(router, 'app', browser, '/waiter-interstitial/a?b=c')
   t.equal(page.status, 200)

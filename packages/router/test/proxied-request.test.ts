@@ -1,5 +1,7 @@
 import type { Outcome } from '@waiter/proxy'
+import type { RequestTimeouts } from '@waiter/services'
 import t from 'tap'
+import { abandonedTimeoutMs } from '../src/request/request-deadline.ts'
 import type { ServiceRuntime } from '../src/services/service-runtime.ts'
 import type { FakeExchange } from './support/fake-exchange.ts'
 import { completed, ID, notSent, unanswered, world } from './support/request-world.ts'
@@ -687,4 +689,53 @@ t.test('the callback of a request is not allocated among old objects', async t =
   const w = world(t)
   // A full collection may promote one of them.
   t.ok([1, 2, 3].some(() => isYoung(w.request().exchange.onClientGone)))
+})
+
+t.test('after a time-out the instance is avoided at once, and its slot is free when it is done', async t => {
+  const outcomes: readonly (readonly [Outcome, status: number | undefined])[] = [
+    [{ kind: 'response-timeout', isBackendBusy: true }, 504],
+    [
+      { kind: 'failed-before-response', reason: 'request-stalled', detail: '', retryable: false, isBackendBusy: true },
+      503,
+    ],
+    [{ kind: 'failed-mid-response', status: 200, detail: '', isBackendBusy: true }, undefined],
+  ]
+  for (const [outcome, status] of outcomes) {
+    const w = world(t)
+    w.assign({ a: 2, b: 1 })
+    const fake = w.request()
+    fake.end(outcome)
+    const state = () => {
+      const { inUse, consecutiveFailures } = w.runtime.machine.instanceStates()[0]!
+      return { inUse, consecutiveFailures, outstanding: w.counts.outstanding }
+    }
+    t.equal(fake.answers[0]?.status, status, outcome.kind)
+    t.strictSame(state(), { inUse: 1, consecutiveFailures: 1, outstanding: 1 })
+    const next = w.request()
+    t.equal(next.targets[0]?.port, 10_001)
+    next.end(completed(200))
+    fake.targets[0]?.onBackendFree?.()
+    t.strictSame(state(), { inUse: 0, consecutiveFailures: 1, outstanding: 0 })
+  }
+})
+
+t.test('an abandoned request keeps its slot for at least five minutes and at most an hour', async t => {
+  const of = (socketTimeoutMs: number): number => abandonedTimeoutMs({ socketTimeoutMs } as RequestTimeouts)
+  t.strictSame([3_000, 900_000, Number.POSITIVE_INFINITY].map(of), [300_000, 900_000, 3_600_000])
+})
+
+t.test('load reports cover the explicit time-outs of open requests', async t => {
+  const w = world(t)
+  w.assign({ a: 1, b: 1, c: 1 })
+  const allowedMs = (): number => 2 * (w.runtime.loadRow().slowestSuccessMs ?? 0)
+  w.request()
+  t.equal(allowedMs(), 0)
+  const long = w.request({ allowedSilenceMs: 600_000 })
+  const endless = w.request({ allowedSilenceMs: Number.POSITIVE_INFINITY })
+  t.equal(allowedMs(), 30 * 86_400_000)
+  endless.end(completed(200))
+  long.end({ kind: 'client-gone', phase: 'waiting', isBackendBusy: true })
+  t.equal(allowedMs(), 600_000, 'the instance still works on it')
+  long.targets[0]?.onBackendFree?.()
+  t.equal(allowedMs(), 0)
 })

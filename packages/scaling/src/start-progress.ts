@@ -82,9 +82,17 @@ export function describeRecentFailure({ definition, failed, nowMs }: DescribeRec
   const memory = explainMemory(failure, definition)
   const text =
     memory === undefined
-      ? `An instance has failed: ${failure.message ?? 'it is gone'}.`
+      ? join(`An instance has failed: ${failure.message ?? 'it is gone'}.`, adviceOnSilence(failure))
       : join(memory.text.replace(/^It/, 'An instance'), memory.advice)
   return { ...NO_NEWS, text, untilMs }
+}
+
+/** Advice for an instance that was stopped because its health checks timed out. */
+function adviceOnSilence({ message, findings }: InstanceFacts): string {
+  const isSilent = findings?.check?.problem === 'timeout' && /^Failed \d+ health check/.test(message ?? '')
+  return isSilent
+    ? 'If a long request kept it from answering, set socket-timeout-ms to the time that requests need.'
+    : ''
 }
 
 function describeFailure(failure: InstanceFacts, definition: ServiceDefinition): string {

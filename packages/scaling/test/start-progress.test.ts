@@ -1,4 +1,4 @@
-import { describeProgress, describeRecentFailure, describeFailingStarts, limitFailingStarts } from '@waiter/scaling'
+import { describeFailingStarts, describeProgress, describeRecentFailure, limitFailingStarts } from '@waiter/scaling'
 import t from 'tap'
 import { define, facts } from './instance-facts.ts'
 import { SPEC } from './simulate.ts'
@@ -57,6 +57,9 @@ t.test('D16 how an instance that served has failed is known for five minutes', a
   t.equal(describeRecentFailure({ definition, failed: [], nowMs: 0 }).text, null)
   const { text } = describeRecentFailure({ definition, failed: [crash], nowMs: 10_000 })
   t.equal(text, 'An instance has failed: Exited with code 1.')
+  const check = { path: '/status', port: 1, status: null, problem: 'timeout' } as const
+  const silent = facts([], { endedAtMs: 9_000, message: 'Failed 5 health checks in a row', findings: { check } })
+  t.match(describeRecentFailure({ definition, failed: [silent], nowMs: 10_000 }).text, /set socket-timeout-ms/)
 })
 
 for (const [outstanding, healthy, minInstances, most] of [

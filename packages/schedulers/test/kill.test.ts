@@ -76,6 +76,16 @@ t.test('SIGTERM comes first, and a process that ends within the grace gets no SI
   t.match(await view.untilEnded('s', instance!.instanceId), { state: 'killed', message: 'orderly', exitCode: 0 })
 })
 
+t.test('the message of an instance says that it got SIGKILL', async t => {
+  const { scheduler, view } = await openScheduler(t)
+  const command = healthyCommand('0.0.0.0', 'process.on("SIGTERM",()=>{})')
+  await scheduler.create(createExampleDefinition('s', command), 1, FENCE)
+  const [instance] = await view.untilHealthy('s', 1)
+  await scheduler.kill({ ...instance!, graceMs: 100, reason: 'Idle.' }, FENCE)
+  const { message } = await view.untilEnded('s', instance!.instanceId)
+  t.match(message, /^Idle\. It was still running 0\.1 s after SIGTERM and got SIGKILL; .*termination-grace-period-secs/)
+})
+
 /** Needs some time after SIGTERM, more than none. */
 const SAVES =
   'process.on("SIGTERM",()=>setTimeout(()=>{require("node:fs").writeFileSync("saved","");process.exit(0)},200))'

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import type { Ancestor } from '../src/process/starter.ts'
-import { findOpenFilesLimit, findUnit } from '../src/process/starter-limits.ts'
+import { findOpenFilesLimit, findUnit, readUnitLimit } from '../src/process/starter-limits.ts'
 
 type Told = readonly [program: string, openFiles: number | null, isForCommand?: 'sh -c']
 
@@ -115,4 +115,14 @@ t.test('Node raises its own limit, and that of its shell is found all the same',
     'import("./packages/schedulers/src/process/starter-limits.ts").then(m => console.log(m.findOpenFilesLimit()))'
   const input = `ulimit -S -n 777; ${process.execPath} -e '${program}'`
   t.equal(String(execFileSync('/bin/bash', ['-s'], { input })).trim(), '777')
+})
+
+t.test('systemctl is asked again after a time-out, and after no other error', async t => {
+  const read = (...codes: string[]): number | null =>
+    readUnitLimit(() => {
+      const code = codes.shift()
+      if (code === undefined) return '1024\n'
+      throw Object.assign(new Error(code), { code })
+    })
+  t.strictSame([read(), read('ETIMEDOUT'), read('ENOENT'), read('ETIMEDOUT', 'ETIMEDOUT')], [1024, 1024, null, null])
 })

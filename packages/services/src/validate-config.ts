@@ -1,11 +1,11 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from './config.ts'
+import { validateDescription } from './description/validate-description.ts'
+import { findMetadataProblems } from './tokens/token-metadata.ts'
+import { editableKeys } from './tokens/token-record.ts'
 import type { JsonObject } from './values/json.ts'
 import { listed } from './values/map-checks.ts'
 import { compilePattern } from './values/pattern.ts'
-import { findMetadataProblems } from './tokens/token-metadata.ts'
-import { editableKeys } from './tokens/token-record.ts'
-import { validateDescription } from './description/validate-description.ts'
 
 /**
  * Judges a deployment's configuration once, at the start: defaults, profiles, metric groups, history length. Everything else in
@@ -37,6 +37,8 @@ function findDefaultsProblems(config: ServicesConfig): string[] {
   const validated = validateDescription(config.defaults as unknown as JsonObject, {
     config,
     missingRequiredAllowed: true,
+    // The defaults name every parameter, including those that would select `waiter` in a token.
+    defaultPolicy: 'adaptive',
   })
   return validated.ok ? [] : validated.error.problems.map(({ message }) => `defaults: ${message}`)
 }

@@ -10,6 +10,8 @@ import {
   validateDescription,
 } from '@waiter/services'
 import t from 'tap'
+import { validateOverrides } from '../src/description/overrides.ts'
+import { validateServicesConfig } from '../src/validate-config.ts'
 import { complete, posted, record } from './fixtures.ts'
 
 const fresh = posted({ body: complete }).record
@@ -80,4 +82,23 @@ t.test('M11 when the last instance may stop', async t => {
   t.equal(choose({ tokens: [changed] }).keepsOneUntilMs, changed['last-update-time'] + 300_000)
   const split = { ...changed, 'traffic-split': { percent: 10 } }
   t.equal(choose({ tokens: [split] }).keepsOneUntilMs, Number.POSITIVE_INFINITY)
+})
+
+t.test('min-instances may be 0 unless the policy is waiter', async t => {
+  const config = createServicesConfig()
+  const zero = { 'min-instances': 0 }
+  for (const [said, isValid] of [
+    [{}, true],
+    [{ 'scaling-policy': 'waiter' }, false],
+    [{ 'idle-timeout-mins': 5 }, false],
+    [{ 'idle-timeout-mins': 5, 'scaling-policy': 'adaptive' }, true],
+  ] as const)
+    t.equal(
+      validateDescription({ ...zero, ...said }, { config, missingRequiredAllowed: true }).ok,
+      isValid,
+      JSON.stringify(said),
+    )
+  for (const hasToken of [true, false])
+    t.equal(validateOverrides({ core: {}, existing: {}, body: zero, config, hasToken }).ok, hasToken, 'as an override')
+  t.ok(validateServicesConfig({ ...config, defaults: { ...config.defaults, ...zero } }).ok, 'as a default')
 })

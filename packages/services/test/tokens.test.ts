@@ -503,6 +503,11 @@ t.test('W12 parameters that need others', async t => {
       /all required parameters: cmd is missing/,
     ],
     ['a public token for the requester', { ...open, 'run-as-user': '*' }, /concrete run-as-user/],
+    [
+      'an interstitial for the requester',
+      { cmd: 'a', cpus: 1, mem: 1, version: '1', 'interstitial-secs': 5 },
+      undefined,
+    ],
     ['an interstitial', { ...complete, 'interstitial-secs': 5 }, undefined],
     [
       'an incomplete interstitial',

@@ -129,6 +129,7 @@ t.test('Q1 header over token, capped, and useless values warn', async t => {
   t.same(timeoutsOf({}), {
     ...timeouts,
     eventStreamTimeoutMs: 3_600_000,
+    allowedSilenceMs: 0,
     totalTimeoutMs: Number.POSITIVE_INFINITY,
     grpcTimeoutMs: Number.POSITIVE_INFINITY,
     asyncRequestTimeoutMs: 60_000,
@@ -154,7 +155,7 @@ t.test('Q1 header over token, capped, and useless values warn', async t => {
       warnings: [],
     },
   )
-  for (const value of ['', 'abc', '1.5', '1e3', '0', '-5', 'NaN']) {
+  for (const value of ['', 'abc', '1.5', '1e3', '-5', 'NaN']) {
     const read = timeoutsOf({ 'x-waiter-timeout': value })
     t.equal(read.socketTimeoutMs, 2000, value)
     t.match(read.warnings, [/^x-waiter-timeout was ignored: .* 2000 applies/])
@@ -173,6 +174,34 @@ t.test('Q4 event streams may be silent for an hour, unless somebody says how lon
   t.equal(eventStreamOf({}, true), 3000, 'the token')
   t.equal(eventStreamOf({ 'x-waiter-streaming-timeout': '5' }, false), 5, 'the request')
   t.equal(eventStreamOf({ 'x-waiter-streaming-timeout': 'long' }, false), 3_600_000, 'a value of no use says nothing')
+})
+
+t.test('Q5 a time-out of 0 means no limit, except for the queue of a token', async t => {
+  const limitsOf = (headers: Record<string, string>, token: typeof timeouts) => {
+    const read = computeRequestTimeouts({ headers: waiterOf(headers), timeouts: token })
+    const { queueTimeoutMs, socketTimeoutMs, streamingTimeoutMs, eventStreamTimeoutMs, totalTimeoutMs } = read
+    return [queueTimeoutMs, socketTimeoutMs, streamingTimeoutMs, eventStreamTimeoutMs, totalTimeoutMs, ...read.warnings]
+  }
+  const [none, hour] = [Number.POSITIVE_INFINITY, 3_600_000]
+  const zeros = { queueTimeoutMs: 0, socketTimeoutMs: 0, streamingTimeoutMs: 0 }
+  const headers = Object.fromEntries(['queue-', '', 'streaming-', 'total-'].map(it => [`x-waiter-${it}timeout`, '0']))
+  t.strictSame(limitsOf({}, zeros), [0, none, none, none, none])
+  t.strictSame(limitsOf(headers, timeouts), [hour, hour, hour, hour, none])
+  t.strictSame(limitsOf(headers, zeros), [hour, none, none, none, none])
+})
+
+t.test('Q6 only a time-out that is set allows an instance to be silent', async t => {
+  for (const [headers, token, expected] of [
+    [{}, {}, 0],
+    [{}, { isSocketTimeoutSet: true }, 2000],
+    [{}, { isSocketTimeoutSet: true, isStreamingTimeoutSet: true }, 3000],
+    [{}, { isSocketTimeoutSet: true, socketTimeoutMs: 0 }, Number.POSITIVE_INFINITY],
+    [{ 'x-waiter-timeout': '9000' }, {}, 9000],
+    [{ 'x-waiter-timeout': 'long' }, {}, 0],
+  ] as const) {
+    const read = computeRequestTimeouts({ headers: waiterOf(headers), timeouts: { ...timeouts, ...token } })
+    t.equal(read.allowedSilenceMs, expected, JSON.stringify([headers, token]))
+  }
 })
 
 t.test('Q3 what is left of a gRPC deadline', async t => {

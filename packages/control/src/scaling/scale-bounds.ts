@@ -14,6 +14,8 @@ export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clo
   const spec = service.hasFailingStarts ? limitFailingStarts(described, figures) : described
   const least = mayBeZero(service, clocks) ? 0 : Math.max(1, spec.minInstances)
   const held = clocks.nowMs() < service.hold.untilMs ? service.hold.size : 0
+  const left = floor === 0 && held === 0 ? countLeftAfterExit(service, clocks) : undefined
+  if (left !== undefined) return { ...spec, minInstances: 0, maxInstances: Math.min(spec.maxInstances, left) }
   // A draining host waits for all replacements, so they start at once.
   const rate = service.isAnyEvacuating ? { expiredInstanceRestartRate: 1 } : {}
   return { ...spec, ...rate, minInstances: Math.min(spec.maxInstances, Math.max(least, floor, held)) }
@@ -33,6 +35,26 @@ function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   // The reasons below keep an instance, but start none.
   if (service.requested <= service.pendingRemovals) return true
   // A start goes on if its client gives up. Otherwise a slow or failing service would never become healthy.
-  if (!scaler.isChosen || service.healthyCount === 0) return false
-  return service.staleness === undefined && clocks.wallMs() >= scaler.choice.keepsOneUntilMs
+  return service.healthyCount > 0 && mayLoseLast(service, clocks)
+}
+
+function mayLoseLast({ scaler, staleness }: ManagedService, clocks: Clocks): boolean {
+  const { scalesToZero, keepsOneUntilMs } = scaler.choice
+  return scalesToZero && staleness === undefined && clocks.wallMs() >= keepsOneUntilMs
+}
+
+/**
+ * An idle instance that exits with code 0 has stopped itself. If the service may scale to zero, nothing replaces it until
+ * the next request. Returns how many instances remain from before that exit, or undefined if there was none.
+ */
+function countLeftAfterExit(service: ManagedService, clocks: Clocks): number | undefined {
+  const isAskedFor = service.loads.outstanding > 0 || clocks.nowMs() < service.scaler.expectsRequestUntilMs
+  if (isAskedFor || !mayLoseLast(service, clocks)) return undefined
+  let exitedAtMs = Number.POSITIVE_INFINITY
+  for (const { state, message, endedAtMs } of service.instances.values()) {
+    const isOwnExit = state === 'killed' && message === 'Exited with code 0' && endedAtMs !== null
+    if (isOwnExit && endedAtMs > service.lastModifiedMs) exitedAtMs = Math.min(exitedAtMs, endedAtMs)
+  }
+  if (exitedAtMs === Number.POSITIVE_INFINITY) return undefined
+  return service.staying().filter(({ startedAtMs }) => startedAtMs < exitedAtMs).length
 }

@@ -8,6 +8,9 @@ const NEWS_MS = 1_000
 /** It is also reported again after this long, because a report may be lost. */
 const AGAIN_MS = 5_000
 
+/** A busy time that is longer than this is cut to it when its requests end, or a hung instance would stay for as long. */
+const LEFT_OVER_MS_MAX = 60_000
+
 interface Sent {
   /** Until when it takes the instance for busy. */
   readonly untilMs: Millis
@@ -48,8 +51,10 @@ export class BusyInstances {
     if (silent === undefined) return
     const { slowestSuccessMs } = loads
     for (const [instanceId, sent] of silent) {
-      const busyMs = decideBusy({ unansweredMs: loads.unansweredMs(instanceId, nowMs), slowestSuccessMs })
-      const isKnown = nowMs + busyMs < sent.untilMs + NEWS_MS && nowMs < sent.atMs + AGAIN_MS
+      const neededMs = decideBusy({ unansweredMs: loads.unansweredMs(instanceId, nowMs), slowestSuccessMs })
+      const isCut = neededMs <= LEFT_OVER_MS_MAX && sent.untilMs > nowMs + LEFT_OVER_MS_MAX + NEWS_MS
+      const busyMs = isCut ? LEFT_OVER_MS_MAX : neededMs
+      const isKnown = !isCut && nowMs + busyMs < sent.untilMs + NEWS_MS && nowMs < sent.atMs + AGAIN_MS
       if (busyMs === 0 || isKnown) continue
       silent.set(instanceId, { untilMs: nowMs + busyMs, atMs: nowMs })
       this.#scheduler.noteBusy?.({ serviceId, instanceId }, busyMs)

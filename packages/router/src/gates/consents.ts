@@ -9,12 +9,13 @@ import {
   withBypass,
   writeConsent,
 } from '@waiter/services'
-import type { RequestError } from '../errors/error-response.ts'
-import type { Visit } from './admission.ts'
-import { encodeTarget, targetOf } from '../http/own-targets.ts'
-import { requestErrorOf } from '../services/request-errors.ts'
-import type { Identity } from '../client/identity.ts'
 import type { SealedBox } from '../auth/sealed-box.ts'
+import type { Identity } from '../client/identity.ts'
+import type { RequestError } from '../errors/error-response.ts'
+import { encodeTarget, targetOf } from '../http/own-targets.ts'
+import { isReplayable } from '../http/replayable.ts'
+import { requestErrorOf } from '../services/request-errors.ts'
+import type { Visit } from './admission.ts'
 
 export const CONSENT_COOKIE = 'x-waiter-consent'
 export const CONSENT_PATH = '/waiter-consent'
@@ -22,6 +23,7 @@ export const CONSENT_PATH = '/waiter-consent'
 export const CONSENT_CHARS_MAX = 4_096
 const MS_PER_S = 1_000
 const SEE_OTHER = 303
+const FORBIDDEN = 403
 
 export interface ConsentsOptions {
   readonly box: SealedBox
@@ -37,7 +39,7 @@ export class Consents {
     this.#options = options
   }
 
-  /** The service that runs as the requester, or a redirect to the consent page. */
+  /** The service that runs as the requester, or a redirect to the consent page. A request that the redirect would lose is refused. */
   judge = ({ exchange, selection }: Visit, identity: Identity): Descriptor | RequestError => {
     const resolution = selection.resolveFor({ principal: identity.principal, hasConsent: true })
     if (!resolution.ok) return requestErrorOf(resolution.error)
@@ -46,11 +48,11 @@ export class Consents {
     if (grant !== undefined && this.#covers(grant, descriptor)) return descriptor
     const { path, query } = exchange.head
     const next = descriptor.effective['interstitial-secs'] > 0 ? withBypass(query, this.#options.nowMs()) : query
-    return {
-      status: SEE_OTHER,
-      message: 'The service would run as you: please agree first',
-      headers: [['location', encodeTarget(targetOf(`${CONSENT_PATH}${path}`, next))]],
-    }
+    const message = 'The service would run as you: please agree first'
+    const headers = [['location', encodeTarget(targetOf(`${CONSENT_PATH}${path}`, next))]] as const
+    if (isReplayable(exchange.head)) return { status: SEE_OTHER, message, headers }
+    const explanation = `The service did not get this request. Open ${CONSENT_PATH}/ on this host in another tab and agree, then send the request again.`
+    return { status: FORBIDDEN, message, explanation, headers }
   }
 
   /** What the requester's cookie says; undefined for another's. */

@@ -1,10 +1,11 @@
 import type { Clocks } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { type Descriptor, readInterstitialQuery, wantsInterstitial } from '@waiter/services'
-import { BoundedMap } from '../util/bounded-map.ts'
 import type { RequestError } from '../errors/error-response.ts'
-import type { ServiceTable } from '../services/service-table.ts'
 import { encodeTarget, targetOf } from '../http/own-targets.ts'
+import { isReplayable } from '../http/replayable.ts'
+import type { ServiceTable } from '../services/service-table.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
 
 export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
@@ -51,6 +52,7 @@ export class Interstitials {
     const { isOnTheFly } = descriptor
     const isShown =
       !isBypassed &&
+      isReplayable(head) &&
       wantsInterstitial({ interstitialSecs, isOnTheFly, accept: head.get('accept') }) &&
       this.#isStarting(descriptor.serviceId, interstitialSecs * MS_PER_S)
     if (!isShown) return rest === head.query ? {} : { requestTarget: encodeTarget(targetOf(head.path, rest)) }

@@ -22,7 +22,7 @@ import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { afterFailureNews } from './failure-news.ts'
 import { hasLocation, locationForClient } from './instance-location.ts'
 import { LoggedRequest, NEVER } from './logged-request.ts'
-import { grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
+import { abandonedTimeoutMs, grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 
 /** Connections that nothing was sent on may be replaced this often: an instance that just died is gone within that. */
@@ -70,6 +70,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
   #problem: string | undefined
+  /** The entry that it has in the runtime's `allowedSilences`; 0 if it has none. */
+  #allowedSilenceMs = 0
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
   /** The instance works on, though no client waits for its answer. */
@@ -96,6 +98,10 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     return this.#slot?.instanceId ?? null
   }
 
+  get abandonedTimeoutMs(): number {
+    return abandonedTimeoutMs(this.parts.timeouts)
+  }
+
   start(): void {
     const { runtime, exchange } = this.parts
     const nowMs = this.environment.nowMs()
@@ -103,7 +109,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     runtime.metrics.onRequest(nowMs)
     // V8 allocates a function that is assigned to a property in the old generation, where it would keep the request alive.
     exchange.onClientGone = this.#onClientGone.bind(this)
-    const { totalTimeoutMs } = this.parts.timeouts
+    const { totalTimeoutMs, allowedSilenceMs } = this.parts.timeouts
+    this.#allowedSilenceMs = allowedSilenceMs
+    if (allowedSilenceMs > 0) runtime.allowedSilences.add(allowedSilenceMs)
     if (totalTimeoutMs !== Number.POSITIVE_INFINITY) {
       // It may have waited for another version before.
       const leftMs = Math.max(0, totalTimeoutMs - (nowMs - exchange.arrivedAtMs))
@@ -234,6 +242,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   #openTunnel(): void {
     this.#cancelTotalTimer?.()
+    // A silent WebSocket keeps no instance from its health checks.
+    this.#endAllowedSilence()
     const { runtime, exchange } = this.parts
     const instanceId = this.#slot!.instanceId
     this.#tunnelOn = instanceId
@@ -261,6 +271,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #keepAsync(kind: Outcome['kind']): void {
     this.#isOver = true
     this.#cancelTotalTimer?.()
+    this.#endAllowedSilence()
     const { runtime, exchange } = this.parts
     this.record(kind === 'completed' ? undefined : kind)
     runtime.metrics.onStatus(ACCEPTED)
@@ -280,11 +291,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   /** How the present forward ended. */
   onOutcome(outcome: Outcome): void {
     const slot = this.#slot
-    if (slot === undefined) {
-      // Answered already: `#onTotalTimeout` has the slot.
-      this.#isAbandoned = outcome.kind === 'aborted' && outcome.isBackendBusy === true
-      return
-    }
+    if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
+    // Answered already: `#onTotalTimeout` has the slot.
+    if (slot === undefined) return
     if (this.#asyncWork?.begin() === true) {
       this.#keepAsync(outcome.kind)
       return
@@ -315,12 +324,10 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       case 'client-gone':
       case 'client-stalled':
       case 'client-malformed':
-        this.#isAbandoned = outcome.isBackendBusy === true
         this.record(outcome.kind)
         this.#end(slot, 'client-error', 'client-error')
         return
       case 'aborted':
-        this.#isAbandoned = outcome.isBackendBusy === true
         this.record(this.#problem ?? outcome.kind)
         this.#end(slot, 'generic-error', 'generic-error')
     }
@@ -379,6 +386,11 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   #retryUnanswered(slot: Slot, outcome: Extract<Outcome, { kind: 'failed-before-response' }>): void {
+    if (this.#isAbandoned) {
+      this.backendFailure = outcome.detail
+      this.#endWithError(slot, 'instance-error', unansweredError(outcome, this.parts.runtime.id))
+      return
+    }
     if (this.#mayRetry(outcome.retryable && !this.isRepeated, true)) {
       this.isRepeated = true
       this.#slot = undefined
@@ -445,6 +457,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (this.#isOver || !runtime.machine.cancel(this)) return undefined
     this.#isOver = true
     this.#cancelTotalTimer?.()
+    this.#endAllowedSilence()
     runtime.armTimer()
     runtime.finish()
     return this.parts
@@ -476,7 +489,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (this.#isOver) return
     this.#leave(nowMs)
     if (this.#isAbandoned) {
-      this.#unfinished = { slot, status, count }
+      this.#unfinished = { slot, status: this.parts.runtime.keepAbandoned(slot, status, nowMs), count }
       return
     }
     this.#count(count, nowMs)
@@ -517,8 +530,14 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   #count(count: CountName, nowMs?: number): void {
+    this.#endAllowedSilence()
     this.parts.runtime.counts[count] += 1
     this.parts.runtime.finish(nowMs)
+  }
+
+  #endAllowedSilence(): void {
+    if (this.#allowedSilenceMs > 0) this.parts.runtime.allowedSilences.remove(this.#allowedSilenceMs)
+    this.#allowedSilenceMs = 0
   }
 }
 

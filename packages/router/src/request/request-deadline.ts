@@ -1,10 +1,19 @@
 import { type RequestTimeouts, renderGrpcTimeout } from '@waiter/services'
 import type { RequestError } from '../errors/error-response.ts'
-import type { ServiceRuntime } from '../services/service-runtime.ts'
 import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from '../services/request-errors.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
 
 /** A request that was held for less did not wait. */
 const WAITED_MS_MIN = 1
+
+/** The bounds of the time for which an instance that works on an abandoned request keeps its slot. */
+const ABANDONED_MS_MIN = 300_000
+const ABANDONED_MS_MAX = 3_600_000
+
+/** A short time-out says how long the client waits, not how long the work takes, so the slot is kept for longer. */
+export function abandonedTimeoutMs({ socketTimeoutMs }: RequestTimeouts): number {
+  return Math.min(ABANDONED_MS_MAX, Math.max(ABANDONED_MS_MIN, socketTimeoutMs))
+}
 
 /** Until when a request may wait for an instance: what would be too late as a whole is not begun. */
 export function queueDeadlineMs(arrivedAtMs: number, { queueTimeoutMs, totalTimeoutMs }: RequestTimeouts): number {

@@ -21,6 +21,8 @@ export interface OverrideServiceOptions {
 export interface OverridesChange {
   readonly serviceId: string
   readonly core: ServiceDescription
+  /** True if a token leads to the service. */
+  readonly hasToken?: boolean
   /** The request's body as parsed JSON. */
   readonly body: unknown
   readonly requester: string
@@ -49,10 +51,17 @@ export class OverrideService {
    *
    * @throws WaiterError 400 with the rules' sentences when the service would not be valid with them
    */
-  async merge({ serviceId, core, body, requester, nowMs }: OverridesChange): Promise<OverridesRecord> {
+  async merge({
+    serviceId,
+    core,
+    hasToken = false,
+    body,
+    requester,
+    nowMs,
+  }: OverridesChange): Promise<OverridesRecord> {
     const { services: config } = this.#options
     return await this.#write(serviceId, existing => {
-      const merged = validateOverrides({ core, existing: existing?.overrides ?? {}, body, config })
+      const merged = validateOverrides({ core, existing: existing?.overrides ?? {}, body, config, hasToken })
       if (!merged.ok)
         throw new WaiterError(merged.error, {
           code: 'WTR_OVERRIDES_REFUSED',

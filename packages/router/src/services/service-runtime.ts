@@ -13,6 +13,7 @@ import {
   type Slot,
 } from '@waiter/slots'
 import { ServiceMetrics } from '../metrics/service-metrics.ts'
+import { AllowedSilences } from './allowed-silences.ts'
 import { AsyncHolds } from './async-holds.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
@@ -20,6 +21,8 @@ import { RetryBudget } from './retry-budget.ts'
 
 /** For how long the slowest request of a service is remembered, at least. */
 const SLOWEST_KEPT_MS = 3_600_000
+/** The leader lets an instance be silent for this many times the slowest request that a router reports. */
+const SLOWEST_FACTOR = 2
 /** An instance that was seen at work longer ago than this may have hung since. */
 const PROGRESS_COUNTS_MS = 60_000
 
@@ -111,6 +114,7 @@ export class ServiceRuntime implements SharedService {
   readonly leases: Map<InstanceId, InstanceLease> = new Map()
   readonly metrics: ServiceMetrics
   readonly retries: RetryBudget
+  readonly allowedSilences: AllowedSilences = new AllowedSilences()
   readonly tunnels: OpenTunnels = new OpenTunnels()
   /** Set while the service is suspended: its requests are refused. */
   suspension: SuspensionRecord | undefined
@@ -238,6 +242,20 @@ export class ServiceRuntime implements SharedService {
       this.#listener.onBorrowedRelease(slot, status, latencyMs)
       this.armTimer()
     } else this.#releaseOwn(slot, status, nowMs, latencyMs)
+  }
+
+  /**
+   * The instance still works on a request that has ended, so the slot stays in use. A failure counts at once, so that
+   * other requests avoid the instance; only a lender learns of it when the slot returns.
+   *
+   * @returns the status with which the slot is to be released
+   */
+  keepAbandoned(slot: Slot, status: ReleaseStatus, nowMs: number): ReleaseStatus {
+    if (status !== 'instance-error' || slot instanceof BorrowedSlot) return status
+    this.machine.noteFailure(slot, nowMs)
+    this.#listener.onLoadChange(this)
+    this.armTimer()
+    return 'unused'
   }
 
   #releaseOwn(slot: Slot, status: ReleaseStatus, nowMs: number, latencyMs: number): void {
@@ -390,7 +408,10 @@ export class ServiceRuntime implements SharedService {
       failed: this.#failed,
       refused: this.refused,
       latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
-      slowestSuccessMs: Math.round(this.#slowestSuccess.read(nowMs)),
+      // Explicit time-outs travel in this field, so that leaders of earlier releases honour them too.
+      slowestSuccessMs: Math.ceil(
+        Math.max(this.#slowestSuccess.read(nowMs), this.allowedSilences.longestMs / SLOWEST_FACTOR),
+      ),
       instances: [...mentioned].map(instanceId => ({
         instanceId,
         inUse: inUse.get(instanceId) ?? 0,

@@ -107,6 +107,9 @@ t.test('who is sent to the login page, and where', async t => {
   const plain = await router.call({ path: '/x?y=z', headers })
   t.match(plain, { status: 302, headers: { location: 'https://hello/x?y=z', 'set-cookie': undefined } }, 'over https')
   t.match(await router.call({ method: 'POST', path: '/x', headers }), { status: 307 })
+  const form = { method: 'POST', path: '/x', headers: { host: 'hello', ...HTTPS, ...BROWSER }, body: 'text=1' }
+  t.match(await router.call(form), { status: 401, text: /send the request again/ }, 'a redirect would lose the form')
+  t.equal((await router.call({ ...form, headers: { ...form.headers, 'accept-redirect': 'yes' } })).status, 302)
 
   const api = await get('waiter.example.com', '/apps')
   t.match(new URL(String(api.headers.location)).searchParams.get('client_id'), 'waiter.example.com')

@@ -158,6 +158,7 @@ export class World {
       isDebug?: boolean
       queueTimeoutMs?: number
       totalTimeoutMs?: number
+      allowedSilenceMs?: number
       grpcTimeoutMs?: number
       path?: string
     } = {},
@@ -173,6 +174,7 @@ export class World {
           queueTimeoutMs: options.queueTimeoutMs ?? 300_000,
           socketTimeoutMs: 900_000,
           streamingTimeoutMs: 20_000,
+          allowedSilenceMs: options.allowedSilenceMs ?? 0,
           totalTimeoutMs: options.totalTimeoutMs ?? Number.POSITIVE_INFINITY,
           grpcTimeoutMs: options.grpcTimeoutMs ?? Number.POSITIVE_INFINITY,
           asyncRequestTimeoutMs: 60_000,

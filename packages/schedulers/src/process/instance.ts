@@ -246,6 +246,9 @@ export class Instance {
     const isUnheard = advertise !== undefined && !this.record.flags.includes('has-connected')
     const hint = isUnheard ? `; nothing accepts connections at ${advertise}: does it listen on $HOST?` : ''
     const message = `Exceeded grace period of ${effective['grace-period-secs']} seconds${hint}`
+    const { serviceId, instanceId } = this.record
+    const advice = 'if it needs longer to start, raise grace-period-secs'
+    this.#context.log.warn({ serviceId, instanceId, reason: message }, `an instance did not start in time; ${advice}`)
     this.violate('never-passed-health-checks', message)
   }
 
@@ -352,6 +355,7 @@ export class Instance {
       log,
       exited,
       isClosed: () => this.#context.isClosed(),
+      onForce: () => this.#reportForce(graceMs),
     })
       .then(isStopped => {
         if (!isStopped) return this.#finished.resolve() // closed: the next scheduler continues
@@ -362,6 +366,16 @@ export class Instance {
         log.error({ instanceId: this.record.instanceId, cause: String(cause) }, 'stopping an instance failed')
         this.#finish()
       })
+  }
+
+  /** Tells operators that SIGKILL cut a clean-up short. A stop without a grace period asked for that. */
+  #reportForce(graceMs: number): void {
+    if (graceMs === 0) return
+    const { serviceId, instanceId } = this.record
+    const text = `It was still running ${graceMs / 1_000} s after SIGTERM and got SIGKILL; if it needs longer to stop, raise termination-grace-period-secs.`
+    this.#context.log.warn({ serviceId, instanceId, reason: text }, 'an instance did not stop in time')
+    if (this.#ending?.state !== 'killed') return
+    this.#ending = { ...this.#ending, message: `${this.#ending.message.replace(/\.$/, '')}. ${text}` }
   }
 
   #finish(): void {

@@ -121,11 +121,18 @@ export function applyEnded(service: ServiceState, record: InstanceRecord): reado
   return all.filter(other => !service.ended.includes(other))
 }
 
+/** A service counts as idle after this time without use. */
+const IDLE_AFTER_MS = 1_000
+/** After an idle instance has exited with code 0, the leader has this long to say that it needs no replacement. */
+const IDLE_EXIT_PAUSE_MS = 500
+
 /** Notes a failure and sets the time of the next start: at once for the first in a row, then with growing waits. */
 export function applyFailure(service: ServiceState, instance: Instance, nowMs: Millis): void {
   const wasSuccess = instance.healthyMs >= SUCCESS_HEALTHY_MS
   service.streak = wasSuccess ? 1 : Math.max(service.streak, instance.setup.streak + 1)
   applyBackoff(service, nowMs)
+  const isIdleExit = instance.record.state === 'killed' && nowMs - service.usedAtMs >= IDLE_AFTER_MS
+  if (isIdleExit) service.startsFromMs = Math.max(service.startsFromMs, nowMs + IDLE_EXIT_PAUSE_MS)
 }
 
 /** Sets the earliest time of the next start from the length of the row of failures. */

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { readCgroupFacts } from './cgroup-place.ts'
 import { isNode, type LookAtAncestor, listStarters } from './starter.ts'
 
-/** It answers in milliseconds; without an answer instances get what Waiter has. */
-const SYSTEMCTL_MS_MAX = 2_000
+/** The time limit of each try. On a loaded machine the first may time out, which says nothing about the limit. */
+const SYSTEMCTL_TRIES_MS = [2_000, 10_000]
 
 /**
  * The soft limit of open files (`ulimit -S -n`) of the shell that started Waiter. Null if it is unknown or unlimited.
@@ -34,15 +34,20 @@ export function findUnit(membership: string): readonly string[] | null {
 function askUnitLimit(): number | null {
   const unit = findUnit(readCgroupFacts().membership)
   if (unit === null) return null
-  try {
-    const args = ['show', '--property=LimitNOFILESoft', '--value', ...unit]
-    const answer = execFileSync('systemctl', args, {
-      encoding: 'utf8',
-      timeout: SYSTEMCTL_MS_MAX,
-      stdio: ['ignore', 'pipe', 'ignore'],
-    })
-    return Number.parseInt(answer, 10) || null // "infinity" is no number
-  } catch {
-    return null
+  const args = ['show', '--property=LimitNOFILESoft', '--value', ...unit]
+  return readUnitLimit(timeout =>
+    execFileSync('systemctl', args, { encoding: 'utf8', timeout, stdio: ['ignore', 'pipe', 'ignore'] }),
+  )
+}
+
+/** Parses the answer of systemctl, and asks again after a time-out. Null: instances get the limit that Waiter has. */
+export function readUnitLimit(ask: (timeoutMs: number) => string): number | null {
+  for (const timeoutMs of SYSTEMCTL_TRIES_MS) {
+    try {
+      return Number.parseInt(ask(timeoutMs), 10) || null // "infinity" is no number
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ETIMEDOUT') break
+    }
   }
+  return null
 }

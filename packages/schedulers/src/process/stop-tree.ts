@@ -20,6 +20,8 @@ export interface StopTreeDependencies {
   readonly exited: Promise<unknown>
   /** True when the scheduler has been closed: give up without touching anything more. */
   isClosed(): boolean
+  /** Called once if processes are left when the grace period ends, before they get SIGKILL. */
+  onForce?(): void
 }
 
 /**
@@ -33,6 +35,7 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
   let warnAtMs = killAtMs + UNKILLABLE_WARNING_MS
   let pollMs = POLL_FIRST_MS
   let exited = deps.exited
+  let isForced = false
   // At once and before any scan: the common case ends with this. Not when the leader is gone: its number may be another's.
   let groupIsSignalled = tree.pid !== null && tree.startTicks !== null && isAlive(tree.pid, tree.startTicks)
   if (groupIsSignalled) signalGroup(tree, 'SIGTERM')
@@ -42,8 +45,11 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
     if (members.length === 0) return true
     if (deps.isClosed()) return false
     const nowMs = timers.nowMs()
-    if (nowMs >= killAtMs) signalMembers(tree, members, 'SIGKILL')
-    else {
+    if (nowMs >= killAtMs) {
+      if (!isForced) deps.onForce?.()
+      isForced = true
+      signalMembers(tree, members, 'SIGKILL')
+    } else {
       if (!groupIsSignalled && members.some(entry => entry.group === tree.pid)) signalGroup(tree, 'SIGTERM')
       groupIsSignalled = true
       terminateNew(tree, members, terminated)

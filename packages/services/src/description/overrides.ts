@@ -1,9 +1,9 @@
 import { err, type Millis, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDescription } from './description.ts'
-import type { ServiceOverrides } from './effective-description.ts'
 import { isJsonObject, type JsonObject } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
+import type { ServiceDescription } from './description.ts'
+import type { ServiceOverrides } from './effective-description.ts'
 import { findParameter } from './parameters.ts'
 import { validateDescription } from './validate-description.ts'
 
@@ -21,6 +21,8 @@ export interface OverridesInput {
   /** The request's body as parsed JSON. */
   readonly body: unknown
   readonly config: ServicesConfig
+  /** True if a token leads to the service. Other services get the policy `waiter` by default. */
+  readonly hasToken?: boolean
 }
 
 /**
@@ -35,7 +37,8 @@ export function validateOverrides(input: OverridesInput): Result<ServiceOverride
   if (refused.length > 0) return err(`Cannot override the following parameter(s): ${listed(refused)}`)
   const merged: JsonObject = { ...existing, ...body }
   // The whole is judged, because an override may contradict what the description says (min over max instances).
-  const whole = validateDescription({ ...core, ...merged }, { config, missingRequiredAllowed: true })
+  const defaultPolicy = input.hasToken === true ? undefined : 'waiter'
+  const whole = validateDescription({ ...core, ...merged }, { config, missingRequiredAllowed: true, defaultPolicy })
   if (!whole.ok) return err(whole.error.friendlyMessage)
   const overrides: Record<string, unknown> = {}
   for (const name of Object.keys(merged).sort()) overrides[name] = merged[name]

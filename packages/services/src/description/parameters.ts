@@ -308,7 +308,7 @@ const DECLARATIONS: Declarations = {
   'min-instances': {
     ...OVERRIDABLE,
     // `validateDescription` checks that the scaling policy allows 0.
-    check: (value, name) => (value === 0 ? undefined : checkInstanceCount(value, name)),
+    check: integerBetween(0, 2000),
     default: 1,
     about:
       'The fewest instances of a running service. The default is 1 only with `waiter`, and 0 with `adaptive` and `kpa`.',

@@ -3,7 +3,7 @@ import type { ServicesConfig } from '../config.ts'
 import { isBypassService } from '../request/bypass.ts'
 import { datesFromFirstRelease, previousOf, type TokenRecord } from '../tokens/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import type { ServiceDefinition } from './description.ts'
+import type { ServiceDefinition, ServiceDescription } from './description.ts'
 import { profileParameters, type ServiceOverrides } from './effective-description.ts'
 import type { DefaultedParameters, ScalingPolicyName } from './parameters.ts'
 
@@ -36,14 +36,28 @@ export interface ScalingChoiceInput {
   readonly config: ServicesConfig
 }
 
+/** Whether the description, its profile or the cluster's configuration gives this parameter a value. */
+function isParameterSet(
+  name: keyof DefaultedParameters,
+  description: ServiceDescription,
+  config: ServicesConfig,
+): boolean {
+  const value = description[name] ?? profileParameters(description.profile, config)[name]
+  return value !== undefined || config.chosenDefaults?.includes(name) === true
+}
+
+/** The policy of a new token that does not set `scaling-policy`. */
+export function chooseDefaultPolicy(description: ServiceDescription, config: ServicesConfig): ScalingPolicyName {
+  return WAITER_SETTINGS.some(name => isParameterSet(name, description, config)) ? 'waiter' : 'adaptive'
+}
+
 /** Chooses the scaling policy of a service (rules M9 to M11). */
 export function chooseScaling({ definition, overrides, tokens, config }: ScalingChoiceInput): ScalingChoice {
   const { core, effective } = definition
-  const profile = profileParameters(core.profile, config)
-  const isSet = (name: keyof DefaultedParameters): boolean =>
-    (overrides?.[name] ?? core[name] ?? profile[name]) !== undefined || config.chosenDefaults?.includes(name) === true
+  const description = { ...core, ...overrides }
+  const isSet = (name: keyof DefaultedParameters): boolean => isParameterSet(name, description, config)
   const isNew = tokens.length > 0 && !tokens.some(datesFromFirstRelease)
-  const policy = effective['scaling-policy'] ?? (isNew && !WAITER_SETTINGS.some(isSet) ? 'adaptive' : 'waiter')
+  const policy = effective['scaling-policy'] ?? (isNew ? chooseDefaultPolicy(description, config) : 'waiter')
   if (policy === 'waiter') return WAITER_SCALING
   const hasMinimum = isSet('min-instances') && effective['min-instances'] > 0
   return {

@@ -1,11 +1,12 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDescription } from './description.ts'
-import { mergeDefaults } from './effective-description.ts'
 import { type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
+import type { ServiceDescription } from './description.ts'
+import { mergeDefaults } from './effective-description.ts'
 import { checkInstanceCount } from './parameter-checks.ts'
-import { PARAMETERS, type ParameterName, type ParameterRule } from './parameters.ts'
+import { PARAMETERS, type ParameterName, type ParameterRule, type ScalingPolicyName } from './parameters.ts'
+import { chooseDefaultPolicy } from './scaling-choice.ts'
 
 /** One thing that is wrong. `parameter` is undefined when several take part. */
 export interface DescriptionProblem {
@@ -27,6 +28,8 @@ export interface ValidationOptions {
   readonly missingRequiredAllowed: boolean
   /** Another token or a header may still set `ports`, so port indexes are not compared with its default. */
   readonly isPartial?: boolean
+  /** The policy that applies without `scaling-policy`. Absent: the one that a new token would get. */
+  readonly defaultPolicy?: ScalingPolicyName | undefined
 }
 
 /**
@@ -56,7 +59,8 @@ export function validateDescription(
   if (!missingRequiredAllowed) problems.push(...findMissing(input, merged))
   const hasOpenPorts = options.isPartial === true && description.ports === undefined
   const compared = hasOpenPorts ? { ...merged, ports: Number.POSITIVE_INFINITY } : merged
-  problems.push(...findZeroMinimum(merged), ...findExceeded(merged, config), ...findConflicts(compared, config))
+  problems.push(...findZeroMinimum(description, merged, options))
+  problems.push(...findExceeded(merged, config), ...findConflicts(compared, config))
   return problems.length === 0 ? ok(description) : err(describeProblems(problems))
 }
 
@@ -102,9 +106,17 @@ function findMissing(input: JsonObject, merged: ServiceDescription): Description
     }))
 }
 
-function findZeroMinimum(merged: ServiceDescription): DescriptionProblem[] {
+/** The policy `waiter` always keeps one instance, so it cannot honour a minimum of 0. */
+function findZeroMinimum(
+  description: ServiceDescription,
+  merged: ServiceDescription,
+  { config, defaultPolicy }: ValidationOptions,
+): DescriptionProblem[] {
   const parameter = 'min-instances'
-  if (merged[parameter] !== 0 || (merged['scaling-policy'] ?? 'waiter') !== 'waiter') return []
+  if (merged[parameter] !== 0) return []
+  // A 0 from a profile or from the cluster's defaults also reaches services that get `waiter` without asking for it.
+  if (description[parameter] === undefined && merged['scaling-policy'] === undefined) return []
+  if ((merged['scaling-policy'] ?? defaultPolicy ?? chooseDefaultPolicy(description, config)) !== 'waiter') return []
   const hint = `${parameter} may be 0 if you set scaling-policy to adaptive or kpa.`
   return [{ parameter, message: `${checkInstanceCount(0, parameter)}\n${hint}` }]
 }

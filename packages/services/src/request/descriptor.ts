@@ -41,6 +41,8 @@ export interface Maintenance {
 export interface TokenTimeouts {
   readonly queueTimeoutMs: number
   readonly socketTimeoutMs: number
+  /** A token or its profile sets it; otherwise it is the default. */
+  readonly isSocketTimeoutSet?: boolean
   readonly streamingTimeoutMs: number
   /** A token says so; else it is the default. */
   readonly isStreamingTimeoutSet?: boolean

@@ -1,6 +1,6 @@
 import type { WaiterHeaders } from './waiter-headers.ts'
 
-/** How long one request may take where, in milliseconds. */
+/** How long one request may take where, in milliseconds. `Infinity` means no limit. */
 export interface RequestTimeouts {
   /** Waiting for an instance. */
   readonly queueTimeoutMs: number
@@ -10,6 +10,8 @@ export interface RequestTimeouts {
   readonly streamingTimeoutMs: number
   /** Silence of a response that waits for events: `text/event-stream`, gRPC and the like. */
   readonly eventStreamTimeoutMs: number
+  /** The longest silence of the instance that the token or the request allows explicitly; 0 if they set none. */
+  readonly allowedSilenceMs: number
   /** From the request's arrival to the end of its response; `Infinity` unless the request asks for one. */
   readonly totalTimeoutMs: number
   /** From the request's arrival to when its gRPC client gives up; `Infinity`: it does not say. */
@@ -46,6 +48,7 @@ export interface RequestTimeoutsInput {
     readonly queueTimeoutMs: number
     readonly socketTimeoutMs: number
     readonly streamingTimeoutMs: number
+    readonly isSocketTimeoutSet?: boolean
     readonly isStreamingTimeoutSet?: boolean
   }
   /** Value of `grpc-timeout`, given only when the request is gRPC. */
@@ -62,20 +65,36 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
     const value = headers.get(name)
     return value === undefined ? fallbackMs : readTimeout({ name, value, fallbackMs, maxMs, warnings: toWarnings })
   }
+  // A header cannot lift the cap, so its 0 asks for the longest time that the cap or the token allows.
+  const readLimit = (name: string, fallbackMs: number, toWarnings = warnings): number =>
+    isZero(headers.get(name))
+      ? Math.max(fallbackMs, limits.headerTimeoutMsMax)
+      : read(name, fallbackMs, limits.headerTimeoutMsMax, toWarnings)
+  // A `queue-timeout-ms` of 0 is different: it refuses requests that would have to wait, which sheds load.
+  const tokenSocketMs = timeouts.socketTimeoutMs || Number.POSITIVE_INFINITY
+  const tokenStreamingMs = timeouts.streamingTimeoutMs || Number.POSITIVE_INFINITY
   const eventFallbackMs = timeouts.isStreamingTimeoutSet
-    ? timeouts.streamingTimeoutMs
-    : Math.max(EVENT_STREAM_TIMEOUT_MS, timeouts.streamingTimeoutMs)
+    ? tokenStreamingMs
+    : Math.max(EVENT_STREAM_TIMEOUT_MS, tokenStreamingMs)
   const grpcTimeoutMs = readGrpcTimeout(input.grpcTimeout, warnings)
   // A gRPC client gives up by itself at its deadline; our answer comes a little later and only if it did not.
   const grpcQueueMs = Math.min(grpcTimeoutMs + GRPC_QUEUE_MARGIN_MS, limits.headerTimeoutMsMax)
   const queueFallbackMs = grpcTimeoutMs < Number.POSITIVE_INFINITY ? grpcQueueMs : timeouts.queueTimeoutMs
+  const queueTimeoutMs = readLimit('queue-timeout', queueFallbackMs)
+  const socketTimeoutMs = readLimit('timeout', tokenSocketMs)
+  const streamingTimeoutMs = readLimit('streaming-timeout', tokenStreamingMs)
+  const isSet = (name: string, isSetByToken = false): boolean => isSetByToken || isWholeNumber(headers.get(name))
   return {
-    queueTimeoutMs: read('queue-timeout', queueFallbackMs, limits.headerTimeoutMsMax),
+    queueTimeoutMs,
     grpcTimeoutMs,
-    socketTimeoutMs: read('timeout', timeouts.socketTimeoutMs, limits.headerTimeoutMsMax),
-    streamingTimeoutMs: read('streaming-timeout', timeouts.streamingTimeoutMs, limits.headerTimeoutMsMax),
-    eventStreamTimeoutMs: read('streaming-timeout', eventFallbackMs, limits.headerTimeoutMsMax, []),
-    totalTimeoutMs: read('total-timeout', Number.POSITIVE_INFINITY, limits.headerTimeoutMsMax),
+    socketTimeoutMs,
+    streamingTimeoutMs,
+    eventStreamTimeoutMs: readLimit('streaming-timeout', eventFallbackMs, []),
+    allowedSilenceMs: Math.max(
+      isSet('timeout', timeouts.isSocketTimeoutSet) ? socketTimeoutMs : 0,
+      isSet('streaming-timeout', timeouts.isStreamingTimeoutSet) ? streamingTimeoutMs : 0,
+    ),
+    totalTimeoutMs: readLimit('total-timeout', Number.POSITIVE_INFINITY),
     asyncRequestTimeoutMs: read('async-request-timeout', limits.asyncRequestTimeoutMs, limits.asyncRequestTimeoutMsMax),
     asyncCheckIntervalMs: read('async-check-interval', limits.asyncCheckIntervalMs, Number.MAX_SAFE_INTEGER),
     warnings,
@@ -105,6 +124,14 @@ function readGrpcTimeout(value: string | undefined, warnings: string[]): number 
   if (timeoutMs !== undefined) return timeoutMs
   warnings.push('grpc-timeout was ignored: it must be 1 to 8 digits and a unit out of H, M, S, m, u, n.')
   return Number.POSITIVE_INFINITY
+}
+
+function isWholeNumber(value: string | undefined): boolean {
+  return value !== undefined && /^\+?\d+$/.test(value.trim())
+}
+
+function isZero(value: string | undefined): boolean {
+  return isWholeNumber(value) && Number(value) === 0
 }
 
 interface TimeoutHeader {

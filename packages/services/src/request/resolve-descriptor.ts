@@ -188,7 +188,9 @@ function validate(
   // A known service was validated when it was made; limits lowered since then do not take it away.
   const isKnownService = discovery.hasRawServiceId && discovery.names.length === 1 && !headers.isPresent
   if (isKnownService && description['run-as-user'] !== undefined) return ok(description as ServiceDescription)
-  const validated = validateDescription(description, { config, missingRequiredAllowed: false })
+  // A token's minimum was checked when it was written. A later change of the defaults must not take its service away.
+  const defaultPolicy = discovery.records.length > 0 ? 'adaptive' : 'waiter'
+  const validated = validateDescription(description, { config, missingRequiredAllowed: false, defaultPolicy })
   if (validated.ok) return validated
   const { problems } = validated.error
   const isOnlyUserMissing =
@@ -215,6 +217,9 @@ function assemble({ core, discovery, headers, input, runAsUserSource }: Parts): 
   const tokens = discovery.records.map(({ token, version }) => ({ token, version }))
   const namesBothUsers =
     template['run-as-user'] !== undefined && template['run-as-user'] !== '*' && template['permitted-user'] !== undefined
+  const isSet = (key: 'socket-timeout-ms' | 'streaming-timeout-ms'): boolean =>
+    metadata[key] !== input.config.token.defaults[key] ||
+    discovery.records.some(({ record }) => record[key] !== undefined)
   return {
     serviceId: id,
     core,
@@ -233,9 +238,8 @@ function assemble({ core, discovery, headers, input, runAsUserSource }: Parts): 
       queueTimeoutMs: metadata['queue-timeout-ms'],
       socketTimeoutMs: metadata['socket-timeout-ms'],
       streamingTimeoutMs: metadata['streaming-timeout-ms'],
-      isStreamingTimeoutSet:
-        metadata['streaming-timeout-ms'] !== input.config.token.defaults['streaming-timeout-ms'] ||
-        discovery.records.some(({ record }) => record['streaming-timeout-ms'] !== undefined),
+      isSocketTimeoutSet: isSet('socket-timeout-ms'),
+      isStreamingTimeoutSet: isSet('streaming-timeout-ms'),
     },
     fallbackPeriodSecs: metadata['fallback-period-secs'],
     staleTimeoutMins: metadata['stale-timeout-mins'],

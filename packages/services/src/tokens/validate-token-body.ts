@@ -1,17 +1,17 @@
 import { err, ok, type Result } from '@waiter/base'
+import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { findMissingRequired, validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
+import { CONFIG_TOKEN_VARIABLE, redactEnv } from '../request/resolve-descriptor.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
-import { CONFIG_TOKEN_VARIABLE, redactEnv } from '../request/resolve-descriptor.ts'
 import type { TokenError } from './token.ts'
 import { findMetadataProblems } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 import { pickEditable } from './token-record.ts'
-import { HIDDEN } from '../access/visible-env.ts'
-import { findMissingRequired, validateDescription } from '../description/validate-description.ts'
 
 /**
  * The editable part of a token body, validated: parameters may be missing, but those that are there must be valid, and
@@ -48,14 +48,13 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
   const lines: string[] = []
   const merged = mergeDefaults(description, config)
   const missing = findMissingRequired(description, config)
-  const missingText = `${missing.join(', ')} ${missing.length === 1 ? 'is' : 'are'} missing.`
   if (merged.authentication === 'disabled') {
     const permitted = description['permitted-user'] ?? profileValue(description, 'permitted-user', config)
     if (permitted !== '*') {
       lines.push('Tokens with authentication disabled must specify permitted-user as *, so that anybody may use them.')
     }
     if (missing.length > 0) {
-      lines.push(`Tokens with authentication disabled must specify all required parameters: ${missingText}`)
+      lines.push(`Tokens with authentication disabled must specify all required parameters: ${sayMissing(missing)}`)
     }
     if (merged['run-as-user'] === '*') {
       lines.push(
@@ -63,8 +62,10 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
       )
     }
   }
-  if ((merged['interstitial-secs'] ?? 0) > 0 && missing.length > 0) {
-    lines.push(`Tokens with interstitial-secs must specify all required parameters: ${missingText}`)
+  // Without run-as-user the service runs as the requester, who is known before the page is shown.
+  const missingForPage = missing.filter(name => name !== 'run-as-user')
+  if ((merged['interstitial-secs'] ?? 0) > 0 && missingForPage.length > 0) {
+    lines.push(`Tokens with interstitial-secs must specify all required parameters: ${sayMissing(missingForPage)}`)
   }
   const hidden = Object.entries(description.env ?? {}).filter(([, value]) => value === HIDDEN)
   if (hidden.length > 0) {
@@ -76,6 +77,10 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
     lines.push(`Tokens with service-mapping exclusive cannot set ${CONFIG_TOKEN_VARIABLE} in env: Waiter sets it.`)
   }
   return lines
+}
+
+function sayMissing(names: readonly string[]): string {
+  return `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} missing.`
 }
 
 function profileValue(description: ServiceDescription, key: string, config: ServicesConfig): unknown {

@@ -1,12 +1,12 @@
 import { assert, type InstanceId, type Prng } from '@waiter/base'
 import type { LoadBalancing } from '@waiter/services'
-import type { Accusation } from './advice.ts'
 import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
-import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
-import { InstancePool } from './instance-pool.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
 import { type Place, RequestQueue } from '../queue/request-queue.ts'
 import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
+import type { Accusation } from './advice.ts'
+import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
+import { InstancePool } from './instance-pool.ts'
 
 /** What a service's reservation machine is made of. */
 export interface ReservationMachineOptions {
@@ -121,6 +121,14 @@ export class ReservationMachine {
     const isLastOfRetired = slot.isRetired && slot.inUse === 0
     if (!this.#queue.isEmpty) this.#serve()
     return isLastOfRetired
+  }
+
+  /** Counts a failure of the instance now, and leaves the grant in use. Release it later as `unused`. */
+  noteFailure(slot: Slot, nowMs: number): void {
+    assert(slot instanceof InstanceEntry && slot.inUse > 0, 'only a slot in use can fail')
+    this.#nowMs = nowMs
+    this.#recordStatus(slot, 'instance-error', nowMs, -1)
+    this.#serve()
   }
 
   /**

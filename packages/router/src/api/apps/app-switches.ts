@@ -9,8 +9,8 @@ import {
   userOf,
   withIsoTime,
 } from '../api-context.ts'
-import { findService } from './apps.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
+import { findService } from './apps.ts'
 
 /** Routers learn by their watch of the store anyway; the answer waits so long for them to say that they know. */
 const REFRESH_TIMEOUT_MS = 2_000
@@ -114,7 +114,8 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const service = await requireManaged(call, parts, id)
       const { core } = service.definition
       const requester = userOf(call)
-      await parts.overrides.merge({ serviceId: id, core, body, requester, nowMs: Date.now() })
+      const hasToken = service.summary.sourceTokens.some(tokens => tokens.length > 0)
+      await parts.overrides.merge({ serviceId: id, core, hasToken, body, requester, nowMs: Date.now() })
       await tellRouters(parts, id)
       return call.json({ 'service-id': id, success: true })
     },

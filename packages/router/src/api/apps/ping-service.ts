@@ -98,8 +98,8 @@ function headersFor(
 
 function pingTimeoutOf(call: ApiCall): number {
   const given = call.env.waiterHeaders.get('timeout') ?? ''
-  const valueMs = /^\d{1,9}$/.test(given) ? Number(given) : 0
-  return valueMs > 0 ? Math.min(valueMs, PING_TIMEOUT_MS_MAX) : PING_TIMEOUT_MS
+  if (!/^\d{1,9}$/.test(given)) return PING_TIMEOUT_MS
+  return Math.min(Number(given) || PING_TIMEOUT_MS_MAX, PING_TIMEOUT_MS_MAX)
 }
 
 function failureResult(runtime: ServiceRuntime, failure: QueueFailure, timeoutMs: number): PingResult {

@@ -5,6 +5,7 @@ import type { ClientFacts } from '../../client/client-facts.ts'
 import type { RequestError } from '../../errors/error-response.ts'
 import type { HeaderPair } from '../../http/headers.ts'
 import { encodeTarget, targetOf } from '../../http/own-targets.ts'
+import { isReplayable } from '../../http/replayable.ts'
 import type { AuthCookies, SameSite } from '../auth-cookies.ts'
 import type { Authentication } from '../authenticator.ts'
 import type { Target } from '../web-token/bearer-tokens.ts'
@@ -104,7 +105,7 @@ export class OpenIdLogin {
   }
 
   #toLogin(
-    outcome: Authentication,
+    outcome: Extract<Authentication, { kind: 'refused' }>,
     exchange: Exchange,
     { page, mode, target }: { readonly page: string; readonly mode: OpenIdMode; readonly target: string },
   ): Authentication | Promise<Authentication> {
@@ -113,6 +114,8 @@ export class OpenIdLogin {
     const underWay = countChallenges(head.get('cookie'))
     if (underWay > this.#options.challengesMax) return this.#tooMany(outcome, underWay)
     if (!this.#options.clientFacts.isHttps(exchange)) return redirect(this.#toHttps(exchange))
+    // A program that asks for redirects sends its request again after the login. A browser would lose it.
+    if (!isReplayable(head) && !head.has('accept-redirect')) return withoutReplay(outcome)
     return this.#toProvider(exchange, page, mode, target).then(redirect)
   }
 
@@ -241,6 +244,12 @@ function redirect(error: RequestError): Authentication {
 }
 
 /** The provider has not said yet where its login page is. */
+function withoutReplay(outcome: Extract<Authentication, { kind: 'refused' }>): Authentication {
+  const explanation =
+    'The service did not get this request. Open this site in another tab and log in, then send the request again.'
+  return redirect({ ...outcome.error, explanation })
+}
+
 function withoutPage(outcome: Extract<Authentication, { kind: 'refused' }>): Authentication {
   const explanation =
     'The login page is not known, because the identity provider does not answer. Please try again soon.'
