@@ -64,6 +64,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #isClosed = false
   #leaderId: string | null = null
   #term: Term = 0
+  /** The last restore of the cluster that `#term` reflects. */
+  #restored: object | undefined
   /** Undefined while no leader has welcomed it. Needs and loads are collected again for the next one. */
   #uplink: RouterUplink | undefined
   #platforms: readonly PlatformStatus[] = []
@@ -219,6 +221,9 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
 
   #onWelcome(stream: AttachStream, welcome: Welcome): void {
     const { term, leaderId } = welcome
+    const { restored } = this.#options.locator
+    if (restored !== undefined && restored !== this.#restored) this.#term = restored.term
+    this.#restored = restored
     if (term < this.#term) {
       this.#options.log.warn({ term, knownTerm: this.#term, leaderId }, 'refused a leader of an older term')
       stream.cancel()
