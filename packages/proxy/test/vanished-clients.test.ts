@@ -94,8 +94,8 @@ t.test(
     const program = new URL('./support/drop-packets.ts', import.meta.url).pathname
     const { stdout } = await promisify(execFile)('unshare', [...NAMESPACE, process.execPath, program], { env })
     t.strictSame(JSON.parse(stdout), {
-      probed: ['live heartbeat', 'live silent', 'live unread', 'lost h2', 'lost http', 'lost tunnel'],
-      freed: ['lost h2', 'lost http', 'lost tunnel'],
+      probed: ['live heartbeat', 'live silent', 'live unread', 'lost h2', 'lost http', 'lost tls', 'lost tunnel'],
+      freed: ['lost h2', 'lost http', 'lost tls', 'lost tunnel'],
     })
   },
 )

@@ -7,15 +7,17 @@ import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { connect as connectTls } from 'node:tls'
 import { silentLogger } from '@waiter/base'
-import { createProxyServer } from '../../src/index.ts'
+import { makeCertificate } from '@waiter/testkit'
+import { createProxyServer, loadCertificate } from '../../src/index.ts'
 import { TEST_POLICY } from './harness.ts'
 import { until } from './until.ts'
 
 const HEARTBEAT_MS = 100
 const STREAM = 'HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n'
 const UPGRADE = 'connection: upgrade\r\nupgrade: ticks\r\n\r\n'
-const NAMES = ['live heartbeat', 'live silent', 'live unread', 'lost h2', 'lost http', 'lost tunnel']
+const NAMES = ['live heartbeat', 'live silent', 'live unread', 'lost h2', 'lost http', 'lost tls', 'lost tunnel']
 const ignore = (): void => undefined
 const run = (program: string, ...args: string[]): string => execFileSync(program, args, { encoding: 'utf8' })
 
@@ -58,11 +60,16 @@ const proxy = createProxyServer({
   },
 })
 const { port } = await proxy.listen({ host: '127.0.0.1', port: 0 })
+const certificate = loadCertificate(await makeCertificate({ names: ['a.example'] }))
+const tls = { certificates: [certificate] as const, ticketSecret: Buffer.alloc(32) }
+const { port: tlsPort } = await proxy.listen({ host: '127.0.0.1', port: 0, tls })
 
 const clients = new Map<string, Socket>()
 for (const name of NAMES) {
   const localAddress = name.startsWith('lost') ? '127.0.0.2' : '127.0.0.1'
-  const socket = connect({ host: '127.0.0.1', port, localAddress }).on('error', ignore)
+  const isTls = name === 'lost tls'
+  const plain = connect({ host: '127.0.0.1', port: isTls ? tlsPort : port, localAddress }).on('error', ignore)
+  const socket = isTls ? connectTls({ socket: plain, rejectUnauthorized: false }).on('error', ignore) : plain
   const path = `/${encodeURIComponent(name)}`
   clients.set(name, socket)
   if (name === 'lost h2')
@@ -78,7 +85,7 @@ await until(() => started === NAMES.length)
 // The keep-alive timer shows only while no data is unacknowledged.
 const probed = new Set<string>()
 await until(() => {
-  const lines = run('ss', '-Htno', `sport = :${port}`).split('\n')
+  const lines = run('ss', '-Htno', `sport = :${port} or sport = :${tlsPort}`).split('\n')
   for (const [name, { localPort }] of clients)
     if (lines.some(line => line.includes(`:${localPort} `) && line.includes('keepalive'))) probed.add(name)
   return probed.size === NAMES.length
@@ -89,6 +96,6 @@ streams.get('live unread')!.write(Buffer.alloc(16 * 1024 * 1024))
 setInterval(() => {
   for (const [name, socket] of streams) if (name !== 'live silent') socket.write(':\n\n')
 }, HEARTBEAT_MS)
-await until(() => freed.filter(name => name.startsWith('lost')).length === 3)
+await until(() => freed.filter(name => name.startsWith('lost')).length === 4)
 console.log(JSON.stringify({ probed: [...probed].sort(), freed: freed.sort() }))
 process.exit(0)
