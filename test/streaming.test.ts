@@ -217,5 +217,8 @@ t.test('a backend that does not read holds up the client, not the router’s mem
   patient.write(Buffer.alloc(HELD_BYTES_MAX))
   await patient.until('unable to stream request bytes')
   t.match(patient.text, /^HTTP\/1\.1 503 /)
+  const { state } = await waiter.api(`/state/${serviceId}`)
+  t.equal(state['request-counts'].outstanding, 2, 'the backend still has both requests')
+  await ask('/hang-up')
   await expectAllReleased(t)
 })

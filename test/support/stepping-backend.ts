@@ -5,13 +5,15 @@
  * - `/breaks?framing=…&how=fin|reset` sends a head and a part of the body, then ends
  * - `/flood?bytes=…` as fast as the reader reads; `/flooded` tells how many bytes the kernel took of the last one
  * - `/early` answers before the body has come, then reads it; `/early-close` answers and closes without reading it
- * - `/deaf` never reads a body; `/interim` sends 100 or 103 first; `/trailers`; `/echo` sends back what comes, as it comes
+ * - `/deaf` reads no body, and `/hang-up` closes those connections
+ * - `/interim` sends 100 or 103 first; `/trailers`; `/echo` sends back what comes, as it comes
  */
 import { createServer, type Socket } from 'node:net'
 
 const PIECE = Buffer.alloc(64 * 1024, 'f')
 const waiting = new Map<string, () => void>()
 const confirmed = new Map<string, number>()
+const deaf: Socket[] = []
 let flooded = 0
 
 const WITH_BODY: ReadonlySet<string> = new Set(['/early', '/early-close', '/deaf', '/continues', '/refuses', '/echo'])
@@ -93,7 +95,11 @@ const serves: Readonly<Record<string, Serve>> = {
     void socket.end('HTTP/1.1 200 OK\r\ncontent-length: 5\r\nconnection: close\r\n\r\nearly', () =>
       socket.destroySoon(),
     ),
-  '/deaf': socket => void socket.pause(),
+  '/deaf': socket => void deaf.push(socket.pause()),
+  '/hang-up': socket => {
+    for (const one of deaf.splice(0)) one.destroy()
+    answer(socket, 'ok')
+  },
   '/interim': socket => {
     socket.write('HTTP/1.1 103 Early Hints\r\nlink: </style.css>\r\n\r\n')
     waiting.set('interim', () => answer(socket, 'final'))
