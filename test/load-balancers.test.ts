@@ -2,6 +2,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { claimPorts, eventually, listProcesses, makeCertificate, request, waitForLine } from '@waiter/testkit'
 import t, { type Test } from 'tap'
@@ -44,15 +46,9 @@ t.test(
       writeFileSync(join(hosts.root, name), text)
       return join(hosts.root, name)
     }
+    // The third host is down all the time.
     const adapt = (name: string, http: number): string =>
-      readFileSync(join(EXAMPLES, name), 'utf8')
-        .replace('10.9.0.1:9091', `127.0.0.1:${east.port}`)
-        .replace('10.9.0.2:9091', `127.0.0.1:${port}`)
-        // The third host is down all the time.
-        .replace('10.9.0.3:9091', `127.0.0.1:${port + 5}`)
-        .replace(/(bind|listen) :?80/, `$1 127.0.0.1:${http}`)
-        .replace(/(bind|listen) :?443/, `$1 127.0.0.1:${http + 1}`)
-        .replaceAll('/etc/ssl/private/site.pem', write('site.pem', cert + key))
+      adaptExample(name, [east.port, port, port + 5], http, write('site.pem', cert + key))
 
     const haproxy = start(t, 'haproxy', [
       '-db',
@@ -99,6 +95,56 @@ t.test(
     t.same(Object.keys(answers), ['200'], JSON.stringify(answers))
   },
 )
+
+t.test('HAProxy avoids routers that fail /ready, unless all do', { skip: missing('haproxy') }, async t => {
+  // Releases before 0.3.0 answer /ready with 404, or with 401 if they have logins.
+  const routers = {
+    east: { status: 200, ready: 200 },
+    west: { status: 200, ready: 404 },
+    north: { status: 200, ready: 401 },
+  }
+  const ports: number[] = []
+  for (const [name, checks] of Object.entries(routers)) {
+    const server = createServer(({ url }, response) => {
+      response.writeHead(url === '/ready' ? checks.ready : url === '/status' ? checks.status : 200).end(name)
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => void server.close())
+    ports.push((server.address() as AddressInfo).port)
+  }
+  const { first: port } = await claimPorts()
+  const { cert, key } = await makeCertificate({ names: ['www.example.com'] })
+  const directory = t.testdir({ 'site.pem': cert + key })
+  const config = adaptExample('haproxy.cfg', ports, port, join(directory, 'site.pem'))
+  writeFileSync(join(directory, 'haproxy.cfg'), config.replace('inter 1s', 'inter 50ms'))
+  start(t, 'haproxy', ['-db', '-n', '100', '-f', join(directory, 'haproxy.cfg')])
+  const expectServing = async (names: string, story: string): Promise<void> => {
+    await eventually(async () => {
+      const seen = new Set<string>()
+      for (let count = 0; count < 12; count++) seen.add((await request({ port })).text)
+      return [...seen].sort().join(' ') === names || undefined
+    }, story)
+    t.pass(story)
+  }
+
+  routers.east.ready = 503
+  await expectServing('north west', 'a router that is cut off is avoided, and earlier releases are used')
+  routers.west.status = 503
+  await expectServing('north', 'a draining router of an earlier release is avoided')
+  routers.north.ready = 503
+  await expectServing('east north', 'without a ready router, all are used that do not drain')
+  routers.east.ready = 200
+  await expectServing('east', 'a router that is ready again is preferred')
+})
+
+/** Returns an example with routers on these loopback ports. It listens on `http`, and with TLS on the next port. */
+function adaptExample(name: string, routerPorts: readonly number[], http: number, certificate: string): string {
+  return readFileSync(join(EXAMPLES, name), 'utf8')
+    .replaceAll(/10\.9\.0\.(\d):9091/g, (_address, host) => `127.0.0.1:${routerPorts[host - 1]}`)
+    .replace(/(bind|listen) :?80/, `$1 127.0.0.1:${http}`)
+    .replace(/(bind|listen) :?443/, `$1 127.0.0.1:${http + 1}`)
+    .replaceAll('/etc/ssl/private/site.pem', certificate)
+}
 
 function start(t: Test, name: string, args: readonly string[]) {
   const child = spawn(findCommand(name) ?? name, args)

@@ -12,6 +12,11 @@ Parameters:
     Description: The security group of Waiter's hosts
   CertificateArn:
     Type: String
+  HealthCheckPath:
+    Type: String
+    Default: /ready
+    AllowedValues: [/ready, /status]
+    Description: Choose /status while any host runs a release before 0.3.0. Those have no /ready.
 
 Resources:
   SecurityGroup:
@@ -50,7 +55,8 @@ Resources:
       Protocol: HTTP
       Port: 9091
       # Two failed checks take 10 s, which is less than shutdown-notice-ms.
-      HealthCheckPath: /status
+      # If all targets fail the check, the load balancer uses all of them.
+      HealthCheckPath: !Ref HealthCheckPath
       HealthCheckIntervalSeconds: 5
       HealthCheckTimeoutSeconds: 3
       UnhealthyThresholdCount: 2

@@ -23,3 +23,7 @@ configMapGenerator:
     namespace: waiter
     files:
       - create-secret.mjs
+  - name: waiter-check-ready
+    namespace: waiter
+    files:
+      - check-ready.mjs

@@ -26,15 +26,23 @@ spec:
             - { name: http, containerPort: 9091 }
           # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
           readinessProbe:
-            httpGet: { path: /status, port: http }
-            periodSeconds: 2
+            # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
+            exec:
+              command:
+                - sh
+                - -c
+                - exec node /etc/waiter/probe/check-ready.mjs "$POD_IP" 9091 "http://waiter.$POD_NAMESPACE.svc"
+            periodSeconds: 5
             # Removing a slow router would overload the others. A terminating pod is removed without this probe.
             timeoutSeconds: 10
           volumeMounts:
             - { name: data, mountPath: /var/lib/waiter }
             - { name: config, mountPath: /etc/waiter/config, readOnly: true }
             - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
+            - { name: probe, mountPath: /etc/waiter/probe, readOnly: true }
       volumes:
+        - name: probe
+          configMap: { name: waiter-check-ready }
         - name: config
           configMap: { name: waiter-config }
         - name: secret

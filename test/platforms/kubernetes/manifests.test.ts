@@ -1,6 +1,9 @@
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
@@ -66,3 +69,34 @@ for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deploym
     const noticeMs = Math.max(settings['shutdown-notice-ms'], settings['scheduler-config'].hosts['move-timeout-ms'])
     t.ok(pod.terminationGracePeriodSeconds * 1000 > noticeMs + settings['shutdown-grace-ms'], 'a pod has time to stop')
   })
+
+t.test('the readiness probe removes a pod that fails /ready only if another router passes it', async t => {
+  let statuses: Readonly<Record<string, number>> = {}
+  const server = createServer(({ url = '' }, response) => {
+    const status = statuses[url] ?? 0
+    if (status === 0) response.destroy()
+    else response.writeHead(status).end()
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void server.close())
+  const { port } = server.address() as AddressInfo
+  const [container] = readManifest('node-patch.yaml', 'Deployment').spec.template.spec.containers
+  const { mountPath } = container.volumeMounts.find(({ name }: { name: string }) => name === 'probe')
+  const [shell, flag, line] = container.readinessProbe.exec.command
+  const local = line
+    .replace(`node ${mountPath}`, `'${process.execPath}' '${deployPath('base')}'`)
+    .replace(/ 9091 "http:[^"]+"$/, ` ${port} http://127.0.0.1:${port}/service`)
+  if (!local.endsWith('/service')) throw new Error(`cannot point this probe at the test's server: ${line}`)
+  for (const [story, status, ready, others, isReady] of [
+    ['a ready pod', 200, 200, 200, true],
+    ['a pod of release 0.2.0', 200, 401, 200, true],
+    ['a draining pod', 503, 503, 503, false],
+    ['the only pod that fails /ready', 200, 503, 200, false],
+    ['all pods fail /ready', 200, 503, 503, true],
+    ['the Service does not answer', 200, 503, 0, true],
+  ] as const) {
+    statuses = { '/status': status, '/ready': ready, '/service/ready': others }
+    const probe = promisify(execFile)(shell, [flag, local], { env: { POD_IP: '127.0.0.1' } })
+    t.equal(await probe.then(Boolean, () => false), isReady, story)
+  }
+})

@@ -1,0 +1,32 @@
+import { z } from 'zod'
+import { type ApiParts, answer } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+
+const NO_STORE = { 'cache-control': 'no-store' }
+
+/** `/ready`, the check for load balancers. Unlike `/status` it also fails on a router that is cut off. */
+export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts): void {
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/ready',
+      summary: 'Should a load balancer prefer other routers?',
+      description: 'A router that fails this check still serves what it can. If all routers fail it, use them all.',
+      tag: 'operations',
+      access: 'public',
+      answers: {
+        200: { description: 'The router is ready.', json: z.strictObject({ status: z.literal('ok') }) },
+        503: {
+          description: 'It is draining, refuses its leader, or has lost contact with the leader and all other nodes.',
+          json: z.strictObject({ message: z.string() }),
+        },
+      },
+    },
+    ({ call }) => {
+      const message = drain.since === undefined ? options.findContactProblem?.() : 'Router is in drain mode.'
+      return message === undefined
+        ? answer(call, 200, { status: 'ok' }, NO_STORE)
+        : answer(call, 503, { message }, NO_STORE)
+    },
+  )
+}
