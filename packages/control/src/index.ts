@@ -11,7 +11,7 @@
  * - `agent/`: a router's side: reports load, applies assignments, acknowledges.
  * - `journal/`: the events and cold starts of one service.
  * - `hosts/`: the scheduler of a host, offered to the leader and driven by it.
- * - `peers/`: routers lend each other slots.
+ * - `peers/`: routers lend each other slots, and find out whether they are cut off.
  * - `rpc/`: gRPC with proofs of membership; the store offered to other nodes and used from them.
  *
  * Folders import only folders further down in this list.
@@ -72,6 +72,7 @@ export {
 export { RemoteHost, type RemoteHostOptions } from './hosts/remote-host.ts'
 export { createCoordinatorHandlers } from './leader/coordinator-handlers.ts'
 export { Leader } from './leader/leader.ts'
+export { ClusterContact, chooseWitnesses, pingRouter } from './peers/cluster-contact.ts'
 export { createMeasureHandler, type Measures, type SiblingMeasures, Siblings } from './peers/sibling-measures.ts'
 export { type ExchangeCounts, type PeerChange, SlotExchange, type SlotExchangeOptions } from './peers/slot-exchange.ts'
 export type { LeaderQuestions } from './routers/reachability.ts'

@@ -9,9 +9,9 @@ import type { AuthenticationSettings } from './auth/create-authentication.ts'
 import type { ClusterLink } from './cluster/cluster-link.ts'
 import type { Messages } from './errors/messages.ts'
 import type { SupportInfo } from './errors/support-info.ts'
+import type { CorsSettings } from './gates/cors-gate.ts'
 import type { RouterGossipSettings } from './gossip/router-gossip.ts'
 import type { Tracer } from './request/tracer.ts'
-import type { CorsSettings } from './gates/cors-gate.ts'
 
 /** What a router is made of; the composition root fills it in. */
 export interface RouterOptions {
@@ -68,6 +68,8 @@ export interface RouterOptions {
   readonly tlsState?: (() => unknown) | undefined
   /** Warnings for the operator, shown by `/status`. */
   readonly warnings: () => readonly string[]
+  /** Returns why the router is cut off from its cluster, for `/ready`. */
+  readonly findContactProblem?: () => string | undefined
   /** Effective configuration for `/settings`, secrets already hidden. */
   readonly settings: Readonly<Record<string, unknown>>
   readonly version: string

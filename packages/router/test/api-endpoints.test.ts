@@ -36,6 +36,7 @@ const rows: readonly Row[] = [
   ['/metrics/external', 'users', { GET: 400, POST: 400, PUT: 400, DELETE: 400 }],
   ['/oidc/v1/callback', 'anybody', { GET: 501 }],
   ['/profiles', 'users', { GET: 200 }],
+  ['/ready', 'anybody', { GET: 200 }],
   ['/reference/notify', 'users', { POST: 400 }],
   ['/settings', 'users', { GET: 200 }],
   ['/state', 'users', { GET: 200 }],

@@ -9,6 +9,7 @@ import type {
   RouterQuestion,
   Welcome,
 } from '../generated/waiter/v1/coordinator.ts'
+import type { LeaderEvent } from '../peers/cluster-contact.ts'
 import { joinAssignments } from './join-pieces.ts'
 import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
 import type {
@@ -48,6 +49,7 @@ export interface RouterAgentOptions extends LeaderCallsOptions {
   readonly host: AgentHost
   /** Absent: this router answers no questions. */
   readonly answer?: AnswerQuestion
+  readonly onLeaderEvent?: (event: LeaderEvent) => void
   readonly log: Logger
 }
 
@@ -226,6 +228,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#restored = restored
     if (term < this.#term) {
       this.#options.log.warn({ term, knownTerm: this.#term, leaderId }, 'refused a leader of an older term')
+      this.#options.onLeaderEvent?.('refused')
       stream.cancel()
       return
     }
@@ -236,6 +239,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#platforms = []
     this.#leaderId = leaderId
     this.#options.log.info({ term, leaderId }, 'attached to the leader')
+    this.#options.onLeaderEvent?.('attached')
     if (this.#isDraining) this.#tellDraining()
     // Needs first: of a service that the leader does not know, it ignores the load.
     for (const need of this.#options.host.collectNeeds()) this.needService(need.definition, need.sourceTokens)
@@ -277,6 +281,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#uplink?.close()
     this.#uplink = undefined
     this.#options.host.leaderLost()
+    this.#options.onLeaderEvent?.('lost')
     this.#reconnect(reconnectMs)
     this.#reconnectMs = Math.min(RECONNECT_MS_MAX, this.#reconnectMs * 2)
   }

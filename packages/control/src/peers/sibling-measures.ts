@@ -51,15 +51,21 @@ export class Siblings {
   readonly #auth: NodeAuth
   readonly #log: Logger
   #clients: readonly RouterServiceClient[] = []
+  #addresses: readonly string[] = []
 
   constructor(auth: NodeAuth, log: Logger) {
     this.#auth = auth
     this.#log = log
   }
 
+  get addresses(): readonly string[] {
+    return this.#addresses
+  }
+
   /** Replaces who they are. */
   set(addresses: readonly string[]): void {
     this.close()
+    this.#addresses = addresses
     this.#clients = addresses.map(createRpcClients(this.#auth).router)
   }
 

@@ -136,6 +136,11 @@ export class SlotExchange {
     this.#borrower.adoptAll()
   }
 
+  /** The addresses of the other routers, as a leader last listed them. */
+  get peerAddresses(): readonly string[] {
+    return [...this.#addresses.values()]
+  }
+
   /** Routers that a new leader must wait for, or declare dead. */
   get relatedRouterIds(): readonly RouterId[] {
     return [...new Set([...this.#lender.borrowerIds, ...this.#borrower.lenderIds])]

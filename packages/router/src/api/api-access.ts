@@ -18,7 +18,8 @@ type Access =
   /** Every user; or any client when the token that the request names disables authentication. */
   | 'token'
 
-const OPEN = /^\/(?:|status|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/
+const OPEN =
+  /^\/(?:|status|ready|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/
 /** Calls that only compute the id of a service. */
 export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
 const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])

@@ -26,6 +26,7 @@ import { Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
 import { addBasicRoutes } from './general/basic.ts'
 import { addOpenApiRoutes } from './general/openapi-routes.ts'
+import { addReadyRoute } from './general/ready.ts'
 import { addStaticRoutes } from './general/static.ts'
 import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
 import { addMetricsRoutes } from './monitoring/metrics.ts'
@@ -140,6 +141,7 @@ function addEndpoints(
 ): Endpoints {
   const endpoints = new Endpoints(app)
   addBasicRoutes(endpoints, parts, call => dashboard.showPage(call))
+  addReadyRoute(endpoints, parts)
   dashboard.addTo(endpoints)
   addAuthRoutes(endpoints, parts)
   addConsentRoutes(endpoints, parts)

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import type { RequestHead } from '@waiter/proxy'
 import { isWaiterHeaderName } from '@waiter/services'
 
@@ -12,6 +13,7 @@ const API_PATHS: ReadonlySet<string> = new Set([
   '/.well-known/oidc/v1/openid-enabled',
   '/oidc/v1/callback',
 ])
+const READY_PATH = '/ready'
 const WAITER_HEADER_PREFIX = 'x-waiter-'
 const API_PATH_PREFIXES = /^\/waiter-(?:async\/(?:v2\/)?(?:complete|result|status)\/|auth(?:$|\/)|consent|interstitial)/
 
@@ -33,7 +35,9 @@ export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) 
   if (API_PATHS.has(path) || (path.startsWith('/waiter-') && API_PATH_PREFIXES.test(path)))
     return { isApi: true, waiterHeaders }
   const isNamed = head.host !== '' && !isWaiterHost(head.host)
-  if (isNamed) return { isApi: false, waiterHeaders }
+  // Some load balancers can only send the address that they connect to. No token has such a name.
+  const isProbe = path === READY_PATH && isIP(head.host.replace(/^\[(.*)\]$/, '$1')) !== 0
+  if (isNamed && !isProbe) return { isApi: false, waiterHeaders }
   const hasOnlyDebug = waiterHeaders === undefined || (waiterHeaders.size === 1 && waiterHeaders.has('debug'))
   return { isApi: hasOnlyDebug, waiterHeaders }
 }

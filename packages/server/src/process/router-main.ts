@@ -2,7 +2,9 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
+  ClusterContact,
   ControlDirectory,
+  chooseWitnesses,
   confirmTerm,
   createClusterCalls,
   createMeasureHandler,
@@ -10,6 +12,7 @@ import {
   createRpcClients,
   formatAddress,
   type NodeAuth,
+  pingRouter,
   RouterAgent,
   RouterServiceService,
   type RpcServer,
@@ -49,6 +52,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const tls =
     message.tls === undefined ? undefined : await openTls(message, certs => router.setCertificates(certs), log)
   let securePort: number | undefined
+  let contact: ClusterContact | undefined
   const router: Router = await startRouter({
     routerId,
     nodeId,
@@ -85,6 +89,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     handshakesMax: settings['server-options']['handshakes-max'],
     tlsState: tls && (() => tls.files.state()),
     warnings: () => tls?.files.warnings() ?? [],
+    findContactProblem: () => contact?.findProblem(),
     settings: message.shownSettings,
     version: VERSION,
     onDrain: drains => parent.tell({ kind: 'drains', drains }),
@@ -97,6 +102,11 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const peers = await listenForPeers(router, message, auth)
   const gossip = router.gossip && (await keepGossip(message, router.gossip, log))
   router.gossip?.introduce({ routerId, nodeId, version: VERSION, httpUrl, peerAddress: peers.address })
+  contact = new ClusterContact({
+    listWitnesses: () =>
+      chooseWitnesses(peers.address, siblings?.addresses ?? [], router.exchange?.peerAddresses ?? []),
+    ping: address => pingRouter(clients, address),
+  })
   const agent = new RouterAgent({
     locator: directory,
     clients,
@@ -110,6 +120,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     gossipAddress: () => gossip?.address() ?? '',
     host: router.table,
     answer: router.answer,
+    onLeaderEvent: event => contact?.onLeaderEvent(event),
     log,
   })
   router.connect(agent)
@@ -126,6 +137,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
       if (lingerMs > 0) await router.stopAccepting(lingerMs)
       tls?.files.stop()
       await end(graceMs)
+      contact?.close()
       peers.close()
       closeCluster()
     },

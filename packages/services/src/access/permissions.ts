@@ -1,5 +1,5 @@
-import type { Entitlements } from './entitlements.ts'
 import type { PreviousToken } from '../tokens/token.ts'
+import type { Entitlements } from './entitlements.ts'
 
 /** A user's role towards a token or a service, and its name in the documentation. */
 export const ROLES = {
@@ -39,7 +39,7 @@ export interface Permission {
  * user that it runs as.
  */
 export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
-  public: { to: 'read `/`, `/status`, `/metrics`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
+  public: { to: 'read `/`, `/status`, `/ready`, `/metrics`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
   user: { to: 'read tokens, services, `/state` and `/settings`; create tokens; run their own commands', roles: USERS },
   use: { to: 'use a service', roles: ['permitted'] },
   'read-env': { to: "read the values of a token's `env`", roles: EDITORS },
