@@ -171,7 +171,7 @@ t.test('a service from its start to its end', async t => {
   const state = JSON.parse((await check(t, { path: '/state' })).text)
   for (const name of Object.keys(state.details)) await check(t, { path: `/state/${name}` })
   await check(t, { path: `/state/${id}` })
-  await check(t, { path: '/state/absent' })
+  await check(t, { path: '/state/absent', status: 404 })
   await check(t, { path: '/state/gc-services', status: 404 })
 
   await check(t, { method: 'POST', path: `/apps/${id}/instance/absent/kill`, status: 404 })
