@@ -86,6 +86,15 @@ t.test('a login from its beginning to its end', async t => {
   t.notMatch(world.provider.tokenRequests[0]?.get('code_verifier'), page.searchParams.get('code_challenge') ?? '')
 })
 
+t.test("a login on a token's host is valid only there", async t => {
+  const world = await start(t)
+  const { challenge, callback } = await logIn(world, 'hello', '/')
+  const cookie = cookiesOf(await world.get('hello', callback.pathname + callback.search, { cookie: challenge }))
+  const asProgram = { cookie, 'user-agent': 'curl/8', accept: '*/*' }
+  t.equal((await world.get('hello', '/', asProgram)).status, 503, 'the request waits for an instance')
+  t.equal((await world.get('localhost', '/tokens', asProgram)).status, 401)
+})
+
 t.test('who is sent to the login page, and where', async t => {
   const world = await start(t, {}, { tokens: { no: { env: { USE_OIDC_AUTH: 'false' } } } })
   const { get, router } = world

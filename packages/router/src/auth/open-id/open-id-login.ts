@@ -136,7 +136,7 @@ export class OpenIdLogin {
     if (!query.has('iss') && this.#options.endpoints.features.callbackIssuer !== undefined)
       return err(badCallback('The query parameter iss is missing'))
     const token = await this.#exchangeCode(exchange, code, challenge.value)
-    return token.ok ? this.#logIn(token.value, challenge.value) : token
+    return token.ok ? this.#logIn(token.value, challenge.value, head.host) : token
   }
 
   /** Refuses a callback that names another issuer (RFC 9207 §2.4), or that reports an error. */
@@ -220,7 +220,7 @@ export class OpenIdLogin {
     return err(noToken(reason))
   }
 
-  #logIn(token: VerifiedToken, challenge: LoginChallenge): Result<CompletedLogin, RequestError> {
+  #logIn(token: VerifiedToken, challenge: LoginChallenge, host: string): Result<CompletedLogin, RequestError> {
     const { cookies, sameSite, strictOffsetSecs, nowMs } = this.#options
     const tokenSecs = Math.floor((token.expiresAtMs - nowMs()) / MS_PER_S) - strictOffsetSecs
     if (challenge.mode === 'strict' && tokenSecs <= 0) return err(noToken('the token is about to expire'))
@@ -229,6 +229,7 @@ export class OpenIdLogin {
       webToken: token.token,
       maxAgeSecs: challenge.mode === 'strict' ? tokenSecs : Number.POSITIVE_INFINITY,
       sameSite,
+      host,
     }
     const headers: readonly HeaderPair[] = [
       ...cookies.issueForLogin(login),
