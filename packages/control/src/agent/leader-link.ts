@@ -11,7 +11,7 @@ import type {
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
-import type { PeerChange } from '../peers/slot-exchange.ts'
+import type { PeerChange } from './peer-change.ts'
 
 /** A token that led to a service, with the version that was read. */
 export interface SourceToken {

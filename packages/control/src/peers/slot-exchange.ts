@@ -17,6 +17,7 @@ import type { BorrowRequest, BorrowResponse, RouterServiceServer } from '../gene
 import type { RpcClients } from '../rpc/clients.ts'
 import { LenderLine } from './lender-line.ts'
 import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
+import type { PeerChange } from '../agent/peer-change.ts'
 
 /** A lender that cannot be reached is tried again after this, doubling up to the maximum. */
 const RETRY_MS_FIRST = 20
@@ -34,21 +35,6 @@ export interface SlotExchangeOptions {
   /** The clock of the requests that `find` leads to. */
   readonly clock?: MonotonicClock
   readonly log: Logger
-}
-
-/** What the leader says of other routers. */
-export interface PeerChange {
-  /** If true, unlisted routers must not be asked any more. Only those in `dead` are known to have ended. */
-  readonly isFull: boolean
-  readonly peers: readonly {
-    readonly routerId: RouterId
-    readonly address: string
-    /** Where it gossips; absent or empty: it does not. */
-    readonly gossipAddress?: string
-  }[]
-  readonly dead: readonly RouterId[]
-  /** With `isFull`: other routers that may be serving. A router in neither list is dead. Absent if that is unknown. */
-  readonly awaited?: readonly RouterId[]
 }
 
 /** For people and metrics. */

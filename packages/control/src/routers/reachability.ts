@@ -2,12 +2,7 @@ import type { RouterId } from '@waiter/base'
 import { OPINION_MS_MAX } from './lost-routers.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import type { RouterSession } from '../state/router-session.ts'
-
-/** What the leader itself asks routers, by topic. */
-export interface LeaderQuestions {
-  /** Does this router reach another one by gossip? The leader asks before it declares that one dead. */
-  'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
-}
+import type { LeaderQuestions } from '../agent/leader-questions.ts'
 
 /** Whether any attached router reaches this one by gossip. Never rejects: no answer means false. */
 export async function isReachableByOthers(

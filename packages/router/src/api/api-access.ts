@@ -1,10 +1,10 @@
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
 import type { Identity } from '../client/identity.ts'
-import type { RequestError } from '../errors/error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 import { isCorsByToken } from '../gates/cors-gate.ts'
 import { FOREIGN_ORIGIN } from '../gates/foreign-pages.ts'
-import type { HeaderPair } from '../http/headers.ts'
+import type { HeaderPair } from '../http/header-value.ts'
 import type { Pipeline } from '../pipeline/pipeline.ts'
 
 /** Who may call a path of the API. */

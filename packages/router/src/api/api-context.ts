@@ -19,7 +19,8 @@ import type { SuspensionService } from '../services/suspension-service.ts'
 import type { Overview } from '../status/overview.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { TokenService } from '../tokens/token-service.ts'
-import { contentTypeOf, type HeaderPair } from '../http/headers.ts'
+import { contentTypeOf } from '../http/headers.ts'
+import type { HeaderPair } from '../http/header-value.ts'
 
 /** What every API handler works with. */
 export interface ApiParts {

@@ -2,7 +2,7 @@ import type { BackendProtocol, Exchange, ForwardTarget, HeaderGetter, Outcome } 
 import type { RequestTimeouts } from '@waiter/services'
 import type { LocationKind } from '@waiter/slots'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
-import type { RequestError } from '../errors/error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 import { responseTimeoutError, unansweredError, unsentError } from '../services/request-errors.ts'
 import { judgeLocation } from './async-location.ts'
 import type { AsyncAbout, AsyncTicket, AsyncTickets } from './async-tickets.ts'

@@ -1,7 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
 import type { Identity } from '../client/identity.ts'
-import type { RequestError } from '../errors/error-response.ts'
+import type { RequestError } from './request-error.ts'
 
 /** What became of asking who a request comes from. */
 export type Authentication =

@@ -1,5 +1,5 @@
 import type { RequestHead } from '@waiter/proxy'
-import { type HeaderPair, toHeaderValue } from '../http/headers.ts'
+import { type HeaderPair, toHeaderValue } from '../http/header-value.ts'
 import type { Identity } from './identity.ts'
 
 /** Turns facts into `x-waiter-` headers, and leaves out the unknown ones. */

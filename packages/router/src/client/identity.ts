@@ -1,5 +1,5 @@
 import { createUserNames } from '@waiter/services'
-import { toHeaderValue } from '../http/headers.ts'
+import { toHeaderValue } from '../http/header-value.ts'
 
 /** How a user authenticated. */
 export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trusted-header' | 'jwt'

@@ -1,5 +1,5 @@
 import { DEPLOYMENT_MESSAGES } from '@waiter/services'
-import type { RequestError } from './error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 
 /** Sentences that an administrator may replace, by key, as they are by default. */
 const SENTENCES: Readonly<Record<string, string>> = {

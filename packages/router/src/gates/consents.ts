@@ -11,7 +11,7 @@ import {
 } from '@waiter/services'
 import type { SealedBox } from '../auth/sealed-box.ts'
 import type { Identity } from '../client/identity.ts'
-import type { RequestError } from '../errors/error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 import { encodeTarget, targetOf } from '../http/own-targets.ts'
 import { isReplayable } from '../http/replayable.ts'
 import { requestErrorOf } from '../services/request-errors.ts'

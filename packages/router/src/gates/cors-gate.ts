@@ -10,8 +10,8 @@ import {
   preflightHeaders,
   ruleFor,
 } from '@waiter/services'
-import type { RequestError } from '../errors/error-response.ts'
-import type { HeaderPair } from '../http/headers.ts'
+import type { RequestError } from '../auth/request-error.ts'
+import type { HeaderPair } from '../http/header-value.ts'
 import type { ForeignPages } from './foreign-pages.ts'
 import { isForm } from '../http/form.ts'
 

@@ -10,8 +10,8 @@ import {
   type WaiterHeaders,
   withoutPort,
 } from '@waiter/services'
-import type { RequestError } from '../errors/error-response.ts'
-import type { HeaderPair } from '../http/headers.ts'
+import type { RequestError } from '../auth/request-error.ts'
+import type { HeaderPair } from '../http/header-value.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 
 /** A browser sent the request from a page that is not Waiter's. */

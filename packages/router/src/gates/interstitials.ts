@@ -1,7 +1,7 @@
 import type { Clocks } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { type Descriptor, readInterstitialQuery, wantsInterstitial } from '@waiter/services'
-import type { RequestError } from '../errors/error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 import { encodeTarget, targetOf } from '../http/own-targets.ts'
 import { isReplayable } from '../http/replayable.ts'
 import type { ServiceTable } from '../services/service-table.ts'

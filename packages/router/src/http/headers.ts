@@ -1,13 +1,3 @@
-export type HeaderPair = readonly [name: string, value: string]
-
-/** Percent-encodes what a header cannot carry: paths and user names may hold any character. */
-export function toHeaderValue(text: string): string {
-  return text
-    .toWellFormed()
-    .trim()
-    .replaceAll(/[^\x20-\x7e]+/g, encodeURIComponent)
-}
-
 /** This router's entry in `via` (RFC 9110 §7.6.3). Readers of logs find Waiter by the comment. */
 export function viaOf(httpVersion: string, router: { readonly routerId: string; readonly version: string }): string {
   return `${httpVersion} ${router.routerId} (waiter/${router.version})`

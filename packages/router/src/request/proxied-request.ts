@@ -4,9 +4,9 @@ import type { Descriptor } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
 import { debugHeadersOf } from '../client/request-context.ts'
-import type { RequestError } from '../errors/error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
-import type { HeaderPair } from '../http/headers.ts'
+import type { HeaderPair } from '../http/header-value.ts'
 import {
   isBrokenOff,
   isOwnProblem,

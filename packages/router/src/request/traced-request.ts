@@ -1,5 +1,6 @@
 import { REDACTION_VARIABLE } from '../access-log/access-log.ts'
-import { codeOf, type RequestError } from '../errors/error-response.ts'
+import { codeOf } from '../errors/error-response.ts'
+import type { RequestError } from '../auth/request-error.ts'
 import { NEVER } from './logged-request.ts'
 import { ProxiedRequest } from './proxied-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'

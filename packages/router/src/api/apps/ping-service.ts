@@ -1,7 +1,7 @@
 import { computeHealthCheckTarget, computeRequestTimeouts, type Descriptor, healthCheckHost } from '@waiter/services'
 import { QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import { fieldsOfLines } from '../../async/ask-status.ts'
-import type { RequestError } from '../../errors/error-response.ts'
+import type { RequestError } from '../../auth/request-error.ts'
 import { askPageAt, type Page } from '../../http/ask-page.ts'
 import { instanceHeaders, outcomeHeaders } from '../../request/backend-debug-headers.ts'
 import { WITHOUT_CLIENT } from '../../request/backend-fields.ts'

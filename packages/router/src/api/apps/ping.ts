@@ -1,6 +1,6 @@
 import { type DescriptorError, type Discovery, isOfFormerOwner, mergeDefaults } from '@waiter/services'
 import { debugHeadersOf } from '../../client/request-context.ts'
-import type { RequestError } from '../../errors/error-response.ts'
+import type { RequestError } from '../../auth/request-error.ts'
 import { visibleDetails } from '../../errors/visible-details.ts'
 import { askRouters } from '../../questions/questions.ts'
 import { requestErrorOf } from '../../services/request-errors.ts'

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { findCookie } from '@waiter/services'
-import type { RequestError } from '../../errors/error-response.ts'
+import type { RequestError } from '../request-error.ts'
 import { localPath } from '../../http/own-targets.ts'
 import { SAME_SITE, type SameSite } from '../auth-cookies.ts'
 import { createSealedBox, type SealedBox } from '../sealed-box.ts'

@@ -1,0 +1,16 @@
+import type { RouterId } from '@waiter/base'
+
+/** What the leader says of other routers. */
+export interface PeerChange {
+  /** If true, unlisted routers must not be asked any more. Only those in `dead` are known to have ended. */
+  readonly isFull: boolean
+  readonly peers: readonly {
+    readonly routerId: RouterId
+    readonly address: string
+    /** Where it gossips; absent or empty: it does not. */
+    readonly gossipAddress?: string
+  }[]
+  readonly dead: readonly RouterId[]
+  /** With `isFull`: other routers that may be serving. A router in neither list is dead. Absent if that is unknown. */
+  readonly awaited?: readonly RouterId[]
+}
