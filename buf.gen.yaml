@@ -1,7 +1,7 @@
 version: v2
 plugins:
   - local: node_modules/.bin/protoc-gen-ts_proto
-    out: packages/control/src/generated
+    out: packages/protocol/src/generated
     opt:
       - outputServices=grpc-js
       - importSuffix=.ts

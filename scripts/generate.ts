@@ -1,5 +1,5 @@
 /**
- * `npm run gen`: proto/ → packages/control/src/generated. `npm run gen:check`: fails when the generated code is stale.
+ * `npm run gen`: proto/ → packages/protocol/src/generated. `npm run gen:check`: fails when the generated code is stale.
  * Nothing is fetched: the compiler and the plugin come from node_modules.
  */
 import { spawnSync } from 'node:child_process'
@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-const TARGET = 'packages/control/src/generated'
+const TARGET = 'packages/protocol/src/generated'
 const isCheck = process.argv.includes('--check')
 
 const output = mkdtempSync(join(tmpdir(), 'waiter-gen-'))

@@ -1,17 +1,11 @@
 /** The process under measurement: a leader as a control process runs it, before a scheduler that starts nothing. */
 import { silentLogger } from '@waiter/base'
-import {
-  CoordinatorServiceService,
-  createCoordinatorHandlers,
-  createNodeAuth,
-  Leader,
-  startRpcServer,
-  systemClock,
-} from '@waiter/control'
+import { createCoordinatorHandlers, Leader } from '@waiter/leader'
+import { CoordinatorServiceService, createNodeAuth, startRpcServer, systemClock } from '@waiter/protocol'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
-import { MemoryScheduler } from '@waiter/schedulers/memory'
 import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
+import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 
 /** What it answers to any message. */
 export interface LeaderFigures {

@@ -1,13 +1,6 @@
 import { silentLogger } from '@waiter/base'
-import type { ServiceLoadRow } from '@waiter/control'
-import {
-  type AgentHost,
-  type AssignmentChange,
-  createRpcClients,
-  type NodeAuth,
-  onlyControl,
-  RouterAgent,
-} from '@waiter/control'
+import { type AgentHost, type AssignmentChange, createRpcClients, type NodeAuth, onlyControl, type ServiceLoadRow } from '@waiter/protocol'
+import { RouterAgent } from '@waiter/router'
 import type { ServiceDefinition } from '@waiter/services'
 
 /** By default, all gRPC clients of a process share one connection. Its flow control would starve most routers. */

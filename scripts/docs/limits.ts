@@ -9,37 +9,37 @@ import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
 import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
-import { COLD_STARTS_MAX } from '../../packages/control/src/journal/cold-starts.ts'
-import { EVENTS_MAX } from '../../packages/control/src/journal/event-log.ts'
-import { COUNTED_SERVICES_MAX } from '../../packages/control/src/leader/instance-counters.ts'
-import { PENDING_LIMITS } from '../../packages/control/src/rpc/pending-connections.ts'
-import { DEMAND_LIMITS } from '../../packages/control/src/scaling/demand-recorder.ts'
-import { HISTORIES_MAX } from '../../packages/control/src/scaling/scaling-history.ts'
-import { DECISIONS_MAX } from '../../packages/control/src/services/decision-log.ts'
-import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../packages/control/src/status/status-feed.ts'
-import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/control/src/status/status-reporter.ts'
+import { COLD_STARTS_MAX } from '../../packages/protocol/src/journal/cold-starts.ts'
+import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
+import { COUNTED_SERVICES_MAX } from '../../packages/leader/src/leader/instance-counters.ts'
+import { PENDING_LIMITS } from '../../packages/protocol/src/rpc/pending-connections.ts'
+import { DEMAND_LIMITS } from '../../packages/leader/src/scaling/demand-recorder.ts'
+import { HISTORIES_MAX } from '../../packages/leader/src/scaling/scaling-history.ts'
+import { DECISIONS_MAX } from '../../packages/leader/src/services/decision-log.ts'
+import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../packages/leader/src/status/status-feed.ts'
+import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/leader/src/status/status-reporter.ts'
 import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
-import { ANSWER_BYTES_MAX } from '../../packages/router/src/api/apps/app-logs.ts'
-import { LINES_MAX, SOURCES_MAX } from '../../packages/router/src/api/apps/service-logs.ts'
-import { SNAPSHOT_BYTES_MAX } from '../../packages/router/src/api/cluster/snapshot-routes.ts'
-import { BODY_BYTES_MAX } from '../../packages/router/src/api/contract/endpoint.ts'
-import { VALUES_MAX } from '../../packages/router/src/api/contract/query.ts'
-import { STATUS_BODY_BYTES_MAX } from '../../packages/router/src/api/general/basic.ts'
-import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/router/src/api/monitoring/external-metrics.ts'
-import { STREAM_PENDING_MAX } from '../../packages/router/src/api/tokens/json-stream.ts'
+import { ANSWER_BYTES_MAX } from '../../packages/api/src/apps/app-logs.ts'
+import { LINES_MAX, SOURCES_MAX } from '../../packages/api/src/apps/service-logs.ts'
+import { SNAPSHOT_BYTES_MAX } from '../../packages/api/src/cluster/snapshot-routes.ts'
+import { BODY_BYTES_MAX } from '../../packages/api/src/contract/endpoint.ts'
+import { VALUES_MAX } from '../../packages/api/src/contract/query.ts'
+import { STATUS_BODY_BYTES_MAX } from '../../packages/api/src/general/basic.ts'
+import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/api/src/monitoring/external-metrics.ts'
+import { STREAM_PENDING_MAX } from '../../packages/api/src/tokens/json-stream.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
-import { PROVIDER_BODY_BYTES_MAX } from '../../packages/router/src/auth/web-token/fetch-json.ts'
-import { TOKEN_CHARS_MAX } from '../../packages/router/src/auth/web-token/verify-token.ts'
-import { WATCHERS_MAX } from '../../packages/router/src/cluster/instance-watch.ts'
+import { PROVIDER_BODY_BYTES_MAX } from '../../packages/auth/src/web-token/fetch-json.ts'
+import { TOKEN_CHARS_MAX } from '../../packages/auth/src/web-token/verify-token.ts'
+import { WATCHERS_MAX } from '../../packages/api/src/operations/instance-watch.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
-import { SEGMENTS_MAX } from '../../packages/schedulers/src/output/output-archive.ts'
-import { BACKLOG_BYTES_MAX } from '../../packages/schedulers/src/output/output-tail.ts'
+import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
+import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/output-tail.ts'
 import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/output/platform-output.ts'
 import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
-import { LOG_COPIES_KEPT } from '../../packages/schedulers/src/process/log-files.ts'
+import { LOG_COPIES_KEPT } from '../../packages/drivers/src/process/log-files.ts'
 import { VALUE_FILE_BYTES_MAX } from '../../packages/server/src/config/environment.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
 import { WORKERS_MAX } from '../../packages/server/src/count-workers.ts'
@@ -53,29 +53,11 @@ import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
 import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
-import {
-  ENTRIES_MAX,
-  ENV_VALUE_CHARS_MAX,
-  KEY_CHARS_MAX,
-  METADATA_VALUE_CHARS_MAX,
-} from '../../packages/services/src/values/map-checks.ts'
+import { ENTRIES_MAX, ENV_VALUE_CHARS_MAX, KEY_CHARS_MAX, METADATA_VALUE_CHARS_MAX } from '../../packages/services/src/values/map-checks.ts'
 import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-parser.ts'
-import {
-  REMEMBERED_TOKEN_SETS_MAX,
-  TOKEN_SETS_PER_SERVICE_MAX,
-} from '../../packages/services/src/versions/reference-history.ts'
+import { REMEMBERED_TOKEN_SETS_MAX, TOKEN_SETS_PER_SERVICE_MAX } from '../../packages/services/src/versions/reference-history.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
-import {
-  bytes,
-  count,
-  defaultOf,
-  duration,
-  FIXED,
-  type LimitSection,
-  linkTo,
-  numberOf,
-  REFUSED_START,
-} from './limit-cells.ts'
+import { bytes, count, defaultOf, duration, FIXED, type LimitSection, linkTo, numberOf, REFUSED_START } from './limit-cells.ts'
 
 const { defaults } = createServicesConfig()
 const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]

@@ -1,4 +1,4 @@
-/** What a page can do with its visitor's login, in Chromium. packages/router/test/access-table.test.ts has the whole table. */
+/** What a page can do with its visitor's login, in Chromium. packages/api/test/access-table.test.ts has the whole table. */
 import { createHash } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
 import { backendCommand, makeCertificate, startWaiter } from '@waiter/testkit'

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Behaviour } from '@waiter/schedulers/contract'
+import type { Behaviour } from '@waiter/testkit/scheduler-contract'
 
 /** One line without comments and needless spaces: a `cmd` may have 1,200 characters. */
 const PROGRAM = readFileSync(new URL('backend.pl', import.meta.url), 'utf8')

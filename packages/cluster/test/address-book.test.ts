@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
-import type { MemberAddress } from '@waiter/control'
+import type { MemberAddress } from '@waiter/protocol'
 import t from 'tap'
 import { AddressBook, stampAddress } from '../src/decide/address-book.ts'
 import { AddressFile } from '../src/host/address-file.ts'

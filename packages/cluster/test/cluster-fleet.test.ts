@@ -1,7 +1,7 @@
 import { silentLogger } from '@waiter/base'
-import { createNodeAuth } from '@waiter/control'
+import { createNodeAuth } from '@waiter/protocol'
 import { DEFAULT_CONTACT_LIMITS, type FleetHost, type Scheduler, schedulerError } from '@waiter/schedulers'
-import { createExampleDefinition, SchedulerView } from '@waiter/schedulers/contract'
+import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { ClusterFleet } from '../src/leading/cluster-fleet.ts'
 

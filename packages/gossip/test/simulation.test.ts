@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { measure } from '../src/simulator/measure.ts'
-import { MUTANTS } from '../src/simulator/mutants.ts'
-import { simulate } from '../src/simulator/simulation.ts'
+import { measure } from '../simulation/measure.ts'
+import { MUTANTS } from '../simulation/mutants.ts'
+import { simulate } from '../simulation/simulation.ts'
 
 const SEEDS = Number(process.env.GOSSIP_SEEDS ?? (process.env.TEST_LONG ? 60 : 10))
 const MUTANT_SEEDS_MAX = 500
@@ -43,7 +43,7 @@ t.test('F3 a crash is detected in the promised time, and lossy links cause no fa
   t.match(falseDeaths, { loss5: 0, oneWayLink: 0, pausedNode: 0 })
 })
 
-const main = fileURLToPath(new URL('../src/node/simulator/main.ts', import.meta.url))
+const main = fileURLToPath(new URL('../simulation/command/main.ts', import.meta.url))
 const run = (...words: string[]) => spawnSync(process.execPath, [main, ...words], { encoding: 'utf8' })
 
 t.test('L3 the command ends with one line of JSON, and tells how to replay a failure', async t => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { isLinearizable, type Operation } from '../src/simulator/linearizability.ts'
+import { isLinearizable, type Operation } from '../simulation/linearizability.ts'
 
 const write = (client: number, invoke: number, end: number, version: number, expected?: number): Operation => ({
   client,

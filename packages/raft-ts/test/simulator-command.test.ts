@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 
-const main = fileURLToPath(new URL('../src/node/simulator/main.ts', import.meta.url))
+const main = fileURLToPath(new URL('../simulation/command/main.ts', import.meta.url))
 const run = (...words: string[]) => spawnSync(process.execPath, [main, ...words], { encoding: 'utf8' })
 
 t.test('X3 the command ends with one line of JSON', async t => {

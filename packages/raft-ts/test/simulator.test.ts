@@ -1,14 +1,14 @@
 import { createPrng } from '@waiter/base'
 import t from 'tap'
 import { encodeCommand, type Ready } from '../src/index.ts'
-import { DRIVER_RULES } from '../src/simulator/driver-rules.ts'
-import { MUTANTS } from '../src/simulator/mutants/index.ts'
-import { drawProfile, FAULT_KINDS } from '../src/simulator/profile.ts'
-import { shrink } from '../src/simulator/shrink.ts'
-import { SimDisk } from '../src/simulator/sim-disk.ts'
-import type { SimNode } from '../src/simulator/sim-node.ts'
-import { simulate } from '../src/simulator/simulation.ts'
-import { World } from '../src/simulator/world.ts'
+import { DRIVER_RULES } from '../simulation/driver-rules.ts'
+import { MUTANTS } from '../simulation/mutants/index.ts'
+import { drawProfile, FAULT_KINDS } from '../simulation/profile.ts'
+import { shrink } from '../simulation/shrink.ts'
+import { SimDisk } from '../simulation/sim-disk.ts'
+import type { SimNode } from '../simulation/sim-node.ts'
+import { simulate } from '../simulation/simulation.ts'
+import { World } from '../simulation/world.ts'
 
 const SEEDS = process.env.TEST_LONG ? 40 : 12
 

@@ -1,28 +1,70 @@
 /**
- * A router: finds the service that a request names, gets it a slot, has it forwarded, and answers Waiter's own API.
+ * The request path: finds the service that a request names, reserves a slot, and forwards the request.
  *
- * `router.ts` builds the parts and connects them. The folders follow from the top down; each imports only lower ones.
- *
- * - `api/`: the REST API, with a folder for each group of endpoints.
  * - `pipeline/`: takes each request to the API or to a service. Start reading here.
- * - `status/`: what runs and why; rollbacks and restarts. It is loaded at first use.
- * - `cluster/`: draining, snapshots, and the answers to other routers.
- * - `gates/`: the checks that a request must pass. `request/`: its way through a slot. `reports/`: renders metrics.
- * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: news of other routers.
- * - `services/`: the state of each service. `auth/`: authentication.
+ * - `cluster/`: draining, and the port to the control nodes.
+ * - `gates/`: the checks that a request must pass. `request/`: its way through a slot.
+ * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
+ * - `services/`: the state of each service.
+ * - `agent/`: reports load to the leader and applies its assignments. `peers/`: lends slots to other routers.
  * - `errors/`: Waiter's own responses.
- * - `access-log/`, `client/` (who sent a request), `metrics/` (counters), `questions/` (to other routers), `tokens/`.
+ * - `access-log/`, `client/` (the context of a request), `metrics/`, `questions/` (to other routers), `tokens/`.
  * - `http/` and `util/`: small helpers.
  *
- * A router gets all its state from the leader and the store. Without a leader it keeps using its last assignment.
+ * Folders import only folders further down in this list. A router gets all its state from the leader and the store. Without a
+ * leader it keeps using its last assignment.
  */
 export { AccessLog } from './access-log/access-log.ts'
 export { LogFile } from './access-log/log-file.ts'
-export type { IdentityProviderSettings } from './auth/identity-provider.ts'
-export type { AuthenticationSettings, AuthenticatorSpec } from './auth/create-authentication.ts'
-export type { GossipMember, MemberChange } from './gossip/gossip-member.ts'
-export type { RouterGossip, RouterGossipSettings } from './gossip/router-gossip.ts'
-export type { CorsSettings } from './gates/cors-gate.ts'
-export { type Router, startRouter } from './router.ts'
-export type { RouterOptions } from './router-options.ts'
+export { LoggedExchange } from './access-log/logged-exchange.ts'
+export { RouterAgent } from './agent/router-agent.ts'
+export { fieldsOfLines } from './async/ask-status.ts'
+export { AsyncCall, type CallAnswer } from './async/async-call.ts'
+export { AsyncFollowUp } from './async/async-follow-up.ts'
+export { AsyncRequests } from './async/async-requests.ts'
+export type { AsyncAbout, AsyncTicket } from './async/async-tickets.ts'
+export { createAsyncRequests } from './async/create-async-requests.ts'
+export { InstanceAddresses, type InstancePlace } from './async/instance-addresses.ts'
+export { identityHeaders } from './client/debug-headers.ts'
+export { debugHeadersOf, nextRequestId, type RequestContext } from './client/request-context.ts'
+export type { ClusterLink } from './cluster/cluster-link.ts'
+export { Drain } from './cluster/drain.ts'
+export { chooseFormat, toRequestError } from './errors/error-response.ts'
+export { deploymentMessage, type Messages } from './errors/messages.ts'
+export { ALL_METHODS, VARY } from './errors/own-answers.ts'
+export { supportLinksFor } from './errors/support-info.ts'
+export { startFacts, visibleDetails } from './errors/visible-details.ts'
+export { CONSENT_COOKIE, CONSENT_PATH } from './gates/consents.ts'
+export { type CorsSettings, isCorsByToken } from './gates/cors-gate.ts'
+export { FOREIGN_ORIGIN } from './gates/foreign-pages.ts'
+export { INTERSTITIAL_PATH } from './gates/interstitials.ts'
+export { renderGossip } from './gossip/render-gossip.ts'
+export { RouterGossip, type RouterGossipSettings } from './gossip/router-gossip.ts'
+export { askPageAt, type Page } from './http/ask-page.ts'
+export { contentTypeOf, viaOf } from './http/headers.ts'
+export { LogHistogram } from './metrics/log-histogram.ts'
+export { Meter } from './metrics/meter.ts'
+export { headOf, type MetricName } from './metrics/metrics.ts'
+export { RouterMetrics } from './metrics/router-metrics.ts'
+export { chooseWitnesses, ClusterContact, pingRouter } from './peers/cluster-contact.ts'
+export { createMeasureHandler, type Measures, Siblings } from './peers/sibling-measures.ts'
+export { SlotExchange } from './peers/slot-exchange.ts'
+export { Pipeline } from './pipeline/pipeline.ts'
+export { askRouters, type GoalState, type Questions, type UsageRow } from './questions/questions.ts'
+export { instanceHeaders, outcomeHeaders } from './request/backend-debug-headers.ts'
+export { WITHOUT_CLIENT } from './request/backend-fields.ts'
+export { FORWARDED_FIELDS } from './request/forwarded-fields.ts'
 export type { Tracer } from './request/tracer.ts'
+export type { RouterOptions } from './router-options.ts'
+export { KnownDescriptions } from './services/known-descriptions.ts'
+export { ReferenceRecorder } from './services/reference-recorder.ts'
+export { queueFullError, queueTimeoutError, requestErrorOf, responseTimeoutError, serviceFailureError, suspendedError } from './services/request-errors.ts'
+export { ServiceRuntime } from './services/service-runtime.ts'
+export { ServiceTable } from './services/service-table.ts'
+export { stopServing } from './stop-serving.ts'
+export { logNameCollisions } from './tokens/log-name-collisions.ts'
+export { type KnownToken, TOKEN_PREFIX, TokenReplica } from './tokens/token-replica.ts'
+export { fitDeletedToken, fitLiveToken, renderToken, type TokenFit, withToken } from './tokens/token-room.ts'
+export { TokenWatchers } from './tokens/token-watchers.ts'
+export { systemClocks } from './util/system-clocks.ts'
+export { VersionChooser } from './versions/version-chooser.ts'

@@ -2,7 +2,6 @@
  * What a configuration is checked with, apart from the router itself: the launcher reads configurations, and need not load
  * what serves requests.
  */
-export { findAddressProblem } from './client/address-list.ts'
-export { findEndpointProblem } from './auth/web-token/find-endpoint-problem.ts'
+export { findAddressProblem, findEndpointProblem } from '@waiter/auth'
 export { DEFAULT_MESSAGES, MESSAGE_KEYS } from './errors/messages.ts'
 export { SUPPORT_FIELDS } from './errors/support-info.ts'

@@ -1,4 +1,4 @@
-import type { LeaderLink } from '@waiter/control'
+import type { LeaderLink } from '@waiter/protocol'
 import type { ProxyServer } from '@waiter/proxy'
 import { STOPPING } from './services/request-errors.ts'
 import type { ServiceTable } from './services/service-table.ts'

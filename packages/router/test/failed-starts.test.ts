@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { ServiceSummary } from '@waiter/control'
+import type { ServiceSummary } from '@waiter/protocol'
 import { createSimpleEntitlements } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { AccessLog } from '../src/access-log/access-log.ts'

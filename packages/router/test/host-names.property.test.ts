@@ -4,7 +4,7 @@ import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import t from 'tap'
 import { DescriptorCache } from '../src/versions/descriptor-cache.ts'
 import { TOKEN_PREFIX, TokenReplica } from '../src/tokens/token-replica.ts'
-import { TokenService } from '../src/tokens/token-service.ts'
+import { TokenService } from '../../api/src/writers/token-service.ts'
 import { headOf } from './support/fake-exchange.ts'
 import { createVersions } from './support/versions.ts'
 

@@ -4,7 +4,7 @@ import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { createTestLogger } from '@waiter/testkit'
 import t from 'tap'
 import { TokenReplica } from '../src/tokens/token-replica.ts'
-import { TokenService } from '../src/tokens/token-service.ts'
+import { TokenService } from '../../api/src/writers/token-service.ts'
 import { startTestRouter } from './support/started-router.ts'
 
 const DESCRIPTION = { cmd: 'serve', cpus: 1, mem: 1, 'run-as-user': 'alice' }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { withoutOwnCookies } from '../src/http/own-cookies.ts'
+import { withoutOwnCookies } from '../../auth/src/http/own-cookies.ts'
 
 t.test('services see no cookie of Waiter’s own', async t => {
   const rows: [cookie: string, seen: string | null][] = [

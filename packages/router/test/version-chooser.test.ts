@@ -1,13 +1,5 @@
-import type { ServiceSummary, SuccessionState } from '@waiter/control'
-import {
-  createServicesConfig,
-  createSimpleEntitlements,
-  type Descriptor,
-  type ResolveInput,
-  resolveDescriptor,
-  type TokenRecord,
-  tokenEtag,
-} from '@waiter/services'
+import type { ServiceSummary, SuccessionState } from '@waiter/protocol'
+import { createServicesConfig, createSimpleEntitlements, type Descriptor, resolveDescriptor, type ResolveInput, tokenEtag, type TokenRecord } from '@waiter/services'
 import t, { type Test } from 'tap'
 import type { Choice } from '../src/versions/version-chooser.ts'
 import { createVersions } from './support/versions.ts'

@@ -1,6 +1,6 @@
 import type { ServiceDescription, StatusPage } from '@waiter/services'
+import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import { createExampleDefinition } from '../src/contract.ts'
 import { HealthJudge } from '../src/health/health-judge.ts'
 import type { ProbeResult } from '../src/health/health-probe.ts'
 import type { InstanceState } from '../src/scheduler.ts'

@@ -1,5 +1,5 @@
 import type { ClusterAccess } from '@waiter/cluster/host'
-import type { Caller } from '@waiter/control'
+import type { Caller } from '@waiter/protocol'
 import type { ChildContext } from './process/messages.ts'
 import { CLUSTER_PROTOCOL, VERSION } from './version.ts'
 
@@ -20,7 +20,7 @@ export function accessOf(context: ChildContext): ClusterAccess {
     caller: callerOf(context),
     connect: async () => {
       const [{ createClusterCalls }, { openNodeAuth }] = await Promise.all([
-        import('@waiter/control'),
+        import('@waiter/protocol'),
         import('./node-security.ts'),
       ])
       return createClusterCalls(openNodeAuth(context))

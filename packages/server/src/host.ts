@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { InstanceNetwork } from '@waiter/schedulers'
+import type { InstanceNetwork } from '@waiter/drivers/process'
 import type { Settings } from './config/schema.ts'
 import type { HostContext } from './process/messages.ts'
 

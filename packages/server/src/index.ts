@@ -10,3 +10,4 @@
 export { type Settings, settingsSchema } from './config/schema.ts'
 export { SETTINGS_SHAPE, type SettingShape } from './config/settings-shape.ts'
 export { type LaunchOptions, launch } from './launch.ts'
+export { type Router, startRouter } from './router/start-router.ts'

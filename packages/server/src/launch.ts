@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { noteLeft } from '@waiter/cluster/host'
-import { isStartedByNohup, requireMachine } from '@waiter/schedulers/machine'
+import { isStartedByNohup, requireMachine } from '@waiter/drivers/machine'
 import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
 import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { findIdleAdministrators } from './config/administrators.ts'

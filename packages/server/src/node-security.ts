@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { decodePem, WaiterError } from '@waiter/base'
-import { createNodeAuth, type NodeAuth, type NodeTls } from '@waiter/control'
+import { createNodeAuth, type NodeAuth, type NodeTls } from '@waiter/protocol'
 import type { Settings } from './config/schema.ts'
 import type { ChildContext } from './process/messages.ts'
 

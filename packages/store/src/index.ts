@@ -1,7 +1,7 @@
 /**
  * The store for what must survive: tokens and their history, service definitions, overrides. `KeyValueStore` is the
  * port, `createMemoryStore` the reference, `openRaftStore` the one that a group of nodes keeps together. Small data by
- * design: everything is held in memory. Every implementation passes the contract in `@waiter/store/contract`. The store
+ * design: everything is held in memory. Every implementation passes the contract in `@waiter/testkit/store-contract`. The store
  * does not know what the values mean.
  */
 export { compareKeys } from './compare-keys.ts'

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { type ContractCase, type ContractSubject, keyValueStoreContract } from '../src/contract/index.ts'
+import { type ContractCase, type ContractSubject, keyValueStoreContract } from '@waiter/testkit/store-contract'
 import { createMemoryStore, type KeyValueStore } from '../src/index.ts'
 
 const watchQueueChangesMax = 16

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { listAll, put, readWatch } from '../src/contract/helpers.ts'
+import { listAll, put, readWatch } from '../../testkit/src/store-contract/helpers.ts'
 import { createMemoryStore, createSplitStore, type SharedStore } from '../src/index.ts'
 import { RaftGroup } from './support/raft-group.ts'
 

@@ -1,6 +1,6 @@
 import { silentLogger } from '@waiter/base'
-import { openKubernetesScheduler } from '@waiter/schedulers/kubernetes'
-import { type ContractCase, createExampleDefinition, schedulerContract } from '@waiter/schedulers/contract'
+import { openKubernetesScheduler } from '@waiter/drivers/kubernetes'
+import { type ContractCase, createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import { CONTRACT_COMMANDS } from '../backend.ts'
 import type { TestNamespace } from './test-namespace.ts'
 

@@ -1,5 +1,5 @@
-import { schedulerContract } from '@waiter/schedulers/contract'
 import { FakeMarathon } from '@waiter/testkit/marathon'
+import { schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { contractOn } from './open-scheduler.ts'
 

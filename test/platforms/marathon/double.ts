@@ -1,5 +1,5 @@
 import { FakeMarathon } from '@waiter/testkit/marathon'
-import { instanceIdOf } from '../../../packages/schedulers/src/marathon/app-spec.ts'
+import { instanceIdOf } from '../../../packages/drivers/src/marathon/app-spec.ts'
 import type { Inventory, Platform } from '../platform.ts'
 
 export const BROKEN: Platform['broken'] = {

@@ -1,10 +1,10 @@
+import { checkMarathonSettings } from '@waiter/drivers/marathon'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { createExampleDefinition, SchedulerView } from '@waiter/schedulers/contract'
-import { checkMarathonSettings } from '@waiter/schedulers/marathon'
 import { eventually } from '@waiter/testkit'
 import { FakeMarathon } from '@waiter/testkit/marathon'
+import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
-import { WarpTimers } from '../../../packages/schedulers/test/support/warp-timers.ts'
+import { WarpTimers } from '../../../packages/drivers/test/support/warp-timers.ts'
 import { CONTRACT_COMMANDS } from '../backend.ts'
 import { openScheduler } from './open-scheduler.ts'
 

@@ -1,8 +1,8 @@
 import { silentLogger } from '@waiter/base'
-import { createExampleDefinition, type SchedulerContractOptions } from '@waiter/schedulers/contract'
-import { type MarathonSettings, openMarathonScheduler } from '@waiter/schedulers/marathon'
+import { type MarathonSettings, openMarathonScheduler } from '@waiter/drivers/marathon'
 import { createMemoryStore } from '@waiter/store'
-import type { MarathonContext } from '../../../packages/schedulers/src/marathon/marathon-scheduler.ts'
+import { createExampleDefinition, type SchedulerContractOptions } from '@waiter/testkit/scheduler-contract'
+import type { MarathonContext } from '../../../packages/drivers/src/marathon/marathon-scheduler.ts'
 import { CONTRACT_COMMANDS } from '../backend.ts'
 
 /** The driver of a leader of term 5. `stop` ends the leadership. */

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { userInfo } from 'node:os'
-import { describeAnswer, HttpClient, readAnswer } from '../../../packages/schedulers/src/mesos/api/http-client.ts'
-import type { Id } from '../../../packages/schedulers/src/mesos/api/messages.ts'
+import { describeAnswer, HttpClient, readAnswer } from '../../../packages/drivers/src/mesos/api/http-client.ts'
+import type { Id } from '../../../packages/drivers/src/mesos/api/messages.ts'
 import type { Platform } from '../platform.ts'
 
 /** If the test dies, Mesos removes its tasks after this time. */

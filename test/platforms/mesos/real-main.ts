@@ -1,8 +1,8 @@
 // `npm run test:mesos`; docs/mesos.md describes it.
 import { silentLogger } from '@waiter/base'
-import { createExampleDefinition, schedulerContract } from '@waiter/schedulers/contract'
+import { createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import { openForContract, TASK_SETTINGS } from '../../../packages/schedulers/test/mesos/open-scheduler.ts'
+import { openForContract, TASK_SETTINGS } from '../../../packages/drivers/test/mesos/open-scheduler.ts'
 import { CONTRACT_COMMANDS } from '../backend.ts'
 import { runPlatformScenario } from '../scenario.ts'
 import { openRealCluster, readSettings } from './real-cluster.ts'

@@ -1,4 +1,4 @@
-import type { MemberAddress } from '@waiter/control'
+import type { MemberAddress } from '@waiter/protocol'
 
 /** More members than a group has. */
 const ANNOUNCED_MAX = 64

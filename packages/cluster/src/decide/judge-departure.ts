@@ -1,4 +1,4 @@
-import type { HostState } from '@waiter/control'
+import type { HostState } from '@waiter/protocol'
 
 /** If no leader answers for this long, the instances will not be moved. An election takes less time. */
 const LEADERLESS_MS_MAX = 5_000

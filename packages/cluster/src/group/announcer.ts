@@ -1,5 +1,5 @@
 import type { Logger } from '@waiter/base'
-import type { AnnounceResponse, Caller, ClusterCalls, MemberAddress } from '@waiter/control'
+import type { AnnounceResponse, Caller, ClusterCalls, MemberAddress } from '@waiter/protocol'
 import { NONE } from 'raft-ts'
 import type { RaftMember } from './raft-member.ts'
 

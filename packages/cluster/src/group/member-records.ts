@@ -1,5 +1,5 @@
 import type { Logger } from '@waiter/base'
-import type { MemberAddress } from '@waiter/control'
+import type { MemberAddress } from '@waiter/protocol'
 import type { Change, KeyValueStore, Version } from '@waiter/store'
 
 /** The store has one record for each control node below this prefix, keyed by its id. */

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { type Logger, WaiterError } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
-import type { MemberAddress } from '@waiter/control'
+import type { MemberAddress } from '@waiter/protocol'
 import { z } from 'zod'
 import { AddressBook } from '../decide/address-book.ts'
 import { readVersionedFile } from './read-versioned-file.ts'

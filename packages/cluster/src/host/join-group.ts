@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Logger, WaiterError } from '@waiter/base'
-import type { Caller, ClusterCalls, JoinRequest, JoinResponse } from '@waiter/control'
+import type { Caller, ClusterCalls, JoinRequest, JoinResponse } from '@waiter/protocol'
 import type { Newcomer } from '../decide/plan-members.ts'
 
 /** Hosts of a cluster may be started together: seeds come up, and elect a leader, within this. */
@@ -52,7 +52,7 @@ export async function joinGroup(options: JoinOptions): Promise<JoinResponse> {
 /** Asks the group to let nodes of this host go; tried until it is noted. */
 export async function leaveGroup(options: JoinOptionsFor<readonly string[]>): Promise<void> {
   const { seeds, access, nodes, log, patienceMs = PATIENCE_MS } = options
-  const { onlyControl } = await import('@waiter/control')
+  const { onlyControl } = await import('@waiter/protocol')
   const calls = await access.connect()
   const giveUpAtMs = performance.now() + patienceMs
   try {

@@ -1,6 +1,7 @@
 import type { Logger, Term } from '@waiter/base'
-import { type NodeAuth, RemoteHost } from '@waiter/control'
+import type { NodeAuth } from '@waiter/protocol'
 import { type ContactLimits, type FleetHost, FleetScheduler, type HostReport } from '@waiter/schedulers'
+import { RemoteHost } from '../remote/remote-host.ts'
 
 /** Where a control node is. */
 interface MemberPlace {

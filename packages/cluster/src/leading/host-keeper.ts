@@ -1,6 +1,6 @@
 import { type Logger, WaiterError } from '@waiter/base'
-import { type HostSeat, type KeptHost, notHostKeeper } from '@waiter/control'
 import type { Fence, HostCapacity, HostScheduler } from '@waiter/schedulers'
+import { type HostSeat, type KeptHost, notHostKeeper } from '../remote/host-scheduler-service.ts'
 
 export interface HostKeeperOptions {
   readonly hostId: string

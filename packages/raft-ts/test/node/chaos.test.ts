@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 
-const main = fileURLToPath(new URL('../../src/node/chaos/main.ts', import.meta.url))
+const main = fileURLToPath(new URL('../../simulation/chaos/main.ts', import.meta.url))
 const run = (...words: string[]) => spawnSync(process.execPath, [main, ...words], { encoding: 'utf8' })
 
 t.test('three real processes lose nothing under kill -9, SIGSTOP and partitions', async t => {

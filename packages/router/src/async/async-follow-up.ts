@@ -1,7 +1,6 @@
-import type { Logger } from '@waiter/base'
-import type { LeaderLink } from '@waiter/control'
+import { BoundedMap, type Logger } from '@waiter/base'
+import type { LeaderLink } from '@waiter/protocol'
 import { askRouters } from '../questions/questions.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
 import type { AnsweredRequest, AsyncRequests } from './async-requests.ts'
 import type { AsyncTicket } from './async-tickets.ts'
 

@@ -1,5 +1,5 @@
+import type { SealedBox } from '@waiter/auth'
 import type { AuthorizationMode } from '@waiter/services'
-import type { SealedBox } from '../auth/sealed-box.ts'
 import { LOCATION_CHARS_MAX } from './async-location.ts'
 
 /** What a URL of ours about an asynchronous request is for. */

@@ -1,6 +1,5 @@
+import { type AuthenticationSettings, createSealedBox } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
-import type { AuthenticationSettings } from '../auth/create-authentication.ts'
-import { createSealedBox } from '../auth/sealed-box.ts'
 import { nextRequestId } from '../client/request-context.ts'
 import { askStatus } from './ask-status.ts'
 import { AsyncRequests } from './async-requests.ts'

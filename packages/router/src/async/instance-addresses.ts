@@ -1,7 +1,6 @@
-import type { InstanceId, ServiceId } from '@waiter/base'
-import type { LeaderLink } from '@waiter/control'
+import { BoundedMap, type InstanceId, type ServiceId } from '@waiter/base'
+import type { LeaderLink } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
-import { BoundedMap } from '../util/bounded-map.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 
 /** What the leader said of an instance holds so long: another one may get its port after it. */

@@ -1,6 +1,5 @@
+import { type HeaderPair, type Identity, toHeaderValue } from '@waiter/auth'
 import type { RequestHead } from '@waiter/proxy'
-import { type HeaderPair, toHeaderValue } from '../http/header-value.ts'
-import type { Identity } from './identity.ts'
 
 /** Turns facts into `x-waiter-` headers, and leaves out the unknown ones. */
 export function toDebugHeaders(facts: Readonly<Record<string, string | number | null | undefined>>): HeaderPair[] {

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import type { HeaderPair, Identity } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import type { Identity } from './identity.ts'
-import type { HeaderPair } from '../http/header-value.ts'
 import { identityHeaders, toDebugHeaders } from './debug-headers.ts'
 
 /** What belongs to one request whatever becomes of it. */

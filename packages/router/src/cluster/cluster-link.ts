@@ -1,4 +1,4 @@
-import type { MembersView } from '@waiter/control'
+import type { MembersView } from '@waiter/protocol'
 
 /** The control nodes, as the API needs them. */
 export interface ClusterLink {

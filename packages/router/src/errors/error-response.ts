@@ -1,9 +1,9 @@
+import type { RequestError } from '@waiter/auth'
 import { escapeHtml, WaiterError } from '@waiter/base'
 import type { OwnResponse } from '@waiter/proxy'
 import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
 import { contentTypeOf } from '../http/headers.ts'
-import type { RequestError } from '../auth/request-error.ts'
 
 /** What the answer repeats of the request. */
 export interface ErrorContext {

@@ -1,6 +1,6 @@
+import type { RequestError } from '@waiter/auth'
 import type { OwnResponse, RequestHead } from '@waiter/proxy'
 import type { ErrorContext } from './error-response.ts'
-import type { RequestError } from '../auth/request-error.ts'
 
 /** gRPC's codes for the statuses that Waiter answers with; 2 is UNKNOWN. */
 const CODES: Readonly<Record<number, number>> = {

@@ -1,5 +1,5 @@
+import type { RequestError } from '@waiter/auth'
 import { DEPLOYMENT_MESSAGES } from '@waiter/services'
-import type { RequestError } from '../auth/request-error.ts'
 
 /** Sentences that an administrator may replace, by key, as they are by default. */
 const SENTENCES: Readonly<Record<string, string>> = {

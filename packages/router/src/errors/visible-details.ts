@@ -1,4 +1,4 @@
-import type { ServiceSummary } from '@waiter/control'
+import type { ServiceSummary } from '@waiter/protocol'
 
 type Details = Readonly<Record<string, unknown>>
 

@@ -1,19 +1,6 @@
+import { encodeTarget, type Identity, isReplayable, type RequestError, type SealedBox, targetOf } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import {
-  type ConsentContent,
-  type ConsentGrant,
-  type Descriptor,
-  findCookies,
-  isConsentGiven,
-  readConsent,
-  withBypass,
-  writeConsent,
-} from '@waiter/services'
-import type { SealedBox } from '../auth/sealed-box.ts'
-import type { Identity } from '../client/identity.ts'
-import type { RequestError } from '../auth/request-error.ts'
-import { encodeTarget, targetOf } from '../http/own-targets.ts'
-import { isReplayable } from '../http/replayable.ts'
+import { type ConsentContent, type ConsentGrant, type Descriptor, findCookies, isConsentGiven, readConsent, withBypass, writeConsent } from '@waiter/services'
 import { requestErrorOf } from '../services/request-errors.ts'
 import type { Visit } from './admission.ts'
 

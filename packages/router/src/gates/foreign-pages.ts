@@ -1,17 +1,6 @@
+import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import {
-  type HostKind,
-  isCacheableSelection,
-  isFromBrowser,
-  isUntrustedPage,
-  judgeNaming,
-  type Naming,
-  type Sender,
-  type WaiterHeaders,
-  withoutPort,
-} from '@waiter/services'
-import type { RequestError } from '../auth/request-error.ts'
-import type { HeaderPair } from '../http/header-value.ts'
+import { type HostKind, isCacheableSelection, isFromBrowser, isUntrustedPage, judgeNaming, type Naming, type Sender, type WaiterHeaders, withoutPort } from '@waiter/services'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 
 /** A browser sent the request from a page that is not Waiter's. */

@@ -1,11 +1,8 @@
-import type { Clocks } from '@waiter/base'
+import { encodeTarget, isReplayable, type RequestError, targetOf } from '@waiter/auth'
+import { BoundedMap, type Clocks } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { type Descriptor, readInterstitialQuery, wantsInterstitial } from '@waiter/services'
-import type { RequestError } from '../auth/request-error.ts'
-import { encodeTarget, targetOf } from '../http/own-targets.ts'
-import { isReplayable } from '../http/replayable.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
 
 export const INTERSTITIAL_PATH = '/waiter-interstitial'
 

@@ -1,25 +1,12 @@
 import type { InstanceId, Logger, RouterId, ServiceId } from '@waiter/base'
-import type { PeerChange } from '@waiter/control'
 import type { MemberId } from '@waiter/gossip'
+import type { PeerChange } from '@waiter/protocol'
 import type { Accusation } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import { AdviceBoard } from './advice-board.ts'
 import type { GossipMember, MemberChange } from './gossip-member.ts'
 import { MemberLog } from './member-log.ts'
-import {
-  ABOUT_KEY,
-  type AboutRouter,
-  chooseLoads,
-  EJECTED_PREFIX,
-  ejectedKey,
-  LOAD_PREFIX,
-  LOOP_KEY,
-  parseAbout,
-  renderAbout,
-  renderLoad,
-  renderObservation,
-  roundLoopDelay,
-} from './row.ts'
+import { ABOUT_KEY, type AboutRouter, chooseLoads, EJECTED_PREFIX, ejectedKey, LOAD_PREFIX, LOOP_KEY, parseAbout, renderAbout, renderLoad, renderObservation, roundLoopDelay } from './row.ts'
 
 export interface RouterGossipSettings {
   /** How often the router publishes its load, if it has changed. */

@@ -1,30 +1,14 @@
+import { type ClientFacts, createAuthentication, createClientFacts, createSealedBox, type HeaderPair, type Identity, type RequestAuthentication, type RequestError, schemeOf } from '@waiter/auth'
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import {
-  computeRequestTimeouts,
-  type Descriptor,
-  type Discovery,
-  hostReadings,
-  mayInspect,
-  type OverridesRecord,
-  RAW_SERVICE_ID_PREFIX,
-  type ServiceDescription,
-  type WaiterHeaders,
-  withoutPort,
-} from '@waiter/services'
+import { computeRequestTimeouts, type Descriptor, type Discovery, hostReadings, mayInspect, type OverridesRecord, RAW_SERVICE_ID_PREFIX, type ServiceDescription, type WaiterHeaders, withoutPort } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { MeantService, RequestType } from '../access-log/entries.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
-import { createAuthentication } from '../auth/create-authentication.ts'
-import type { RequestAuthentication } from '../auth/request-authentication.ts'
-import { createSealedBox } from '../auth/sealed-box.ts'
-import { type ClientFacts, createClientFacts } from '../client/client-facts.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
-import type { Identity } from '../client/identity.ts'
 import { contextOf, type RequestContext } from '../client/request-context.ts'
 import { toRequestError } from '../errors/error-response.ts'
-import type { RequestError } from '../auth/request-error.ts'
 import { type ErrorAbout, OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
 import { type Admission, AdmissionGates, type Visit } from '../gates/admission.ts'
@@ -33,8 +17,6 @@ import { CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
 import { ForeignPages } from '../gates/foreign-pages.ts'
 import { Interstitials } from '../gates/interstitials.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
-import type { HeaderPair } from '../http/header-value.ts'
-import { schemeOf } from '../http/scheme.ts'
 import { type BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import { createPeerTest, ForwardedFields } from '../request/forwarded-fields.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
@@ -50,15 +32,7 @@ import { DescriptorCache, type Requester, type Resolution, type Selection } from
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { classifyRequest } from './classify.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
-import {
-  beginsLikeJson,
-  isSharedPath,
-  ownerOfPath,
-  type PathOwner,
-  readShared,
-  readSharedPreflight,
-  type SharedPathRequest,
-} from './shared-paths.ts'
+import { beginsLikeJson, isSharedPath, ownerOfPath, type PathOwner, readShared, readSharedPreflight, type SharedPathRequest } from './shared-paths.ts'
 import { createWaiterHostTest } from './waiter-hosts.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()

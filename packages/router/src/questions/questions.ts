@@ -1,4 +1,4 @@
-import type { LeaderLink, LeaderQuestions, RouterAnswers } from '@waiter/control'
+import type { LeaderLink, LeaderQuestions, RouterAnswers } from '@waiter/protocol'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 
 /** What a service is waited for to be. */

@@ -1,7 +1,7 @@
+import type { HeaderPair } from '@waiter/auth'
 import type { RequestTimeouts } from '@waiter/services'
 import type { Slot } from '@waiter/slots'
 import { toDebugHeaders } from '../client/debug-headers.ts'
-import type { HeaderPair } from '../http/header-value.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 
 const NS_PER_MS = 1_000_000

@@ -1,7 +1,6 @@
+import { type AuthenticatorSpec, createAddressTest } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
-import type { AuthenticatorSpec } from '../auth/create-authentication.ts'
-import { createAddressTest } from '../client/address-list.ts'
 import { joinLines } from '../http/headers.ts'
 
 /**

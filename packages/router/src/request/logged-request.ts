@@ -1,6 +1,6 @@
+import type { RequestError } from '@waiter/auth'
 import { QueuedRequest, type Slot } from '@waiter/slots'
 import type { RequestType, ResponseLogPart } from '../access-log/entries.ts'
-import type { RequestError } from '../auth/request-error.ts'
 import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 

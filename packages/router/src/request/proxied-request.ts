@@ -1,22 +1,12 @@
+import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { InstanceId } from '@waiter/base'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
 import { debugHeadersOf } from '../client/request-context.ts'
-import type { RequestError } from '../auth/request-error.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
-import type { HeaderPair } from '../http/header-value.ts'
-import {
-  isBrokenOff,
-  isOwnProblem,
-  queueFullError,
-  responseTimeoutError,
-  serviceFailureError,
-  totalTimeoutError,
-  unansweredError,
-  unsentError,
-} from '../services/request-errors.ts'
+import { isBrokenOff, isOwnProblem, queueFullError, responseTimeoutError, serviceFailureError, totalTimeoutError, unansweredError, unsentError } from '../services/request-errors.ts'
 import { answeredRequest } from './answered-request.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { afterFailureNews } from './failure-news.ts'

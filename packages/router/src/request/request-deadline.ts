@@ -1,5 +1,5 @@
-import { type RequestTimeouts, renderGrpcTimeout } from '@waiter/services'
-import type { RequestError } from '../auth/request-error.ts'
+import type { RequestError } from '@waiter/auth'
+import { renderGrpcTimeout, type RequestTimeouts } from '@waiter/services'
 import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 

@@ -1,10 +1,10 @@
+import type { RequestError } from '@waiter/auth'
 import { REDACTION_VARIABLE } from '../access-log/access-log.ts'
 import { codeOf } from '../errors/error-response.ts'
-import type { RequestError } from '../auth/request-error.ts'
 import { NEVER } from './logged-request.ts'
 import { ProxiedRequest } from './proxied-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
-import type { RequestTrace, TraceReport, Tracer } from './tracer.ts'
+import type { RequestTrace, Tracer, TraceReport } from './tracer.ts'
 
 const SERVER_ERROR = 500
 

@@ -1,5 +1,5 @@
 import type { Logger, ServiceId } from '@waiter/base'
-import type { LeaderLink } from '@waiter/control'
+import type { LeaderLink } from '@waiter/protocol'
 import { joinTokenSets, type ReferenceHistory, type ServiceDescription, type TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { askRouters } from '../questions/questions.ts'

@@ -1,5 +1,5 @@
 import type { ServiceId } from '@waiter/base'
-import type { ReferenceRow } from '@waiter/control'
+import type { ReferenceRow } from '@waiter/protocol'
 import { type Descriptor, ReferenceHistory } from '@waiter/services'
 
 /** How many sent references are remembered. Beyond that, all are forgotten and sent again on their next use. */

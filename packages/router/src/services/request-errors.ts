@@ -1,7 +1,7 @@
+import type { RequestError } from '@waiter/auth'
 import type { FailureReason, Outcome } from '@waiter/proxy'
 import type { DescriptorError, Maintenance, SuspensionRecord } from '@waiter/services'
 import type { ServiceFailure } from '@waiter/slots'
-import type { RequestError } from '../auth/request-error.ts'
 import { startFacts } from '../errors/visible-details.ts'
 import type { ServiceRuntime } from './service-runtime.ts'
 

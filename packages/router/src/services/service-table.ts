@@ -1,21 +1,8 @@
-import type { RouterId, ServiceId } from '@waiter/base'
-import type {
-  AgentHost,
-  AssignmentChange,
-  ExchangeCounts,
-  LeaderLink,
-  PeerChange,
-  ReferenceRow,
-  ServiceBeliefRow,
-  ServiceLoadRow,
-  ServiceUseRow,
-  SlotExchange,
-  SourceToken,
-  SuccessionRequest,
-} from '@waiter/control'
+import { BoundedMap, type RouterId, type ServiceId } from '@waiter/base'
+import type { AgentHost, AssignmentChange, LeaderLink, PeerChange, ReferenceRow, ServiceBeliefRow, ServiceLoadRow, ServiceUseRow, SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
-import { BoundedMap } from '../util/bounded-map.ts'
+import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, type RuntimeTime, ServiceRuntime, systemTime } from './service-runtime.ts'
 

@@ -1,7 +1,6 @@
-import type { Millis, ServiceId } from '@waiter/base'
-import type { LeaderLink, ServiceSummary, SuccessionRequest } from '@waiter/control'
+import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
+import type { LeaderLink, ServiceSummary, SuccessionRequest } from '@waiter/protocol'
 import type { Descriptor } from '@waiter/services'
-import { BoundedMap } from '../util/bounded-map.ts'
 
 /** A leader that is there answers within milliseconds; one that does not must not keep a healthy version from serving. */
 const ANSWER_MS = 2_000

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { LOCATION_CHARS_MAX } from '../../src/async/async-location.ts'
 import { AsyncTickets, TICKET_CHARS_MAX } from '../../src/async/async-tickets.ts'
-import { createSealedBox } from '../../src/auth/sealed-box.ts'
+import { createSealedBox } from '../../../auth/src/sealed-box.ts'
 import { exampleTicket } from '../support/async.ts'
 
 const boxOf = (secret: string, purpose = 'async request') =>

@@ -1,7 +1,7 @@
 import { mock } from 'node:test'
 import { createPrng, silentLogger } from '@waiter/base'
-import type { InstanceLease, ServiceSummary } from '@waiter/control'
 import type { Member } from '@waiter/gossip'
+import type { InstanceLease, ServiceSummary } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION } from '@waiter/slots'
 import t, { type Test } from 'tap'

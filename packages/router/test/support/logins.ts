@@ -1,5 +1,5 @@
+import type { IdentityProviderSettings } from '@waiter/auth'
 import { type Logger, silentLogger } from '@waiter/base'
-import type { IdentityProviderSettings } from '@waiter/router'
 import { request, type TestResponse } from '@waiter/testkit'
 import type { Test } from 'tap'
 import { HTTPS, startWithProvider } from './provider.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
+import type { AuthenticationSettings, IdentityProviderSettings } from '@waiter/auth'
 import { type Logger, silentLogger } from '@waiter/base'
-import type { AuthenticationSettings, IdentityProviderSettings } from '@waiter/router'
 import { createServicesConfig, createSimpleEntitlements } from '@waiter/services'
 import { TestIdentityProvider } from '@waiter/testkit'
 import type { Test } from 'tap'

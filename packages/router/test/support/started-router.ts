@@ -1,24 +1,15 @@
 import { silentLogger } from '@waiter/base'
-import type {
-  AnswerQuestion,
-  ClusterView,
-  ExternalMetricsRow,
-  InstanceSignal,
-  InstancesChange,
-  LeaderLink,
-  RouterAnswers,
-  ServiceView,
-} from '@waiter/control'
-import { detailsOfView } from '@waiter/control'
+import { type AnswerQuestion, type ClusterView, detailsOfView, type ExternalMetricsRow, type InstancesChange, type InstanceSignal, type LeaderLink, type RouterAnswers, type ServiceView } from '@waiter/protocol'
 import { createProxyServer, renderHeader } from '@waiter/proxy'
-import { type Router, type RouterOptions, startRouter } from '@waiter/router'
 import type { LogPiece, LogRange } from '@waiter/schedulers'
-import { createExampleDefinition } from '@waiter/schedulers/contract'
+import { type Router, startRouter } from '@waiter/server'
 import { createServicesConfig, createSimpleEntitlements, type ServiceDefinition } from '@waiter/services'
 import type { ServiceDetails } from '@waiter/services/status'
 import { DEFAULT_EJECTION } from '@waiter/slots'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { request, type TestRequest, type TestResponse } from '@waiter/testkit'
+import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
+import type { RouterOptions } from '../../src/router-options.ts'
 
 export const ROUTER_ID = 'node-1-0123'
 export const PASSWORD = 'the-password-of-a-service'

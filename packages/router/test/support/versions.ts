@@ -1,5 +1,5 @@
 import { createPrng } from '@waiter/base'
-import type { LeaderLink, SuccessionRequest } from '@waiter/control'
+import type { LeaderLink, SuccessionRequest } from '@waiter/protocol'
 import type { Entitlements, WithdrawalRecord } from '@waiter/services'
 import { DEFAULT_EJECTION } from '@waiter/slots'
 import { ServiceTable } from '../../src/services/service-table.ts'

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/contract.ts'
-import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '../../src/memory/index.ts'
+import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '@waiter/testkit/memory-scheduler'
+import { type Behaviour, createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import { systemTimers } from '../../src/timers.ts'
-import { SCRIPTS } from '../support/scripts.ts'
+import { SCRIPTS } from '../../../drivers/test/support/scripts.ts'
 import { openComposite } from './open-composite.ts'
 
 function createMachine(): MemoryMachine {

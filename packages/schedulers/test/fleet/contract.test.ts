@@ -2,13 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { createExampleDefinition, schedulerContract } from '../../src/contract.ts'
-import { createProcessScheduler, FleetScheduler, type ProcessScheduler } from '../../src/index.ts'
-import { COMMANDS } from '../support/behaviours.ts'
-import { processesBelow } from '../support/open.ts'
-import { portRange } from '../support/ports.ts'
+import { createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
+import { createProcessScheduler, type ProcessScheduler } from '../../../drivers/src/process/process-scheduler.ts'
+import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
+import { COMMANDS } from '../../../drivers/test/support/behaviours.ts'
+import { processesBelow } from '../../../drivers/test/support/open.ts'
+import { portRange } from '../../../drivers/test/support/ports.ts'
 
-/** A cluster of one host. Several, by gRPC: packages/control/test/hosts/contract.test.ts. */
+/** A cluster of one host. Several, by gRPC: packages/cluster/test/remote/contract.test.ts. */
 async function open(dataDir: string): Promise<{ fleet: FleetScheduler; scheduler: ProcessScheduler }> {
   const scheduler = await createProcessScheduler({ dataDir, portRange })
   const fleet = new FleetScheduler()

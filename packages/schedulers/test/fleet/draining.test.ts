@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap'
-import { createExampleDefinition, SchedulerView } from '../../src/contract.ts'
-import { FleetScheduler } from '../../src/index.ts'
+import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
+import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import { MemoryHost } from '../support/memory-host.ts'
-import { WarpTimers } from '../support/warp-timers.ts'
+import { WarpTimers } from '../../../drivers/test/support/warp-timers.ts'
 
 const FENCE = { term: 3 }
 const SERVICE = createExampleDefinition('s', 'true')

@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { silentLogger } from '@waiter/base'
+import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
-import { createExampleDefinition, SchedulerView } from '../../src/contract.ts'
 import { describeExit } from '../../src/platform/instance-records.ts'
 import { Inventory } from '../../src/platform/inventory.ts'
 import { Reachability } from '../../src/platform/reachability.ts'
 import { computeRetryDelayMs } from '../../src/platform/retry-delay.ts'
 import { systemTimers } from '../../src/timers.ts'
-import { WarpTimers } from '../support/warp-timers.ts'
+import { WarpTimers } from '../../../drivers/test/support/warp-timers.ts'
 
 const definition = createExampleDefinition('s', 'true')
 const FACTS = {

@@ -1,4 +1,4 @@
-import type { LeaderSettings, SuccessionSettings } from '@waiter/control'
+import type { LeaderSettings, SuccessionSettings } from '@waiter/leader'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { type ContactLimits, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DEFAULT_JUDGE } from '@waiter/services'

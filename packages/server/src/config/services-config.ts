@@ -1,6 +1,7 @@
 import { hostname as machineHostname } from 'node:os'
+import type { AuthenticationSettings, AuthenticatorSpec } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
-import type { AuthenticationSettings, AuthenticatorSpec, CorsSettings } from '@waiter/router'
+import type { CorsSettings } from '@waiter/router'
 import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
 import { listPlatforms } from './platforms.ts'
 import type { Settings } from './schema.ts'

@@ -1,6 +1,6 @@
 import type { Logger } from '@waiter/base'
 import { Announcer, MembershipRequests, type RaftMember, stampAddress } from '@waiter/cluster'
-import type { ClusterCalls, ClusterNode, ControlReport, MemberAddress, MembersView } from '@waiter/control'
+import type { ClusterCalls, ClusterNode, ControlReport, MemberAddress, MembersView } from '@waiter/protocol'
 import { callerOf } from '../cluster-access.ts'
 import type { ControlStart } from '../process/messages.ts'
 import type { ParentLink } from '../process/run-child.ts'

@@ -1,11 +1,6 @@
 import type { Logger } from '@waiter/base'
-import {
-  createProcessScheduler,
-  createRunAsUser,
-  type Fence,
-  findAccount,
-  type HostScheduler,
-} from '@waiter/schedulers'
+import { createProcessScheduler, createRunAsUser, findAccount } from '@waiter/drivers/process'
+import type { Fence, HostScheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
 import { instanceNetworkOf } from '../host.ts'
 import type { ControlStart } from '../process/messages.ts'

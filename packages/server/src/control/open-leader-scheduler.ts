@@ -47,17 +47,17 @@ const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
   kubernetes: {
     runsImages: true,
     check: async ({ kubernetes }) =>
-      (await import('@waiter/schedulers/kubernetes')).openKubernetesConnection(kubernetes),
+      (await import('@waiter/drivers/kubernetes')).openKubernetesConnection(kubernetes),
     open: openKubernetes,
   },
   mesos: {
     runsImages: true,
-    check: async ({ mesos }) => (await import('@waiter/schedulers/mesos')).checkMesosSettings(mesos),
+    check: async ({ mesos }) => (await import('@waiter/drivers/mesos')).checkMesosSettings(mesos),
     open: openMesos,
   },
   marathon: {
     runsImages: false,
-    check: async ({ marathon }) => (await import('@waiter/schedulers/marathon')).checkMarathonSettings(marathon),
+    check: async ({ marathon }) => (await import('@waiter/drivers/marathon')).checkMarathonSettings(marathon),
     open: openMarathon,
   },
 }
@@ -112,7 +112,7 @@ function runsOnlyProcesses(settings: Settings): boolean {
 }
 
 async function openKubernetes({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
-  const { openKubernetesScheduler } = await import('@waiter/schedulers/kubernetes')
+  const { openKubernetesScheduler } = await import('@waiter/drivers/kubernetes')
   const { kubernetes } = settings['scheduler-config']
   const { name: clusterName, 'service-prefix': servicePrefix } = settings['cluster-config']
   const passwordFor = createPasswordFor(clusterSecret)
@@ -141,7 +141,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
 }
 
 async function openMesos({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
-  const { openMesosScheduler } = await import('@waiter/schedulers/mesos')
+  const { openMesosScheduler } = await import('@waiter/drivers/mesos')
   return openMesosScheduler(settings['scheduler-config'].mesos, {
     ...options,
     clusterName: settings['cluster-config'].name,
@@ -150,7 +150,7 @@ async function openMesos({ settings, clusterSecret, ...options }: DriverOptions)
 }
 
 async function openMarathon({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
-  const { openMarathonScheduler } = await import('@waiter/schedulers/marathon')
+  const { openMarathonScheduler } = await import('@waiter/drivers/marathon')
   const { name: clusterName, 'service-prefix': servicePrefix } = settings['cluster-config']
   const context = { ...options, clusterName, servicePrefix, passwordFor: createPasswordFor(clusterSecret) }
   return openMarathonScheduler(settings['scheduler-config'].marathon, context)

@@ -1,37 +1,10 @@
 /** A control process: a member of the group that keeps the store, and the leader, when the group has chosen this one. */
 import { type Logger, type Term, WaiterError } from '@waiter/base'
-import {
-  ClusterFleet,
-  HostDeparture,
-  HostKeeper,
-  keepMembers,
-  Leadership,
-  RaftMember,
-  type Reign,
-  watchRecordFormat,
-} from '@waiter/cluster'
-import {
-  type ClusterCalls,
-  ClusterServiceService,
-  CoordinatorServiceService,
-  createClusterCalls,
-  createClusterHandlers,
-  createCoordinatorHandlers,
-  createHostSchedulerHandlers,
-  createKeyValueHandlers,
-  HostSchedulerServiceService,
-  type HostState,
-  KeyValueServiceService,
-  Leader,
-  type NodeAuth,
-  notLeader,
-  onlyControl,
-  type RpcServer,
-  type RpcService,
-  startRpcServer,
-  systemClock,
-} from '@waiter/control'
-import { type HostCapacity, type HostScheduler, readMachineSize, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
+import { ClusterFleet, createHostSchedulerHandlers, HostDeparture, HostKeeper, keepMembers, Leadership, RaftMember, type Reign, watchRecordFormat } from '@waiter/cluster'
+import { readMachineSize } from '@waiter/drivers/process'
+import { createCoordinatorHandlers, Leader } from '@waiter/leader'
+import { type ClusterCalls, ClusterServiceService, CoordinatorServiceService, createClusterCalls, createClusterHandlers, createKeyValueHandlers, HostSchedulerServiceService, type HostState, KeyValueServiceService, type NodeAuth, notLeader, onlyControl, type RpcServer, type RpcService, startRpcServer, systemClock } from '@waiter/protocol'
+import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import type { KeyValueStore } from '@waiter/store'
 import { toContactLimits, toLeaderSettings } from '../config/leader-settings.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -40,7 +13,7 @@ import { openHostScheduler } from '../control/open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from '../control/open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from '../control/open-token-store.ts'
 import { openNodeAuth } from '../node-security.ts'
-import { type OutputForwarder, openOutputForwarder } from '../telemetry/output-forwarder.ts'
+import { openOutputForwarder, type OutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
 import type { Bind, ControlStart } from './messages.ts'
 import { runChild } from './run-child.ts'

@@ -1,5 +1,5 @@
 import type { RaftStart } from '@waiter/cluster'
-import type { MemberAddress } from '@waiter/control'
+import type { MemberAddress } from '@waiter/protocol'
 import type { Settings } from '../config/schema.ts'
 import type { LogTarget } from '../logging.ts'
 

@@ -1,27 +1,10 @@
 /** A router process of a node. */
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
-import {
-  ClusterContact,
-  ControlDirectory,
-  chooseWitnesses,
-  confirmTerm,
-  createClusterCalls,
-  createMeasureHandler,
-  createRemoteStore,
-  createRpcClients,
-  formatAddress,
-  type NodeAuth,
-  pingRouter,
-  RouterAgent,
-  RouterServiceService,
-  type RpcServer,
-  Siblings,
-  SlotExchange,
-  startRpcServer,
-} from '@waiter/control'
+import { confirmTerm, ControlDirectory, createClusterCalls, createRemoteStore, createRpcClients, formatAddress, type NodeAuth, RouterServiceService, type RpcServer, startRpcServer } from '@waiter/protocol'
 import { type Certificates, createProxyServer, renderHeader } from '@waiter/proxy'
-import { AccessLog, LogFile, type Router, startRouter, type Tracer } from '@waiter/router'
+import { AccessLog, chooseWitnesses, ClusterContact, createMeasureHandler, LogFile, pingRouter, RouterAgent, Siblings, SlotExchange, type Tracer } from '@waiter/router'
+import { type Router, startRouter } from '../router/start-router.ts'
 import { toEntitlements } from '../config/administrators.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'

@@ -1,5 +1,5 @@
-import type { LeaderSettings } from '@waiter/control'
-import type { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse } from '@waiter/control/messages'
+import type { LeaderSettings } from '@waiter/leader'
+import type { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse } from '@waiter/protocol/messages'
 import type { InstanceRecord } from '@waiter/schedulers'
 
 /**

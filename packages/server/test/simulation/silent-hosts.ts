@@ -1,6 +1,6 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
-import type { MemoryMachine } from '@waiter/schedulers/memory'
+import type { MemoryMachine } from '@waiter/testkit/memory-scheduler'
 import type { SimTime } from './sim-time.ts'
 
 /** Instances run on these many hosts. Routers and control nodes run on others. */

@@ -1,13 +1,7 @@
 import type { Logger, ServiceId, Term } from '@waiter/base'
 import { Leadership, type Reign } from '@waiter/cluster'
-import {
-  type ClusterNode,
-  createClusterHandlers,
-  createCoordinatorHandlers,
-  Leader,
-  type LeaderSettings,
-  notLeader,
-} from '@waiter/control'
+import { createCoordinatorHandlers, Leader, type LeaderSettings } from '@waiter/leader'
+import { type ClusterNode, createClusterHandlers, notLeader } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
 import { type KeyValueStore, storeUnavailable } from '@waiter/store'

@@ -1,12 +1,7 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
-import { ControlDirectory, RouterAgent, type RpcClients, SlotExchange } from '@waiter/control'
-import {
-  AttachRequest,
-  AttachResponse,
-  BorrowRequest,
-  BorrowResponse,
-  type WatchLeaderResponse,
-} from '@waiter/control/messages'
+import { ControlDirectory, type RpcClients } from '@waiter/protocol'
+import { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse, type WatchLeaderResponse } from '@waiter/protocol/messages'
+import { RouterAgent, SlotExchange } from '@waiter/router'
 import { ReferenceRecorder, type ServiceRuntime, ServiceTable } from '@waiter/router/services'
 import type { ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION, QueuedRequest, type QueueFailure, type Slot } from '@waiter/slots'

@@ -1,6 +1,6 @@
 import { type Clocks, type InstanceId, type Prng, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { Fence, InstanceRecord, KillResult, Scheduler, SchedulerEvent } from '@waiter/schedulers'
-import { MemoryMachine, type MemoryService } from '@waiter/schedulers/memory'
+import { MemoryMachine, type MemoryService } from '@waiter/testkit/memory-scheduler'
 import { SilentHosts } from './silent-hosts.ts'
 import type { SimProcess, SimTime } from './sim-time.ts'
 

@@ -1,5 +1,5 @@
 import { EventQueue } from '@waiter/base'
-import type { LeaderClock, MonotonicClock } from '@waiter/control'
+import type { LeaderClock, MonotonicClock } from '@waiter/protocol'
 import type { SimHost } from './sim-host.ts'
 
 /** Turns within one millisecond; more means an endless loop. */

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { createTestLogger } from '@waiter/testkit'
 import { missingRedis, RedisServer } from '@waiter/testkit/redis'
+import { type ContractSubject, keyValueStoreContract } from '@waiter/testkit/store-contract'
 import t from 'tap'
-import { type ContractSubject, keyValueStoreContract } from '../../src/contract/index.ts'
 import { openRedisStore } from '../../src/redis/index.ts'
 import { TEST_TIMEOUT_MS } from '../support/redis.ts'
 

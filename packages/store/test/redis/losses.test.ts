@@ -1,7 +1,7 @@
 import { createTestLogger, eventually } from '@waiter/testkit'
 import { missingRedis, RedisServer } from '@waiter/testkit/redis'
 import t, { type Test } from 'tap'
-import { listAll, put } from '../../src/contract/helpers.ts'
+import { listAll, put } from '../../../testkit/src/store-contract/helpers.ts'
 import { createMemoryStore, type KeyValueStore, VALUE_BYTES_MAX } from '../../src/index.ts'
 import type { RedisStoreOptions } from '../../src/redis/index.ts'
 import { follow, openStore } from '../support/redis.ts'

@@ -5,7 +5,7 @@ import { eventually, freePort, makeCertificate, waitForEvent } from '@waiter/tes
 import { missingRedis, RedisServer } from '@waiter/testkit/redis'
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { put } from '../../src/contract/helpers.ts'
+import { put } from '../../../testkit/src/store-contract/helpers.ts'
 import { toClientOptions } from '../../src/redis/client-options.ts'
 import type { RedisTarget } from '../../src/redis/index.ts'
 import { openStore, TEST_TIMEOUT_MS } from '../support/redis.ts'

@@ -1,14 +1,8 @@
 import { createPrng, type Prng } from '@waiter/base'
-import {
-  type Applied,
-  encodeCommand,
-  type KeyValueCommand,
-  type NodeId,
-  type WriteCommand,
-} from '../../../src/index.ts'
-import type { ClientOperation } from '../../../src/node/chaos/client.ts'
-import { judge, type Verdict } from '../../../src/node/chaos/judge.ts'
-import { LedgeredMap, type LedgerLine } from '../../../src/node/chaos/ledger.ts'
+import { type Applied, encodeCommand, type KeyValueCommand, type NodeId, type WriteCommand } from '../../../src/index.ts'
+import type { ClientOperation } from '../../../simulation/chaos/client.ts'
+import { judge, type Verdict } from '../../../simulation/chaos/judge.ts'
+import { LedgeredMap, type LedgerLine } from '../../../simulation/chaos/ledger.ts'
 import { openWal, RaftNode, RaftNodeError, type Ticker } from '../../../src/node/index.ts'
 import { FaultDisk, type Loss } from './fault-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'

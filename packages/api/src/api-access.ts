@@ -1,0 +1,126 @@
+import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
+import type { Exchange } from '@waiter/proxy'
+import { FOREIGN_ORIGIN, isCorsByToken, type Pipeline } from '@waiter/router'
+import type { WaiterHeaders } from '@waiter/services'
+
+/** Who may call a path of the API. */
+type Access =
+  /** Any client. */
+  | 'open'
+  /** Every user. */
+  | 'user'
+  /** Every user; or any client when its ticket is of a token that disables authentication. */
+  | 'ticket'
+  /** Every user; or any client when the token that the request names disables authentication. */
+  | 'token'
+
+const OPEN =
+  /^\/(?:|status|ready|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/
+/** Calls that only compute the id of a service. */
+export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
+const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
+/** It starts commands when its headers describe one. */
+const PING_PATH = '/waiter-ping'
+/** Its page is of the token's own host; it looks closer itself (`findConsentProblem`). */
+const CONSENT_PATH = '/waiter-consent'
+/** Only who was given one of these addresses knows it. */
+const BY_TICKET = /^\/waiter-async\/v2\//
+
+export function accessOf(path: string): Access {
+  if (BY_TOKEN.has(path)) return 'token'
+  if (BY_TICKET.test(path)) return 'ticket'
+  return OPEN.test(path) ? 'open' : 'user'
+}
+
+export type Entry =
+  | { readonly isRefused: true; readonly error: RequestError; readonly answerHeaders: readonly HeaderPair[] }
+  | {
+      readonly isRefused: false
+      readonly identity: Identity | undefined
+      readonly answerHeaders: readonly HeaderPair[]
+    }
+
+/** What a call must pass before its handler sees it: no foreign page, a user where one is needed. */
+export async function enterApi(
+  pipeline: Pipeline,
+  exchange: Exchange,
+  headers: WaiterHeaders,
+  hasPrivateMetrics = false,
+): Promise<Entry> {
+  const { head } = exchange
+  const foreign = refuseForeignCall(pipeline, exchange, headers)
+  if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
+  const cors = await corsHeaders(pipeline, exchange)
+  const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
+  const isOpen = access === 'ticket' && pipeline.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
+  if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
+  const entry = await identify(pipeline, exchange, headers)
+  // After authentication, because some clients show their key only when they have got a 401.
+  const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(pipeline, exchange, headers)
+  if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
+  return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
+}
+
+async function identify(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): Promise<Entry> {
+  const { path } = exchange.head
+  const discovery = BY_TOKEN.has(path) ? await pipeline.discoverAfresh(exchange, headers) : undefined
+  const early = discovery && pipeline.refuseEarly(exchange, discovery)
+  // A ping reports maintenance and redirects in its own body.
+  if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
+  if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
+  // For an id, `x-waiter-authentication` is an ordinary parameter.
+  const relevant = ID_PATHS.includes(path)
+    ? new Map([...headers].filter(([name]) => name !== 'authentication'))
+    : headers
+  const authentication = await pipeline.authentication.authenticate(exchange, relevant, undefined)
+  if (authentication.kind === 'refused') {
+    // A token that wants HTTPS must not ask for credentials over HTTP.
+    const isRedirected = early !== undefined && early.status < 400
+    return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
+  }
+  const answerHeaders = pipeline.authentication.cookiesFor(
+    authentication,
+    exchange,
+    pipeline.clientFacts.isHttps(exchange),
+  )
+  return { isRefused: false, identity: authentication.identity, answerHeaders }
+}
+
+function refuseForeignCall(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): RequestError | undefined {
+  const { head } = exchange
+  const { cors, foreignPages } = pipeline
+  const origin = head.get('origin')
+  const mayStart = head.path === PING_PATH && headers.size > 0
+  // A foreign page cannot know such an address, unless a service let it ask: the token's rules say what it may read.
+  if (accessOf(head.path) === 'ticket') return undefined
+  const isForeign = origin === undefined ? foreignPages.isForeignSite(exchange) : !cors.isAllowedInApi(exchange, origin)
+  const isChange = head.method !== 'GET' && head.method !== 'HEAD'
+  // Asking for a ping starts the service that the headers describe, whatever the method.
+  return isForeign && (isChange || mayStart) && head.path !== CONSENT_PATH ? FOREIGN_ORIGIN : undefined
+}
+
+async function refuseHeaders(
+  pipeline: Pipeline,
+  exchange: Exchange,
+  headers: WaiterHeaders,
+): Promise<RequestError | undefined> {
+  const refuse = () => pipeline.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
+  if (refuse() === undefined) return undefined
+  // The host may be a token that was written through another router a moment ago.
+  await pipeline.discoverAfresh(exchange, NO_HEADERS)
+  return refuse()
+}
+
+async function corsHeaders(pipeline: Pipeline, exchange: Exchange): Promise<readonly HeaderPair[]> {
+  const { head } = exchange
+  const { cors } = pipeline
+  const origin = head.get('origin')
+  if (origin === undefined) return []
+  if (cors.isAllowedInApi(exchange, origin)) return cors.answerHeaders(origin, true)
+  if (!isCorsByToken(head.path)) return []
+  const discovery = await pipeline.discoverAfresh(exchange, NO_HEADERS)
+  const verdict = cors.judge(exchange, origin, discovery?.metadata['cors-rules'])
+  return verdict.isAllowed ? cors.answerHeaders(origin, true) : []
+}
+
+const NO_HEADERS: WaiterHeaders = new Map()

@@ -1,0 +1,56 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { MergedOutput } from '@waiter/protocol'
+import type { OutputQuery } from '@waiter/schedulers'
+import { type ApiParts, leaderOf } from '../api-context.ts'
+
+/** Hosts collect output at this rate. */
+const POLL_MS = 1_000
+/** If clients follow many logs, each is read less often. This keeps the load on the leader low. */
+const LOGS_PER_POLL = 5
+const PAUSES_MAX = 10
+/** The leader starts to read all logs of a call in one turn. */
+const LOGS_PER_CALL_MAX = 50
+
+type Poll = PromiseWithResolvers<MergedOutput> & { readonly query: OutputQuery }
+
+/** Reads followed logs in rounds. Clients of the same log share a read, and all silent logs share a call to the leader. */
+export class LogPoller {
+  readonly #parts: ApiParts
+  readonly #pause: (ms: number) => Promise<void>
+  readonly #pending = new Map<string, Poll>()
+
+  constructor(parts: ApiParts, wait: (ms: number) => Promise<void> = pause) {
+    this.#parts = parts
+    this.#pause = wait
+  }
+
+  /** Reads in the next round. */
+  poll(query: OutputQuery): Promise<MergedOutput> {
+    const key = JSON.stringify(query)
+    const isFirst = this.#pending.size === 0
+    const poll = this.#pending.get(key) ?? { query, ...Promise.withResolvers<MergedOutput>() }
+    this.#pending.set(key, poll)
+    if (isFirst) void this.#runRound()
+    return poll.promise
+  }
+
+  async #runRound(): Promise<void> {
+    for (let pauses = 1; pauses <= PAUSES_MAX && !this.#parts.drain.isLeaving; pauses++) {
+      await this.#pause(POLL_MS)
+      if (pauses * LOGS_PER_POLL >= this.#pending.size) break
+    }
+    const polls = [...this.#pending.values()]
+    this.#pending.clear()
+    while (polls.length > 0) void this.#read(polls.splice(0, LOGS_PER_CALL_MAX))
+  }
+
+  async #read(polls: readonly Poll[]): Promise<void> {
+    try {
+      const leader = leaderOf(this.#parts)
+      const silent = polls.length > 1 ? await leader.probeOutput(polls.map(({ query }) => query)) : undefined
+      for (const [at, { query, resolve }] of polls.entries()) resolve(silent?.[at] ?? leader.readOutput(query))
+    } catch (error) {
+      for (const { reject } of polls) reject(error)
+    }
+  }
+}

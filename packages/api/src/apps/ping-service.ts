@@ -1,0 +1,177 @@
+import type { RequestError } from '@waiter/auth'
+import { askPageAt, fieldsOfLines, instanceHeaders, outcomeHeaders, type Page, queueFullError, queueTimeoutError, responseTimeoutError, serviceFailureError, type ServiceRuntime, suspendedError, WITHOUT_CLIENT } from '@waiter/router'
+import { computeHealthCheckTarget, computeRequestTimeouts, type Descriptor, healthCheckHost } from '@waiter/services'
+import { QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
+import { addHeaders, type ApiCall, type ApiParts } from '../api-context.ts'
+import { pingHeaders } from './ping-headers.ts'
+
+const PING_TIMEOUT_MS = 300_000
+const PING_TIMEOUT_MS_MAX = 3_600_000
+/** Before every ordinary request. */
+const PING_PRIORITY = 1_000_000
+/** How servers refuse a host name that they do not know. */
+const UNKNOWN_HOST_STATUSES: ReadonlySet<number> = new Set([400, 403, 421])
+
+/** The instance's health check page, or Waiter's error in its place. */
+export type PingResult = {
+  readonly result: 'received-response' | 'timed-out' | 'waiter-response' | 'descriptor-error'
+  readonly instance?: { readonly id: string; readonly host: string; readonly port: number }
+} & (Page | { readonly error: RequestError })
+
+/** Takes a slot like any request, but before all others, and asks the instance how it is. */
+export async function pingService(
+  parts: ApiParts,
+  call: ApiCall,
+  runtime: ServiceRuntime,
+  descriptor: Descriptor,
+): Promise<PingResult> {
+  if (runtime.suspension !== undefined)
+    return { result: 'waiter-response', error: suspendedError(runtime, runtime.suspension) }
+  const timeoutMs = pingTimeoutOf(call)
+  const deadlineMs = performance.now() + timeoutMs
+  const waiter = new PingWaiter()
+  const { exchange, context, waiterHeaders } = call.env
+  runtime.accept()
+  exchange.onClientGone = () => {
+    if (runtime.machine.cancel(waiter)) waiter.failed({ kind: 'queue-timeout' })
+  }
+  try {
+    const headers = headersFor(parts, call, runtime, descriptor)
+    if (exchange.isFinished) return failureResult(runtime, { kind: 'queue-timeout' }, timeoutMs)
+    const slot = runtime.machine.reserve(performance.now())
+    if (slot !== undefined) waiter.granted(slot)
+    else {
+      const refusal = runtime.machine.enqueue(waiter, deadlineMs, PING_PRIORITY, performance.now())
+      if (refusal !== undefined) waiter.failed(refusal)
+      runtime.armTimer()
+      if (waiter.isWaiting && runtime.leases.size === 0) parts.table.need(runtime, descriptor.reference)
+    }
+    const outcome = await waiter.outcome
+    if (!('slot' in outcome)) return failureResult(runtime, outcome.failure, timeoutMs)
+    const grantedAtMs = performance.now()
+    const result = await askInstance(parts, runtime, outcome.slot, {
+      deadlineMs,
+      timeoutMs,
+      headers,
+      host: exchange.head.authority,
+    })
+    if (context.debugHeaders !== undefined) {
+      const usual = computeRequestTimeouts({ headers: waiterHeaders, timeouts: descriptor.timeouts })
+      const timeouts = { ...usual, queueTimeoutMs: timeoutMs, socketTimeoutMs: timeoutMs }
+      const apiUrl = parts.pipeline().apiUrlOf(exchange)
+      const waitedMs = grantedAtMs - exchange.arrivedAtMs
+      addHeaders(call, instanceHeaders({ runtime, slot: outcome.slot, timeouts, waitedMs, apiUrl }))
+      addHeaders(call, outcomeHeaders(performance.now() - grantedAtMs, 0))
+    }
+    return result
+  } finally {
+    runtime.finish()
+  }
+}
+
+function headersFor(
+  parts: ApiParts,
+  call: ApiCall,
+  runtime: ServiceRuntime,
+  descriptor: Descriptor,
+): Record<string, string> {
+  const { exchange, identity, context } = call.env
+  const { backendFields, authentication } = parts.pipeline()
+  // A ping is a call of the API, so its `authorization` is meant for Waiter or for a proxy in front of it.
+  const authorization = WITHOUT_CLIENT[backendFields.modeOf(descriptor)]
+  const lines = backendFields.linesOf({ exchange, runtime, identity, authorization })
+  // The caller's web token is valid for the API. A service that saw it could act as the caller.
+  const { 'x-waiter-jwt': _, ...added } = fieldsOfLines(lines)
+  return pingHeaders({ head: exchange.head, cid: context.cid, added, privateHeaders: authentication.privateHeaders })
+}
+
+function pingTimeoutOf(call: ApiCall): number {
+  const given = call.env.waiterHeaders.get('timeout') ?? ''
+  if (!/^\d{1,9}$/.test(given)) return PING_TIMEOUT_MS
+  return Math.min(Number(given) || PING_TIMEOUT_MS_MAX, PING_TIMEOUT_MS_MAX)
+}
+
+function failureResult(runtime: ServiceRuntime, failure: QueueFailure, timeoutMs: number): PingResult {
+  switch (failure.kind) {
+    case 'queue-timeout':
+      return { result: 'timed-out', error: queueTimeoutError(runtime, timeoutMs) }
+    case 'service-failure':
+      return { result: 'received-response', error: serviceFailureError(runtime, failure.failure) }
+    default:
+      return { result: 'waiter-response', error: queueFullError(runtime, failure.maxQueueLength) }
+  }
+}
+
+interface PingDetails {
+  readonly deadlineMs: number
+  readonly timeoutMs: number
+  readonly headers: Readonly<Record<string, string>>
+  /** As the caller wrote it. */
+  readonly host: string
+}
+
+async function askInstance(
+  parts: ApiParts,
+  runtime: ServiceRuntime,
+  slot: Slot,
+  { deadlineMs, timeoutMs, headers, host }: PingDetails,
+): Promise<PingResult> {
+  const { effective } = runtime.definition
+  const target = computeHealthCheckTarget(effective)
+  const lease = runtime.leaseOf(slot)
+  const port = target.portIndex === 0 ? slot.port : (lease?.extraPorts[target.portIndex - 1] ?? slot.port)
+  const instance = { id: slot.instanceId, host: slot.host, port }
+  let status: ReleaseStatus = 'instance-error'
+  const ask = (authority: string): Promise<Page> =>
+    askPageAt(port === slot.port ? [slot.host] : pageHosts(slot.host), {
+      proto: target.proto,
+      port,
+      path: target.url,
+      authority,
+      headers,
+      timeoutMs: Math.max(1, deadlineMs - performance.now()),
+    })
+  const checkedHost = healthCheckHost(effective, port)
+  const firstHost = effective['health-check-host'] ?? (host || checkedHost)
+  try {
+    let page = await ask(firstHost)
+    // The caller's host is often Waiter's own name, which a healthy application may refuse.
+    if (UNKNOWN_HOST_STATUSES.has(page.status) && firstHost !== checkedHost) page = await ask(checkedHost)
+    status = page.status === 503 ? 'instance-busy' : 'success'
+    return { result: 'received-response', ...page, instance }
+  } catch (error) {
+    parts.options.log.info({ err: error, instanceId: slot.instanceId }, 'a ping got no answer')
+    const isTimeout = performance.now() >= deadlineMs
+    return isTimeout
+      ? { result: 'timed-out', error: responseTimeoutError(timeoutMs, runtime.id), instance }
+      : { result: 'received-response', error: { status: 502, message: 'Request to service backend failed' }, instance }
+  } finally {
+    runtime.release(slot, status)
+  }
+}
+
+/** A page with a port of its own may listen at any address of the machine, also where clients are not sent to. */
+function pageHosts(host: string): readonly string[] {
+  return host.startsWith('127.') || host === '::1' ? [...new Set([host, '127.0.0.1', '::1'])] : [host]
+}
+
+/** A ping in the queue. */
+class PingWaiter extends QueuedRequest {
+  readonly outcome: Promise<{ slot: Slot } | { failure: QueueFailure }>
+  #resolve: (outcome: { slot: Slot } | { failure: QueueFailure }) => void = () => undefined
+
+  constructor() {
+    super()
+    this.outcome = new Promise(resolve => {
+      this.#resolve = resolve
+    })
+  }
+
+  granted(slot: Slot): void {
+    this.#resolve({ slot })
+  }
+
+  failed(failure: QueueFailure): void {
+    this.#resolve({ failure })
+  }
+}

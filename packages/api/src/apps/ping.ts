@@ -1,0 +1,139 @@
+import type { RequestError } from '@waiter/auth'
+import { askRouters, debugHeadersOf, requestErrorOf, type ServiceRuntime, visibleDetails } from '@waiter/router'
+import { type DescriptorError, type Discovery, isOfFormerOwner, mergeDefaults } from '@waiter/services'
+import { addHeaders, answer, type ApiCall, type ApiParts, mayLookInside } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { include, text } from '../contract/query.ts'
+import { pingSchema } from '../schemas/ping.ts'
+import { type PingResult, pingService } from './ping-service.ts'
+import { visibleDescription } from './visible-description.ts'
+
+/** After an answer, all routers get so long to agree about the service. */
+const AGREE_TIMEOUT_MS = 5_000
+/** A question needs a moment to get there and back. */
+const ROUND_TRIP_MS = 1_000
+
+const INCOMPLETE: ReadonlySet<DescriptorError['kind']> = new Set(['invalid-description', 'unknown-service'])
+
+const NO_SERVICE = {
+  'service-description': null,
+  'service-state': { 'exists?': false, 'healthy?': false, 'service-id': null, status: 'Inactive' },
+}
+
+/** `/waiter-ping`: does the service of this request answer its health check? */
+export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  for (const method of ['get', 'post'] as const)
+    endpoints.add(
+      {
+        method,
+        path: '/waiter-ping',
+        summary: 'Does the service that the headers or host mean answer its health check? Starts it if needed',
+        description: '200 also if it does not. `x-waiter-timeout` (ms, 300000 when absent) limits the whole.',
+        tag: 'services',
+        access: 'use',
+        query: {
+          exclude: text('`service-state`: do not ask all routers.'),
+          include: include('include', ['fallback']),
+        },
+        answers: {
+          200: { description: 'What became of it.', json: pingSchema },
+          [method === 'get' ? 301 : 307]: { description: 'The token has `https-redirect`.', json: pingSchema },
+        },
+      },
+      ({ call, query }) =>
+        ping(parts, call, { isLatest: !query.include.has('fallback'), hasState: query.exclude !== 'service-state' }),
+    )
+}
+
+async function ping(
+  parts: ApiParts,
+  call: ApiCall,
+  { isLatest, hasState }: { readonly isLatest: boolean; readonly hasState: boolean },
+): Promise<Response> {
+  const { exchange, context, identity, waiterHeaders } = call.env
+  const pipeline = parts.pipeline()
+  const discovery = await pipeline.discoverAfresh(exchange, waiterHeaders)
+  const token = waiterHeaders.get('token') ?? discovery?.records[0]?.token
+  const refuse = (result: PingResult): Response =>
+    call.json({
+      'ping-response': renderResult(parts, call, result, { token, serviceId: null, isInsider: false }),
+      ...NO_SERVICE,
+    })
+  const early = discovery && pipeline.refuseEarly(exchange, discovery)
+  if (early !== undefined && early.status >= 400) return refuse({ result: 'waiter-response', error: early })
+  const resolution = await pipeline.resolveAfresh(
+    exchange,
+    waiterHeaders,
+    { principal: identity?.principal },
+    { isLatest },
+  )
+  // A redirect cannot help an incomplete token, so the caller learns at once what is missing.
+  const isIncomplete = !resolution.ok && INCOMPLETE.has(resolution.error.kind)
+  if (discovery !== undefined && early !== undefined && !isIncomplete) return redirect(parts, call, early, discovery)
+  if (!resolution.ok) return refuse({ result: 'descriptor-error', error: requestErrorOf(resolution.error) })
+  const descriptor = resolution.value
+  const runtime = parts.table.open(descriptor.definition)
+  const result = await pingService(parts, call, runtime, descriptor)
+  // A page of the present owner must not read a former owner's version with that owner's login.
+  const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
+  const isInsider =
+    mayLookInside(call, parts, descriptor.effective) && !(isInherited && pipeline.foreignPages.isPageOfToken(exchange))
+  addHeaders(call, debugHeadersOf(context, runtime.id))
+  return call.json({
+    'ping-response': renderResult(parts, call, result, { token, serviceId: runtime.id, isInsider }),
+    'service-description': visibleDescription(descriptor.core, isInsider),
+    'service-state': hasState ? await agree(parts, runtime, result) : { result: 'excluded', 'service-id': runtime.id },
+  })
+}
+
+/** Redirects the ping itself. The body shows the redirect that a request for the health check page would get. */
+function redirect({ options }: ApiParts, call: ApiCall, error: RequestError, { template }: Discovery): Response {
+  const { location = '' } = Object.fromEntries(error.headers ?? [])
+  const origin = location.split('/', 3).join('/')
+  const headers = { location: `${origin}${mergeDefaults(template, options.services)['health-check-url']}` }
+  const response = { result: 'waiter-response', status: 301, body: '', headers }
+  return answer(call, error.status, { 'ping-response': response, ...NO_SERVICE }, { location })
+}
+
+interface Pinged {
+  readonly token: string | undefined
+  readonly serviceId: string | null
+  /** The caller may see what instances write. */
+  readonly isInsider: boolean
+}
+
+/** An error of Waiter appears as the JSON response that a request would have got. */
+function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isInsider, ...about }: Pinged): object {
+  if (!('error' in result)) return result
+  const { error, ...rest } = result
+  const { exchange, context } = call.env
+  const { answers } = parts.pipeline()
+  const visible = { ...error, details: visibleDetails(error.details ?? {}, isInsider) }
+  const { status, message, details } = answers.asShown(visible, context)
+  const body = answers.errorJson(exchange, context, visible, { ...about, instanceId: rest.instance?.id ?? null })
+  return { ...rest, status, body, headers: { 'content-type': 'application/json' }, message, details }
+}
+
+/** What all routers say of the service; after an answer they get a moment to catch up. */
+async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult): Promise<Record<string, unknown>> {
+  const isSettled = ping.result === 'timed-out' || ping.result === 'waiter-response'
+  const timeoutMs = isSettled ? 0 : AGREE_TIMEOUT_MS
+  const goal = ping.instance === undefined ? 'exist' : 'healthy'
+  const link = parts.leader()
+  const asked = await (link === undefined
+    ? undefined
+    : askRouters(link, 'await', { serviceId: runtime.id, goal, timeoutMs }, timeoutMs + ROUND_TRIP_MS).catch(
+        () => undefined,
+      ))
+  // Without a leader, this router speaks for itself.
+  const { exists, isHealthy } = parts.table.statusOf(runtime.id)
+  const answers = asked === undefined ? [{ exists, isHealthy }] : [...asked.answers.values()]
+  const allHealthy = answers.every(answer => answer.isHealthy)
+  const status = runtime.summary?.status ?? 'Starting'
+  return {
+    'exists?': answers.every(answer => answer.exists),
+    'healthy?': allHealthy,
+    'service-id': runtime.id,
+    status: ping.result === 'timed-out' && !allHealthy ? 'Starting' : status,
+  }
+}

@@ -1,0 +1,82 @@
+import type { ServiceView } from '@waiter/protocol'
+import { formerVersions, joinTokenSets, renderReference, resolveDescriptor, type ResolveInput, type TokenSets, type Withdrawal, type WithdrawalRecord } from '@waiter/services'
+
+type Json = Record<string, unknown>
+
+/** Withdrawn versions of tokens that are this service, newest first. */
+export function withdrawalsOf(
+  serviceId: string,
+  records: Iterable<readonly [token: string, record: WithdrawalRecord]>,
+): readonly Withdrawal[] {
+  const found: Withdrawal[] = []
+  for (const [, { withdrawals }] of records) found.push(...withdrawals.filter(one => one.serviceId === serviceId))
+  return found.sort((a, b) => b.atMs - a.atMs)
+}
+
+/** What became of a service as a version of its tokens (docs/versions.md): only what there is to say. */
+export function renderVersionFields({ summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
+  return {
+    ...(summary.isStale ? { stale: true } : {}),
+    ...(summary.successions.length === 0
+      ? {}
+      : {
+          'takes-over-from': summary.successions.map(state => ({
+            'service-id': state.predecessorId,
+            state: state.kind,
+            reason: state.reason,
+            token: state.token,
+            version: state.version,
+            'wanted-instances': state.wanted,
+          })),
+        }),
+    ...(withdrawals.length === 0 ? {} : { withdrawn: withdrawals.map(renderWithdrawal) }),
+  }
+}
+
+/** Why a version does not serve any more. */
+export function renderWithdrawal(withdrawal: Withdrawal): Json {
+  return {
+    code: withdrawal.code,
+    reason: withdrawal.reason,
+    time: new Date(withdrawal.atMs).toISOString(),
+    token: withdrawal.token,
+    version: withdrawal.version,
+    'replaced-by': withdrawal.predecessorId,
+  }
+}
+
+/** All sets of tokens by which a service was asked for, also before this run. */
+export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSets {
+  const sets = summary.isOnTheFly ? [[], ...summary.sourceTokens] : summary.sourceTokens
+  if (otherReferences === undefined) return sets
+  // Clients take the first set for the service's token, so raw ids, which have no version, come last.
+  const rank = ([first]: TokenSets[number]): number => (first?.version === '' ? 1 : 0)
+  return joinTokenSets(otherReferences, sets).toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** How a service was reached. */
+export function renderReferences(service: ServiceView): readonly Json[] {
+  return tokenSetsOf(service).map(sources => renderReference({ sources }))
+}
+
+/** What answers for a service while it is not healthy: the version before it of the tokens that mean it now. */
+export function findFallback(
+  service: ServiceView,
+  parts: Pick<ResolveInput, 'findToken' | 'config' | 'entitlements'>,
+): string | undefined {
+  const { definition } = service
+  for (const sources of tokenSetsOf(service)) {
+    const input = {
+      ...parts,
+      headers: new Map([['token', sources.map(source => source.token).join(',')]]),
+      host: undefined,
+      requester: definition.effective['run-as-user'],
+      isOneUser: true,
+    }
+    const latest = resolveDescriptor(input)
+    if (!latest.ok || latest.value.serviceId !== definition.id) continue
+    for (const { descriptor } of formerVersions(latest.value, input))
+      if (descriptor.serviceId !== definition.id) return descriptor.serviceId
+  }
+  return undefined
+}

@@ -1,0 +1,38 @@
+import { debugHeadersOf, requestErrorOf } from '@waiter/router'
+import { ID_PATHS } from '../api-access.ts'
+import { addHeaders, answerText, type ApiParts, takenOver } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { flag } from '../contract/query.ts'
+
+/** `/service-id` and `/app-name`: which service would serve this request? */
+export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  for (const path of ID_PATHS)
+    endpoints.add(
+      {
+        method: 'get',
+        path,
+        summary: "The id of the service that the request's headers or host mean",
+        tag: 'services',
+        access: 'use',
+        query: { latest: flag('Never an older version.') },
+        answers: { 200: { description: 'The id.', media: ['text/plain'] } },
+      },
+      async ({ call, query }) => {
+        const { exchange, context, identity, waiterHeaders } = call.env
+        const pipeline = parts.pipeline()
+        const requester = { principal: identity?.principal, isIdOnly: true }
+        const resolution = await pipeline.resolveAfresh(exchange, waiterHeaders, requester, { isLatest: query.latest })
+        if (!resolution.ok) {
+          pipeline.answerError(exchange, context, requestErrorOf(resolution.error), {
+            token: waiterHeaders.get('token'),
+          })
+          return takenOver()
+        }
+        const { serviceId, core, tokens } = resolution.value
+        // From now on the id alone names the service (`x-waiter-token: ^SERVICE-ID#…`). Its tokens decide how it scales.
+        parts.descriptions.remember(serviceId, core, tokens.length === 0 ? [] : [tokens])
+        addHeaders(call, debugHeadersOf(context, serviceId))
+        return answerText(call, serviceId)
+      },
+    )
+}

@@ -1,0 +1,165 @@
+import { type ServiceId, WaiterError } from '@waiter/base'
+import type { MergedOutput } from '@waiter/protocol'
+import type { OutputQuery } from '@waiter/schedulers'
+import { mayInspect, type ServiceDefinition } from '@waiter/services'
+import { z } from 'zod'
+import { type ApiParts, leaderOf, notManager, viewerOf } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, integer, type QueryOf, text } from '../contract/query.ts'
+import { findService } from './apps.ts'
+import { LogPoller } from './log-poller.ts'
+
+const LINES_DEFAULT = 200
+export const LINES_MAX = 10_000
+/** The leader gets up to this much from each host, and merges it while it does nothing else. */
+const CHARS_MAX = 1024 * 1024
+const SERVICES_MAX = 100
+/** A cursor with more sources would not fit into a query parameter. */
+export const SOURCES_MAX = 100
+/** Below the idle timeouts of common load balancers. */
+const WAIT_SECS_MAX = 30
+const START = 'start'
+
+const QUERY = {
+  token: text('Shows all versions of this token.'),
+  'service-id': text('Shows this service, instead of a token.'),
+  instance: text('The id of one instance, or the end of its id.'),
+  since: text('The earliest time, in ISO 8601.'),
+  until: text('The latest time, in ISO 8601.'),
+  lines: integer('lines', `Without a cursor: how many of the newest lines. Default ${LINES_DEFAULT}.`, LINES_MAX),
+  cursor: text(`Continues after an earlier answer. \`${START}\` begins with the oldest line.`),
+  wait: integer('wait', 'With a cursor: about how many seconds to wait for a new line.', WAIT_SECS_MAX),
+}
+
+const logSchema = z.strictObject({
+  lines: z.array(
+    z.strictObject({
+      time: z.string().nullable().meta({ description: 'Null on Kubernetes, Mesos and Marathon.' }),
+      'service-id': z.string(),
+      'instance-id': z.string(),
+      stream: z.enum(['stdout', 'stderr', 'waiter']),
+      text: z.string(),
+    }),
+  ),
+  cursor: z.string(),
+  more: z.boolean().meta({ description: 'More lines are ready after the cursor.' }),
+  warnings: z.array(z.string()).meta({ description: 'What is missing from the answer, and why.' }),
+})
+
+/** `/logs`: the output of all instances of a token or a service, including those that have ended. */
+export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  const poller = new LogPoller(parts)
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/logs',
+      summary: 'The output of all instances of a token or a service',
+      tag: 'instances',
+      access: 'inspect',
+      query: QUERY,
+      answers: { 200: { description: 'Lines, oldest first.', json: logSchema } },
+    },
+    async ({ call, query }) => {
+      const versionOfToken = (): string | undefined => parts.tokens.find(query.token ?? '')?.etag
+      const version = versionOfToken()
+      const findServices = () => findVisibleServices(parts, viewerOf(call, parts), query)
+      const wanted: OutputQuery = {
+        instance: query.instance ?? '',
+        sinceMs: parseTime('since', query.since) ?? 0,
+        untilMs: parseTime('until', query.until) ?? Number.MAX_SAFE_INTEGER,
+        after: query.cursor === undefined ? null : parseCursor(query.cursor),
+        linesMax: query.cursor === undefined ? (query.lines ?? LINES_DEFAULT) : LINES_MAX,
+        charsMax: CHARS_MAX,
+        serviceIds: await findServices(),
+      }
+      const waitUntilMs = performance.now() + (wanted.after === null ? 0 : (query.wait ?? 0) * 1000)
+      const mayWait = (): boolean =>
+        performance.now() < waitUntilMs &&
+        !call.env.exchange.isFinished &&
+        !parts.drain.isLeaving &&
+        versionOfToken() === version
+      let output = await (mayWait() ? poller.poll(wanted) : leaderOf(parts).readOutput(wanted))
+      while (output.chunks.length === 0 && mayWait()) output = await poller.poll(wanted)
+      // A new version is another service. The cursor must not pass its first lines.
+      if (versionOfToken() !== version)
+        output = await leaderOf(parts).readOutput({ ...wanted, serviceIds: await findServices() })
+      return call.json(renderLog(output, wanted), 200, { 'cache-control': 'no-store' })
+    },
+  )
+}
+
+/** The permission is checked for each version, so a new owner of a token cannot read what it logged for the previous one. */
+async function findVisibleServices(
+  parts: ApiParts,
+  viewer: string,
+  { token, 'service-id': id }: QueryOf<typeof QUERY>,
+): Promise<readonly ServiceId[]> {
+  if (!token === !id) throw badRequest('Give either token or service-id')
+  const services = id ? [(await findService(parts, id)).definition] : await findVersions(parts, viewer, token ?? '')
+  const visible = services.filter(({ effective }) => mayInspect(viewer, effective, parts.options.entitlements))
+  if (services[0] !== undefined && visible.length === 0) throw notManager(services[0].effective['run-as-user'], 403)
+  return [...new Set(visible.map(service => service.id))].slice(0, SERVICES_MAX)
+}
+
+/** The services in the token's history, and running ones that requests have derived from it. */
+async function findVersions(parts: ApiParts, viewer: string, token: string): Promise<readonly ServiceDefinition[]> {
+  const record = parts.tokens.find(token)?.record ?? (await parts.tokenService.read(token)).record
+  if (record === undefined || record.deleted)
+    throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
+  const { resolveVersion, writesOf } = await import('@waiter/services/status')
+  const { services: config, entitlements } = parts.options
+  // A token without run-as-user has one service for each user. Administrators look for that of the owner.
+  const versions = writesOf(record).flatMap(write =>
+    [...new Set([viewer, write.owner ?? viewer])].flatMap(requester => {
+      const resolved = resolveVersion(write, { token, requester, config, entitlements })
+      return resolved.ok ? [resolved.value] : []
+    }),
+  )
+  const running = [...parts.table.values()].filter(({ summary }) =>
+    summary?.sourceTokens.some(sources => sources.some(source => source.token === token)),
+  )
+  return [...versions, ...running].map(({ definition }) => definition)
+}
+
+function parseTime(name: string, given: string | undefined): number | undefined {
+  if (given === undefined) return undefined
+  const timeMs = /^\d{4}-\d\d-\d\d/.test(given) ? Date.parse(given) : Number.NaN
+  if (Number.isNaN(timeMs)) throw badRequest(`${name} must be a time such as 2026-01-31T22:00:00Z`)
+  return timeMs
+}
+
+function parseCursor(cursor: string): Record<string, number> {
+  if (cursor === START) return {}
+  const positions = cursor.split('.').map(part => {
+    const [, source, position = ''] = /^([0-9a-f]{8})([0-9a-z]{1,11})$/.exec(part) ?? []
+    if (source === undefined) throw badRequest(`cursor must be "${START}", or the cursor of an earlier answer`)
+    return [source, Number.parseInt(position, 36)]
+  })
+  return Object.fromEntries(positions)
+}
+
+function renderLog(output: MergedOutput, { after, linesMax }: OutputQuery): z.infer<typeof logSchema> {
+  const lines = output.chunks
+    .toSorted((a, b) => (a.timeMs ?? Number.MAX_SAFE_INTEGER) - (b.timeMs ?? Number.MAX_SAFE_INTEGER))
+    .flatMap(({ timeMs, serviceId, instanceId, stream, text: all }) => {
+      const time = timeMs === null ? null : new Date(timeMs).toISOString()
+      return all.split('\n').map(line => ({
+        time,
+        'service-id': serviceId,
+        'instance-id': instanceId,
+        stream,
+        text: line.replace(/\r$/, ''),
+      }))
+    })
+  const positions = output.positions.slice(-SOURCES_MAX).map(([source, position]) => source + position.toString(36))
+  const isShort = after === null && output.isCut && lines.length < linesMax
+  return {
+    lines: after === null ? lines.slice(-linesMax) : lines,
+    cursor: positions.join('.') || START,
+    more: after !== null && output.isCut,
+    warnings: [
+      ...output.warnings,
+      ...(isShort ? ['Older lines do not fit into one answer. Ask for them by time.'] : []),
+    ],
+  }
+}

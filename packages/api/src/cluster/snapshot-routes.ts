@@ -1,0 +1,99 @@
+import { tmpdir } from 'node:os'
+import { z } from 'zod'
+import { receiveSnapshot, takeSnapshot } from '../operations/snapshots.ts'
+import { type ApiParts, requireAdministrator, takenOver } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { flag } from '../contract/query.ts'
+import { sendPieces } from '../send-pieces.ts'
+
+/** Control nodes send each other no larger state. */
+export const SNAPSHOT_BYTES_MAX: number = 4 * 1024 ** 3
+
+/** `/cluster/snapshot`, `/cluster/restore`: the users' data, as a file. `/cluster/recover` needs no file. */
+export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  const { store, version, services, log, spoolDirectory = tmpdir() } = parts.options
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/cluster/snapshot',
+      summary: 'A checked copy of tokens, overrides and suspensions, all of one moment',
+      description:
+        'Has what tokens have, secrets in their `env` as well. Of any size: its last line is a checksum, without which it is not whole.',
+      tag: 'operations',
+      access: 'administrator',
+      answers: { 200: { description: 'The file.', media: ['application/octet-stream'] } },
+    },
+    async ({ call }) => {
+      requireAdministrator(call, parts)
+      const { exchange, context } = call.env
+      const snapshot = await takeSnapshot(store, { cluster: services.clusterName, release: version }, spoolDirectory)
+      const headers = [['content-type', 'application/octet-stream'] as const, ...parts.pipeline().ownHeaders(context)]
+      const writer = exchange.respondStream({ status: 200, headers })
+      void sendPieces(writer, snapshot.content)
+        .catch(error => log.warn({ err: error, cid: context.cid }, 'a snapshot could not be sent to its end'))
+        .then(isSent => isSent === true || exchange.abort())
+        .finally(() => snapshot.close())
+      return takenOver()
+    },
+  )
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/cluster/restore',
+      summary: 'Put such a copy into an empty cluster',
+      description:
+        'The body is the file, of up to 4 GiB. All of it is checked before anything changes. It takes effect all at once, or not at all, up to 12 MiB of changes; more in `pieces`, each of them so.',
+      tag: 'operations',
+      access: 'administrator',
+      query: { force: flag('In place of what the cluster has; what the file does not have is deleted.') },
+      answers: {
+        200: {
+          description: 'It is restored.',
+          json: z.strictObject({ written: z.int(), removed: z.int(), pieces: z.int() }),
+        },
+      },
+    },
+    async ({ call, query: { force } }) => {
+      requireAdministrator(call, parts)
+      const { exchange } = call.env
+      const snapshot = await receiveSnapshot(
+        take => exchange.readBodyInPieces(SNAPSHOT_BYTES_MAX, take),
+        spoolDirectory,
+      )
+      try {
+        const restored = await snapshot.restore(store, force)
+        log.warn({ ...restored, force }, 'a snapshot was restored')
+        return call.json({ ...restored })
+      } finally {
+        await snapshot.close()
+      }
+    },
+  )
+  addRecoveryRoute(endpoints, parts)
+}
+
+function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {
+  const { store, log } = parts.options
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/cluster/recover',
+      summary: 'Write the tokens that Redis has lost back from the copy of this cluster',
+      description: 'It changes nothing if no token is lost.',
+      tag: 'operations',
+      access: 'administrator',
+      query: { 'accept-loss': flag('Drop the lost tokens instead, in all clusters that share the Redis.') },
+      answers: {
+        200: { description: 'No token is lost now.', json: z.strictObject({ written: z.int(), dropped: z.int() }) },
+      },
+    },
+    async ({ call, query: { 'accept-loss': acceptsLoss } }) => {
+      requireAdministrator(call, parts)
+      const tokens = (await store.recoverShared?.(acceptsLoss ? 'accept-loss' : 'write-back')) ?? 0
+      const counts = { written: acceptsLoss ? 0 : tokens, dropped: acceptsLoss ? tokens : 0 }
+      if (tokens > 0)
+        log.warn({ ...counts, user: call.env.requester }, 'an administrator has resolved a loss of tokens in Redis')
+      return call.json(counts)
+    },
+  )
+}

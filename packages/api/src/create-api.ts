@@ -1,0 +1,236 @@
+import type { HeaderPair, RequestError } from '@waiter/auth'
+import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
+import { ALL_METHODS, LoggedExchange, type RequestContext, toRequestError } from '@waiter/router'
+import { Hono } from 'hono'
+import { InstanceWatch } from './operations/instance-watch.ts'
+import { enterApi } from './api-access.ts'
+import type { ApiEnvironment, ApiParts } from './api-context.ts'
+import { addInstanceRoutes } from './apps/app-instances.ts'
+import { addLogRoutes } from './apps/app-logs.ts'
+import { addSwitchRoutes } from './apps/app-switches.ts'
+import { addAppRoutes } from './apps/apps.ts'
+import { addAsyncRoutes } from './apps/async-routes.ts'
+import { addEjectRoutes } from './apps/eject.ts'
+import { addInstanceWatchRoutes } from './apps/instance-watch-routes.ts'
+import { addPingRoutes } from './apps/ping.ts'
+import { addServiceIdRoutes } from './apps/service-id.ts'
+import { addServiceLogRoutes } from './apps/service-logs.ts'
+import { addClusterRoutes } from './cluster/cluster-routes.ts'
+import { addDrainRoutes } from './cluster/drain-routes.ts'
+import { addPlatformRoutes } from './cluster/platform-routes.ts'
+import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
+import { Endpoints } from './contract/endpoint.ts'
+import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
+import { addBasicRoutes } from './general/basic.ts'
+import { addOpenApiRoutes } from './general/openapi-routes.ts'
+import { addReadyRoute } from './general/ready.ts'
+import { addStaticRoutes } from './general/static.ts'
+import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
+import { addMetricsRoutes } from './monitoring/metrics.ts'
+import { addStateRoutes } from './monitoring/state.ts'
+import { addStatusRoutes } from './monitoring/status-routes.ts'
+import { addTokenDemandRoute } from './tokens/token-demand.ts'
+import { addTokenListRoutes } from './tokens/token-lists.ts'
+import { addTokenRoutes } from './tokens/tokens.ts'
+import { addAuthRoutes } from './users/auth.ts'
+import { addConsentRoutes } from './users/consent.ts'
+
+/** The running API. */
+export interface Api {
+  serve(exchange: Exchange, context: RequestContext): Promise<void>
+  /** Ends what goes on by itself. */
+  close(): void
+}
+
+/**
+ * Waiter's REST API on the engine's own exchanges: a connection may carry API calls and proxied requests in
+ * turn. Handlers are ordinary Hono handlers; whatever they throw becomes an error answer with a code.
+ */
+export function createApi(parts: ApiParts): Api {
+  const app = new Hono<ApiEnvironment>()
+  const watch = new InstanceWatch(parts.leader, parts.options.log)
+  const dashboard = new DashboardRoutes(parts)
+  const endpoints = addEndpoints(app, parts, watch, dashboard)
+  // Errors are rendered by the bridge, which knows the form that the client wants.
+  app.onError(error => {
+    throw error
+  })
+
+  const answerError = (exchange: Exchange, context: RequestContext, error: RequestError): void => {
+    const { head } = exchange
+    const methods = endpoints.methodsOf(head.path).join(', ') || ALL_METHODS
+    const shown: RequestError =
+      error.status === 405 ? { ...error, headers: [...(error.headers ?? []), ['allow', methods]] } : error
+    const pipeline = parts.pipeline()
+    const { token } = namedToken(head)
+    // An error names the token's owner, which is a part of the token.
+    const isShown = token !== undefined && pipeline.foreignPages.refuseRecord(exchange, token) === undefined
+    pipeline.answerError(exchange, context, shown, isShown ? { token } : {})
+  }
+
+  /** Undefined: it has been answered already, or goes on by itself. */
+  const answer = async (exchange: Exchange, plain: RequestContext): Promise<OwnResponse | undefined> => {
+    const pipeline = parts.pipeline()
+    const { request, waiterHeaders: given, refusal } = readRequest(exchange.head)
+    const waiterHeaders = pipeline.foreignPages.withoutOwnToken(exchange, given)
+    if (refusal !== undefined) {
+      answerError(exchange, plain, refusal)
+      return undefined
+    }
+    const entry = await enterApi(pipeline, exchange, waiterHeaders, parts.options.hasPrivateMetrics)
+    const { answerHeaders } = entry
+    if (entry.isRefused) {
+      if (!exchange.isFinished) answerError(exchange, { ...plain, answerHeaders }, entry.error)
+      return undefined
+    }
+    const { identity } = entry
+    if (exchange instanceof LoggedExchange) exchange.identity = identity
+    const context = { ...plain, identity, answerHeaders }
+    const bindings = { exchange, context, identity, requester: identity?.principal ?? '', waiterHeaders }
+    try {
+      const response = await app.fetch(request, bindings)
+      if (response.status === 404 && response.headers.get('x-waiter-answered') === null) {
+        const isKnownPath = endpoints.methodsOf(exchange.head.path).length > 0
+        answerError(exchange, context, isKnownPath ? WRONG_METHOD : NOT_FOUND)
+        return undefined
+      }
+      if (response.headers.has('x-waiter-streamed')) return undefined
+      return await toOwnResponse(response, pipeline.ownHeaders(context))
+    } catch (error) {
+      answerFailure(exchange, context, error)
+      return undefined
+    }
+  }
+
+  const answerFailure = (exchange: Exchange, context: RequestContext, error: unknown): void => {
+    const requestError = toRequestError(error)
+    if (requestError.status >= 500) {
+      parts.metrics.errors.mark(performance.now())
+      parts.options.log.warn({ err: error, cid: context.cid }, 'an API call failed')
+    }
+    answerError(exchange, context, requestError)
+  }
+
+  return {
+    close: () => {
+      watch.stop()
+      dashboard.close()
+    },
+    serve: async (exchange, context) => {
+      const { head } = exchange
+      const spec = endpoints.find(head.method === 'HEAD' ? 'GET' : head.method, head.path)
+      parts.metrics.onApiCall(spec === undefined ? 'other' : `${spec.method} ${spec.path}`)
+      try {
+        const response = await answer(exchange, context)
+        if (response !== undefined && !exchange.isFinished) exchange.respond(response)
+      } catch (error) {
+        answerFailure(exchange, context, error)
+      }
+    },
+  }
+}
+
+function addEndpoints(
+  app: Hono<ApiEnvironment>,
+  parts: ApiParts,
+  watch: InstanceWatch,
+  dashboard: DashboardRoutes,
+): Endpoints {
+  const endpoints = new Endpoints(app)
+  addBasicRoutes(endpoints, parts, call => dashboard.showPage(call))
+  addReadyRoute(endpoints, parts)
+  dashboard.addTo(endpoints)
+  addAuthRoutes(endpoints, parts)
+  addConsentRoutes(endpoints, parts)
+  addTokenRoutes(endpoints, parts)
+  const tokenWatchers = addTokenListRoutes(endpoints, parts)
+  // Before `/apps/:id`, which would take it for a service.
+  addInstanceWatchRoutes(endpoints, parts, watch)
+  addAppRoutes(endpoints, parts)
+  addInstanceRoutes(endpoints, parts)
+  addLogRoutes(endpoints, parts)
+  addServiceLogRoutes(endpoints, parts)
+  addSwitchRoutes(endpoints, parts)
+  addStateRoutes(endpoints, parts, { instances: watch, tokens: tokenWatchers })
+  addStatusRoutes(endpoints, parts)
+  addServiceIdRoutes(endpoints, parts)
+  addPingRoutes(endpoints, parts)
+  addAsyncRoutes(endpoints, parts)
+  addMetricsRoutes(endpoints, parts)
+  addTokenDemandRoute(endpoints, parts)
+  addExternalMetricsRoutes(endpoints, parts)
+  addEjectRoutes(endpoints, parts)
+  addDrainRoutes(endpoints, parts)
+  addClusterRoutes(endpoints, parts)
+  addPlatformRoutes(endpoints, parts)
+  addSnapshotRoutes(endpoints, parts)
+  addStaticRoutes(endpoints)
+  addOpenApiRoutes(endpoints, parts.options.version)
+  return endpoints
+}
+
+/** The token that a call is about, by its query or header, for the error that says so. */
+function namedToken(head: RequestHead): { readonly token?: string } {
+  const token = new URLSearchParams(head.query ?? '').get('token') ?? head.get('x-waiter-token')
+  return token ? { token } : {}
+}
+
+interface ReadRequest {
+  readonly request: Request
+  /** By name without prefix. */
+  readonly waiterHeaders: ReadonlyMap<string, string>
+  readonly refusal: RequestError | undefined
+}
+
+/** The request as handlers take it, unless it is none that any of them could take. */
+function readRequest(head: RequestHead): ReadRequest {
+  const headers = new Headers()
+  const waiterHeaders = new Map<string, string>()
+  const refuse = (refusal: RequestError): ReadRequest => ({ request: NO_REQUEST, waiterHeaders, refusal })
+  if (!METHODS.has(head.method) || head.path === '*') return refuse(WRONG_METHOD)
+  head.forEach((name, value) => {
+    headers.append(name, value)
+    const lower = name.toLowerCase()
+    if (lower.startsWith('x-waiter-')) waiterHeaders.set(lower.slice('x-waiter-'.length), value)
+  })
+  const url = `http://waiter.invalid${head.path}${head.query === null ? '' : `?${head.query}`}`
+  // Who may call is decided by the path as it was sent, the handler by the path as URLs are read (`..` taken away, also
+  // when percent-encoded): a path that is not the same in both is none of ours.
+  if (!URL.canParse(url) || !isSamePath(new URL(url).pathname, head.path)) return refuse(NOT_FOUND)
+  const method = head.method === 'HEAD' ? 'GET' : head.method
+  return { request: new Request(url, { method, headers }), waiterHeaders, refusal: undefined }
+}
+
+/** Up to characters that URLs only write in another way. */
+function isSamePath(one: string, other: string): boolean {
+  if (one === other) return true
+  try {
+    return decodeURI(one) === decodeURI(other)
+  } catch {
+    return false // percent signs that encode nothing
+  }
+}
+
+const NO_REQUEST: Request = new Request('http://waiter.invalid/')
+const NOT_FOUND: RequestError = { status: 404, message: 'Not found' }
+const WRONG_METHOD: RequestError = { status: 405, message: 'Invalid request method' }
+/** What a `Request` can be made of; other methods (TRACE, CONNECT) no route takes anyway. */
+const METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'PATCH', 'OPTIONS'])
+/** Framing and connection belong to the engine. */
+const ENGINE_HEADERS: ReadonlySet<string> = new Set([
+  'content-length',
+  'transfer-encoding',
+  'connection',
+  'x-waiter-answered',
+])
+
+async function toOwnResponse(response: Response, own: readonly HeaderPair[]): Promise<OwnResponse> {
+  // A handler may set a debug header itself.
+  const headers = own.filter(([name]) => !name.startsWith('x-waiter-') || !response.headers.has(name))
+  response.headers.forEach((value, name) => {
+    if (name !== 'set-cookie' && !ENGINE_HEADERS.has(name)) headers.push([name, value])
+  })
+  // Simple clients read only the first cookie, so the handler's cookies come before the login cookie.
+  headers.unshift(...response.headers.getSetCookie().map((value): HeaderPair => ['set-cookie', value]))
+  return { status: response.status, headers, body: new Uint8Array(await response.arrayBuffer()) }
+}

@@ -1,0 +1,82 @@
+import { WaiterError } from '@waiter/base'
+import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
+import type { Overview } from '../status/overview.ts'
+import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
+import { clusterOf, renderMembers } from '../cluster/cluster-routes.ts'
+import { describeOutages } from '../cluster/platform-routes.ts'
+
+const STREAM_HEADERS = [
+  ['content-type', 'text/event-stream'],
+  ['cache-control', 'no-store, no-transform'],
+  ['x-content-type-options', 'nosniff'],
+  // Tells nginx to pass each event on at once.
+  ['x-accel-buffering', 'no'],
+] as const
+
+/** Connects `@waiter/dashboard` to this router. */
+export class Dashboard {
+  readonly #parts: ApiParts
+  readonly #feed: Feed
+  readonly #closing: AbortSignal
+  #files: Promise<PageFiles> | undefined
+
+  constructor(parts: ApiParts, overview: Overview, closing: AbortSignal) {
+    const members = async () => renderMembers(await clusterOf(parts).members())
+    const warnings = () => [...parts.options.warnings(), ...describeOutages(parts.leader())]
+    this.#parts = parts
+    this.#feed = new Feed({ overview, members, warnings }, parts.options.log)
+    this.#closing = closing
+    closing.addEventListener('abort', () => this.#feed.stop())
+  }
+
+  /** `/` is open to everybody, so the user has not been identified yet. */
+  async showPage(call: ApiCall): Promise<Response> {
+    const { options, pipeline } = this.#parts
+    const login = await pipeline().authentication.authenticate(call.env.exchange, undefined, undefined)
+    if (login.kind === 'refused') return renderLogin(new URL(call.req.url).searchParams)
+    const files = this.#loadFiles()
+    this.#feed.prepare()
+    const { user, principal } = login.identity
+    const isAdministrator = options.entitlements.mayAdminister(principal)
+    return renderPage(await files, { user, isAdministrator, release: options.version, node: options.nodeId })
+  }
+
+  async sendFile(call: ApiCall): Promise<Response> {
+    const [version, ...path] = call.req.path.slice('/dashboard/files/'.length).split('/')
+    const files = await this.#loadFiles()
+    const file = files.byPath.get(path.join('/'))
+    if (file === undefined) throw new WaiterError('Not found', { code: 'WTR_NO_SUCH_PAGE_FILE', status: 404 })
+    const headers = {
+      'content-type': file.type,
+      // During an upgrade, the document may have come from a router of another release.
+      'cache-control': version === files.version ? 'private, max-age=31536000, immutable' : 'no-store',
+      'x-content-type-options': 'nosniff',
+      vary: 'accept-encoding',
+    }
+    if (!/\bgzip\s*(?:,|$)/.test(call.req.header('accept-encoding') ?? '')) return call.body(file.text, 200, headers)
+    return call.body(file.gzipped, 200, { ...headers, 'content-encoding': 'gzip' })
+  }
+
+  stream(call: ApiCall, isWatch: boolean): Response {
+    const { exchange, context, requester } = call.env
+    if (exchange.isFinished) return takenOver()
+    const pipeline = this.#parts.pipeline()
+    const view = parseView(new URL(call.req.url).searchParams, {
+      requester,
+      isAdministrator: this.#parts.options.entitlements.mayAdminister(requester),
+      baseUrl: `${pipeline.clientFacts.isHttps(exchange) ? 'https' : 'http'}://${exchange.head.authority}`,
+    })
+    const headers = [...pipeline.ownHeaders(context), ...STREAM_HEADERS]
+    const goesOn = isWatch && exchange.head.method === 'GET' && !this.#closing.aborted
+    this.#feed.add(view, goesOn, () => exchange.respondStream({ status: 200, headers }))
+    return takenOver()
+  }
+
+  #loadFiles(): Promise<PageFiles> {
+    this.#files ??= loadFiles().catch(error => {
+      this.#files = undefined
+      throw error
+    })
+    return this.#files
+  }
+}

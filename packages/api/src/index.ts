@@ -1,0 +1,16 @@
+/**
+ * The REST API of a router. `create-api.ts` lists the endpoints, and each group of endpoints has a folder.
+ *
+ * - `contract/` and `schemas/`: how an endpoint declares its input and output, and the OpenAPI document.
+ * - `status/`: what runs and why; rollbacks and restarts. It is loaded at first use.
+ * - `operations/`: snapshots, and the answers to other routers.
+ * - `reports/`: renders metrics.
+ * - `writers/`: writes tokens, overrides and suspensions to the store.
+ */
+export type { ApiParts } from './api-context.ts'
+export { createApi } from './create-api.ts'
+export { createAnswers } from './operations/answers.ts'
+export { measureForPrometheus } from './reports/render-prometheus.ts'
+export { OverrideService } from './writers/override-service.ts'
+export { SuspensionService } from './writers/suspension-service.ts'
+export { TokenService } from './writers/token-service.ts'

@@ -1,0 +1,117 @@
+import { headOf, type Measures } from '@waiter/router'
+import { z } from 'zod'
+import { keepMatching } from '../reports/keep-matching.ts'
+import { renderJvm } from '../reports/render-process.ts'
+import { measureForPrometheus, measureSilence, renderPrometheus } from '../reports/render-prometheus.ts'
+import { renderServiceMetrics } from '../reports/render-service.ts'
+import { renderWaiterMetrics } from '../reports/render-waiter.ts'
+import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, flag, text } from '../contract/query.ts'
+import { serviceMetricsSchema } from '../schemas/service.ts'
+import { sendPieces } from '../send-pieces.ts'
+
+const PROMETHEUS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+
+/** `/metrics`: what this router measured, as a tree of JSON or for Prometheus. */
+export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/metrics',
+      summary: 'What this router measured',
+      description:
+        'JSON; Prometheus text, of all workers of its node, with `format=prometheus`, or when `accept` asks for it.',
+      tag: 'metrics',
+      access: 'public',
+      query: {
+        'exclude-services': flag('Only what belongs to no service.'),
+        'include-jvm-metrics': flag('Adds the process itself where it is left out.'),
+        'service-id': text('Only this service.'),
+        name: text('Only metrics whose name contains this.'),
+        format: text('json or prometheus.'),
+      },
+      answers: {
+        200: {
+          description: 'The tree.',
+          json: z.strictObject({
+            jvm: z.looseObject({}).optional(),
+            services: z.record(z.string(), serviceMetricsSchema).optional(),
+            waiter: z.looseObject({}).optional(),
+          }),
+          media: ['text/plain'],
+        },
+      },
+    },
+    async ({ call, query }) => {
+      const { format } = query
+      if (format !== undefined && format !== 'json' && format !== 'prometheus')
+        throw badRequest('format must be json or prometheus')
+      if (format === 'prometheus' || (format === undefined && wantsPrometheus(call)))
+        return await answerPage(call, parts)
+      const tree = renderTree(parts, {
+        serviceId: query['service-id'],
+        hasServices: !query['exclude-services'],
+        hasJvm: query['include-jvm-metrics'],
+      })
+      return call.json(query.name === undefined ? tree : keepMatching(tree, query.name))
+    },
+  )
+}
+
+/** Whichever worker of a node is scraped answers for all of them: they share a port. */
+async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
+  const { measureControl } = await import('../reports/render-control.ts')
+  const [own, siblings, control, showsNames] = await Promise.all([
+    Array.fromAsync(measureForPrometheus(parts, performance.now())),
+    parts.options.measureSiblings?.(),
+    Array.fromAsync(measureControl(parts.options.measureControl?.())),
+    isLoggedIn(call, parts),
+  ])
+  const others = siblings === undefined ? [] : [...siblings.pages, measureSilence(siblings.silent)]
+  const pieces = [...own, ...others, ...control]
+  const { exchange, context } = call.env
+  const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.pipeline().ownHeaders(context)]
+  const writer = exchange.respondStream({ status: 200, headers })
+  void sendPieces(writer, renderPrometheus(showsNames ? pieces : pieces.map(withoutNames)))
+    .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'metrics could not be sent to their end'))
+    .then(isSent => isSent === true || exchange.abort())
+  return takenOver()
+}
+
+/** `/metrics` may be public, but only users may read tokens and descriptions. */
+async function isLoggedIn({ env }: ApiCall, parts: ApiParts): Promise<boolean> {
+  if (env.identity !== undefined) return true
+  const { kind } = await parts.pipeline().authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
+  return kind === 'known'
+}
+
+function withoutNames(families: Measures): Measures {
+  return families.filter(({ head }) => head !== headOf('waiter_service_info'))
+}
+
+/** Prometheus names its formats; browsers and curl do not. */
+function wantsPrometheus(call: ApiCall): boolean {
+  const accept = call.env.exchange.head.get('accept') ?? ''
+  return /application\/openmetrics-text|text\/plain;\s*version=0\.0\.4/.test(accept)
+}
+
+interface Selection {
+  readonly serviceId: string | undefined
+  readonly hasServices: boolean
+  readonly hasJvm: boolean
+}
+
+function renderTree(parts: ApiParts, { serviceId, hasServices, hasJvm }: Selection): Record<string, unknown> {
+  const nowMs = performance.now()
+  const jvm = { jvm: renderJvm() }
+  if (serviceId !== undefined) {
+    const runtime = parts.table.get(serviceId)
+    const services = runtime === undefined ? {} : { [serviceId]: renderServiceMetrics(runtime, nowMs) }
+    return { ...(hasJvm ? jvm : {}), services }
+  }
+  const waiter = renderWaiterMetrics(parts, nowMs)
+  if (!hasServices) return { ...(hasJvm ? jvm : {}), waiter }
+  const services = [...parts.table.values()].map(runtime => [runtime.id, renderServiceMetrics(runtime, nowMs)] as const)
+  return { ...jvm, services: Object.fromEntries(services), waiter }
+}

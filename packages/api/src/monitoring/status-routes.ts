@@ -1,0 +1,152 @@
+import { WaiterError } from '@waiter/base'
+import type { StatusRow } from '@waiter/services/status'
+import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, integer, text } from '../contract/query.ts'
+import {
+  deploymentSchema,
+  explanationSchema,
+  historySchema,
+  overviewSchema,
+  restartSchema,
+  writtenSchema,
+} from '../schemas/status.ts'
+
+/** What runs and why, and what became of deployments. The code behind these endpoints is loaded at first use. */
+export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/overview',
+      summary: 'The state of tokens, and of services without a token',
+      description:
+        'Without `owner` and `name`: those that the caller may change. Those that need attention come first.',
+      tag: 'services',
+      access: 'user',
+      query: {
+        owner: text('Only those of this user; `*`: of all users.'),
+        name: text('Only these tokens or service ids, separated by commas.'),
+        limit: integer('limit', 'At most so many. `total` counts all.'),
+      },
+      answers: { 200: { description: 'One row for each.', json: overviewSchema } },
+    },
+    async ({ call, query: { owner, name, limit } }) => {
+      const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/services/status')])
+      await overview.refresh()
+      if (!overview.isInformed)
+        throw new WaiterError('The leader does not answer, so the state of services is unknown. Try again shortly.', {
+          code: 'WTR_CONTROL_UNREACHABLE',
+          status: 503,
+          retryable: true,
+        })
+      const { rows, warnings } = overview
+      const named =
+        name === undefined ? [...rows.values()] : [...new Set(name.split(','))].flatMap(one => rows.get(one) ?? [])
+      const isWanted = (row: StatusRow): boolean =>
+        owner === undefined
+          ? name !== undefined || overview.isOwn(call.env.requester, row)
+          : owner === '*' || owner === row.owner
+      const wanted = named.filter(isWanted).sort(compareRows)
+      return call.json({ services: await withUrls(call, wanted.slice(0, limit)), total: wanted.length, warnings })
+    },
+  )
+
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/explain',
+      summary: 'Scaling decisions, starts, stops and cold starts of a token or service',
+      description: '`output` is empty unless the caller may inspect the service.',
+      tag: 'services',
+      access: 'user',
+      query: { name: text('A token or a service id.') },
+      answers: { 200: { description: 'Lists have their newest entry first.', json: explanationSchema } },
+    },
+    async ({ call, query }) => {
+      const explanation = await (await parts.overview()).explain(requireName('name', query.name), call.env.requester)
+      const [status] = await withUrls(call, [explanation.status])
+      return call.json({ ...explanation, status })
+    },
+  )
+  addDeploymentRoutes(endpoints, parts)
+}
+
+function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  const open = async (call: ApiCall, token: string | undefined) => {
+    const { Deployments } = await import('../status/deployments.ts')
+    const { requester, exchange } = call.env
+    return new Deployments(parts, {
+      token: requireName('token', token),
+      requester,
+      host: exchange.head.authority,
+      ifMatch: call.req.header('if-match'),
+    })
+  }
+  const common = {
+    method: 'post',
+    tag: 'tokens',
+    access: 'change-token',
+    query: { token: text('The token.') },
+  } as const
+  const written = { 200: { description: 'What the token has now.', json: writtenSchema } }
+
+  endpoints.add(
+    {
+      ...common,
+      method: 'get',
+      path: '/token-versions',
+      summary: 'The latest writes of a token, and what became of each',
+      access: 'user',
+      answers: { 200: { description: 'Newest first.', json: historySchema } },
+    },
+    async ({ call, query }) => call.json(await (await open(call, query.token)).history()),
+  )
+  endpoints.add(
+    {
+      ...common,
+      path: '/token-deploy',
+      summary: 'Start the latest version of a token without a request',
+      description: 'It answers at once. Repeat it to follow the deployment.',
+      answers: { 200: { description: 'How far the version has come.', json: deploymentSchema } },
+    },
+    async ({ call, query }) => call.json(await (await open(call, query.token)).deploy()),
+  )
+  endpoints.add(
+    {
+      ...common,
+      path: '/token-rollback',
+      summary: 'Write an earlier version of a token again',
+      query: { ...common.query, to: text('A `version`, or the beginning of an etag. Default: the last good version.') },
+      answers: written,
+    },
+    async ({ call, query }) => call.json(await (await open(call, query.token)).rollback(query.to)),
+  )
+  endpoints.add(
+    { ...common, path: '/token-retry', summary: 'Try the withdrawn version of a token again', answers: written },
+    async ({ call, query }) => call.json(await (await open(call, query.token)).retry()),
+  )
+  endpoints.add(
+    {
+      ...common,
+      path: '/token-restart',
+      summary: 'Replace the instances that serve a token',
+      access: 'control',
+      answers: { 200: { description: 'What is being replaced.', json: restartSchema } },
+    },
+    async ({ call, query }) => call.json(await (await open(call, query.token)).restart()),
+  )
+}
+
+/** No token and no service id is longer, or has other characters. */
+const NAME = /^[!-~]{1,512}$/
+
+function requireName(parameter: string, value: string | undefined): string {
+  if (value !== undefined && NAME.test(value)) return value
+  throw badRequest(`The query parameter ${parameter} must name a token`)
+}
+
+async function withUrls(call: ApiCall, rows: readonly StatusRow[]) {
+  const { tokenUrl } = await import('@waiter/services/status')
+  const baseUrl = baseUrlOf(call)
+  return rows.map(row => ({ ...row, url: row.kind === 'token' ? tokenUrl(row.name, baseUrl) : null }))
+}

@@ -1,0 +1,111 @@
+import type { AnswerQuestion } from '@waiter/protocol'
+import type { AsyncRequests, Drain, GoalState, Questions, RouterGossip, ServiceTable, UsageRow } from '@waiter/router'
+import type { ServiceDescription, TokenSets } from '@waiter/services'
+import { renderServiceMetrics } from '../reports/render-service.ts'
+
+/** While a client waits for a service that this router does not know, the leader is asked this often. */
+const FOLLOW_EVERY_MS = 1_000
+
+/** What a router knows that answers questions. */
+export interface QuestionParts {
+  readonly nodeId: string
+  readonly table: ServiceTable
+  /** Reads a service's overrides and suspension anew. */
+  readonly refresh: (serviceId: string) => Promise<void>
+  readonly drain: Drain
+  readonly asyncRequests: Pick<AsyncRequests, 'isHeld' | 'complete'>
+  readonly findDescription: (serviceId: string) => ServiceDescription | undefined
+  readonly findReferences: (serviceId: string) => TokenSets
+  /** Undefined: this router does not gossip. */
+  readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
+}
+
+type Answers = {
+  readonly [Topic in keyof Questions]: (argument: Questions[Topic]['argument']) => Promise<Questions[Topic]['answer']>
+}
+
+/** Answers what other routers want to know of this one; they ask through the leader. */
+export function createAnswers({
+  nodeId,
+  table,
+  refresh,
+  drain,
+  asyncRequests,
+  findDescription,
+  findReferences,
+  gossip,
+}: QuestionParts): AnswerQuestion {
+  const answers: Answers = {
+    refresh: async ({ serviceId }) => {
+      await refresh(serviceId)
+      return true
+    },
+    await: async ({ serviceId, goal, timeoutMs }) => {
+      // One that there is not yet cannot be followed: this router asks again until it is there.
+      const asking = setInterval(() => table.follow(serviceId), FOLLOW_EVERY_MS)
+      try {
+        if (goal !== 'deleted') table.follow(serviceId)
+        const isReached = await table.until(() => hasReached(table.statusOf(serviceId), goal), timeoutMs)
+        return { isReached, ...table.statusOf(serviceId) }
+      } finally {
+        clearInterval(asking)
+      }
+    },
+    metrics: async ({ serviceId }) => {
+      const runtime = table.get(serviceId)
+      return runtime === undefined ? null : renderServiceMetrics(runtime, performance.now())
+    },
+    description: async ({ serviceId }) => findDescription(serviceId) ?? null,
+    references: async ({ serviceId }) => findReferences(serviceId),
+    usage: async () => usageOf(table),
+    'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
+    'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),
+    'hears-router': async ({ routerId }) => gossip?.reaches(routerId) ?? false,
+    drain: async argument => {
+      if (argument.nodeId !== nodeId) return false
+      drain.begin(argument)
+      return true
+    },
+    undrain: async argument => {
+      if (argument.nodeId !== nodeId) return false
+      drain.end()
+      return true
+    },
+  }
+  return async (topic, argument) => {
+    const answer = Object.hasOwn(answers, topic) ? answers[topic as keyof Questions] : undefined
+    return answer === undefined ? null : await answer(argument as never)
+  }
+}
+
+export function hasReached(
+  status: { readonly exists: boolean; readonly isHealthy: boolean },
+  goal: GoalState,
+): boolean {
+  switch (goal) {
+    case 'deleted':
+      return !status.exists
+    case 'exist':
+      return status.exists
+    case 'healthy':
+      return status.isHealthy
+  }
+}
+
+/** What this router counts of every service. */
+export function usageOf(table: ServiceTable): Record<string, UsageRow> {
+  return Object.fromEntries(
+    [...table.values()].map(({ id, lastRequestMs, counts, machine }): [string, UsageRow] => [
+      id,
+      {
+        'last-request-time': lastRequestMs === 0 ? '' : new Date(lastRequestMs).toISOString(),
+        outstanding: counts.outstanding,
+        'slots-available': machine.slotsAvailable,
+        'slots-in-use': machine.slotsInUse,
+        'slots-received': 0,
+        total: counts.total,
+        'waiting-for-available-instance': machine.waiting,
+      },
+    ]),
+  )
+}

@@ -1,0 +1,149 @@
+import { type Logger, WaiterError } from '@waiter/base'
+import type { InstancesChange, LeaderLink } from '@waiter/protocol'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+
+/** Watchers of one router: each is a connection that is held open. */
+export const WATCHERS_MAX = 200
+/** A lost watch is opened anew after this, doubling up to the maximum. */
+const RETRY_MS_FIRST = 100
+const RETRY_MS_MAX = 5_000
+
+/** A healthy instance with the service that it belongs to. */
+export interface WatchedInstance {
+  readonly definition: ServiceDefinition
+  readonly record: InstanceRecord
+}
+
+/** What a watcher receives: at first all healthy instances, then those that came, changed or went. */
+export interface InstanceNews {
+  readonly updated: readonly WatchedInstance[]
+  readonly removed: readonly WatchedInstance[]
+}
+
+/**
+ * Healthy instances of the whole cluster, followed for as long as a client watches. When the leader changes, or the
+ * line to it breaks, watchers get nothing for a moment and then only what is different.
+ */
+export class InstanceWatch {
+  readonly #leader: () => LeaderLink | undefined
+  readonly #log: Logger
+  readonly #listeners = new Set<(news: InstanceNews) => void>()
+  readonly #services = new Map<string, Map<string, WatchedInstance>>()
+  #following: AbortController | undefined
+  #listed: Promise<void> = Promise.resolve()
+  #resolveListed: () => void = () => undefined
+
+  constructor(leader: () => LeaderLink | undefined, log: Logger) {
+    this.#leader = leader
+    this.#log = log
+  }
+
+  /**
+   * Calls `listener` with what is healthy now, as soon as that is known, then with every change.
+   *
+   * @returns what ends it
+   * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
+   */
+  add(listener: (news: InstanceNews) => void): () => void {
+    if (this.#listeners.size >= WATCHERS_MAX)
+      throw new WaiterError(`this router serves ${WATCHERS_MAX} watches of instances already`, {
+        code: 'WTR_TOO_MANY_WATCHERS',
+        status: 503,
+        retryable: true,
+      })
+    let isEnded = false
+    if (this.#following === undefined) this.#start()
+    void this.#listed.then(() => {
+      if (isEnded) return
+      listener({ updated: [...this.#services.values()].flatMap(known => [...known.values()]), removed: [] })
+      this.#listeners.add(listener)
+    })
+    this.#waiting += 1
+    return () => {
+      if (isEnded) return
+      isEnded = true
+      this.#waiting -= 1
+      this.#listeners.delete(listener)
+      if (this.#waiting === 0) this.stop()
+    }
+  }
+
+  /** Watchers, those that wait for the first listing included. */
+  get count(): number {
+    return this.#waiting
+  }
+
+  #waiting = 0
+
+  stop(): void {
+    this.#following?.abort()
+    this.#following = undefined
+    this.#services.clear()
+  }
+
+  #start(): void {
+    const following = new AbortController()
+    this.#following = following
+    this.#listed = new Promise(resolve => {
+      this.#resolveListed = resolve
+    })
+    void this.#follow(following.signal)
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    let retryMs = RETRY_MS_FIRST
+    while (!signal.aborted) {
+      try {
+        for await (const change of this.#leader()?.watchInstances(signal) ?? []) {
+          if (signal.aborted) return
+          this.#apply(change)
+          this.#resolveListed()
+          retryMs = RETRY_MS_FIRST
+        }
+      } catch (error) {
+        this.#log.warn({ err: error, retryMs }, 'lost the watch of instances; watchers hear nothing for a moment')
+      }
+      if (signal.aborted) return
+      await pause(retryMs, signal)
+      retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
+    }
+  }
+
+  #apply({ services, isFull }: InstancesChange): void {
+    const updated: WatchedInstance[] = []
+    const removed: WatchedInstance[] = []
+    const replace = (serviceId: string, after: Map<string, WatchedInstance>): void => {
+      const before = this.#services.get(serviceId) ?? new Map<string, WatchedInstance>()
+      for (const [instanceId, watched] of after) if (isNews(before.get(instanceId), watched)) updated.push(watched)
+      for (const [instanceId, watched] of before) if (!after.has(instanceId)) removed.push(watched)
+      if (after.size === 0) this.#services.delete(serviceId)
+      else this.#services.set(serviceId, after)
+    }
+    for (const { serviceId, definition, instances } of services) {
+      const watched = definition === undefined ? [] : instances.map(record => ({ definition, record }))
+      replace(serviceId, new Map(watched.map(one => [one.record.instanceId, one])))
+    }
+    const listed = new Set(services.map(({ serviceId }) => serviceId))
+    if (isFull)
+      for (const serviceId of [...this.#services.keys()]) if (!listed.has(serviceId)) replace(serviceId, new Map())
+    if (updated.length === 0 && removed.length === 0) return
+    for (const listener of [...this.#listeners]) listener({ updated, removed })
+  }
+}
+
+function isNews(known: WatchedInstance | undefined, watched: WatchedInstance): boolean {
+  return known === undefined || JSON.stringify(known.record) !== JSON.stringify(watched.record)
+}
+
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise(resolve => {
+    const end = (): void => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = setTimeout(end, ms)
+    signal.addEventListener('abort', end, { once: true })
+  })
+}

@@ -1,0 +1,63 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { ControlReport } from '@waiter/protocol'
+import type { Measures } from '@waiter/router'
+import { Page } from './prometheus-page.ts'
+
+/** Services rendered before requests get their turn. */
+const SERVICES_PER_PIECE = 16
+
+/** The metrics of this node's control process. Only the leader has those of the cluster, so no series appears on two nodes. */
+export async function* measureControl(asking: Promise<ControlReport> | undefined): AsyncGenerator<Measures> {
+  if (asking === undefined) return
+  const report = await asking.catch(() => undefined)
+  const own = new Page({})
+  own.add('waiter_control_up', report === undefined ? 0 : 1)
+  if (report !== undefined) addProcessFigures(own, report)
+  yield own.families()
+  const services = report?.services ?? []
+  for (let first = 0; first < services.length; first += SERVICES_PER_PIECE) {
+    await nextTurn()
+    const page = new Page({})
+    for (const counts of services.slice(first, first + SERVICES_PER_PIECE)) addInstanceFigures(page, counts)
+    yield page.families()
+  }
+}
+
+function addProcessFigures(page: Page, report: ControlReport): void {
+  const leads = report.leaderId === report.nodeId
+  page.add('waiter_control_leader', leads ? 1 : 0, { node: report.nodeId })
+  page.add('waiter_control_term', report.term)
+  page.add('waiter_control_disk_wait_seconds', report.diskWaitMs / 1000)
+  page.addDurations('waiter_control_disk_sync_seconds', report.diskSyncs)
+  page.addDurations('waiter_control_event_loop_delay_seconds', report.eventLoopDelay)
+  const { isUp = true, isWritable = true, lost = 0 } = report.redis ?? {}
+  page.add('waiter_redis_down', isUp ? 0 : 1)
+  page.add('waiter_redis_read_only', isUp && !isWritable ? 1 : 0)
+  page.add('waiter_redis_lost_tokens', lost)
+  if (leads) addClusterFigures(page, report)
+}
+
+function addClusterFigures(page: Page, { members, hosts, commitIndex }: ControlReport): void {
+  for (const { id, nodeId, role, active, matchIndex } of members) {
+    // A node that has lost its log is a member twice for a while.
+    const labels = { node: nodeId, member: id }
+    page.add('waiter_member_up', active ? 1 : 0, { ...labels, role })
+    page.add('waiter_member_lag_entries', Math.max(0, commitIndex - matchIndex), labels)
+  }
+  for (const { hostId, contact, drains, instances } of hosts) {
+    const labels = { host: hostId, node: members.find(member => member.hostId === hostId)?.nodeId ?? '' }
+    page.add('waiter_host_up', contact === 'up' ? 1 : 0, labels)
+    page.add('waiter_host_draining', drains ? 1 : 0, labels)
+    page.add('waiter_host_instances', instances, labels)
+  }
+}
+
+function addInstanceFigures(page: Page, counts: ControlReport['services'][number]): void {
+  const { serviceId: service, starts, failures, startTimes } = counts
+  for (const [reason, count] of Object.entries(starts))
+    page.add('waiter_instance_starts_total', count, { service, reason })
+  for (const [reason, count] of Object.entries(failures))
+    page.add('waiter_instance_failures_total', count, { service, reason })
+  page.add('waiter_instance_memory_kills_total', failures.memory ?? 0, { service })
+  page.addDurations('waiter_instance_start_seconds', startTimes, { service })
+}

@@ -1,0 +1,180 @@
+import type { WaiterError } from '@waiter/base'
+import { findUnmetCondition, isPermitted, type JsonObject, roleTowards, roleTowardsToken, tokenEtag, type TokenPostDecision, type TokenRecord } from '@waiter/services'
+import { deploymentOf, type DeploymentReport, editableOf, type HistoryEntry, historyOf, planRollback, resolveVersion, type Restart, type ServiceStatus, type TokenStanding, type VersionWritten } from '@waiter/services/status'
+import { tokenFailure } from '../writers/token-service.ts'
+import { type StatusParts, TokenInspector } from './token-inspector.ts'
+
+export interface TokenCall {
+  readonly token: string
+  readonly requester: string
+  readonly host: string
+  readonly ifMatch: string | undefined
+}
+
+/** What one user can do with the versions of one token. */
+export class Deployments {
+  readonly #parts: StatusParts
+  readonly #inspector: TokenInspector
+  readonly #call: TokenCall
+
+  constructor(parts: StatusParts, call: TokenCall) {
+    this.#parts = parts
+    this.#inspector = new TokenInspector(parts)
+    this.#call = call
+  }
+
+  async history(): Promise<readonly HistoryEntry[]> {
+    const record = await this.#read()
+    return historyOf((await this.#inspector.inspect(this.#call.token, record, record.owner)).standing)
+  }
+
+  /** Starts the latest version as a request would, unless it runs. @returns how far it has come */
+  async deploy(): Promise<DeploymentReport> {
+    const { token, requester } = this.#call
+    const { standing, details } = await this.#inspector.inspect(token, await this.#readToChange(), requester)
+    const deployment = deploymentOf(standing)
+    if (deployment.state === 'idle') this.#start(standing)
+    const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester)
+    return { ...deployment, instances: standing.latest.service?.healthy ?? 0, ...failure }
+  }
+
+  async rollback(to: string | undefined): Promise<VersionWritten> {
+    const { token, requester } = this.#call
+    const latest = await this.#readToChange()
+    const body = planRollback({
+      token,
+      latest,
+      to,
+      viewer: { requester, entitlements: this.#parts.options.entitlements },
+      withdrawals: this.#parts.withdrawals.find(token)?.withdrawals ?? [],
+    })
+    if (!body.ok) throw tokenFailure(body.error)
+    const { etag, record } = await this.#write(latest, body.value, { isRetry: false })
+    return { etag, version: record.version ?? null }
+  }
+
+  /** Gives a withdrawn version another try, with new instances. */
+  async retry(): Promise<VersionWritten> {
+    const { token, requester } = this.#call
+    const record = await this.#readToChange()
+    const { latest } = (await this.#inspector.inspect(token, record, requester)).standing
+    if (latest.withdrawal === undefined)
+      throw this.#refusal(
+        409,
+        `The latest version of ${token} is not withdrawn. To replace its instances: waiter restart ${token}`,
+      )
+    // Its old failures would count against it, and its next start would wait for the back-off.
+    if (latest.service !== undefined && (await this.#isOnlyOurs(latest.service)))
+      await this.#inspector.link.deleteService(latest.service.id)
+    const { etag } = await this.#write(record, editableOf(record), { isRetry: true })
+    return { etag, version: record.version ?? null }
+  }
+
+  /** Replaces the instances that get the token's requests. Healthy ones serve until their replacements do. */
+  async restart(): Promise<Restart> {
+    const { token, requester } = this.#call
+    const { link } = this.#inspector
+    const record = await this.#read()
+    const { standing, details } = await this.#inspector.inspect(token, record, record.owner)
+    const { chosen, predecessor, percent } = standing
+    const ids = [chosen.serviceId, percent < 100 ? predecessor?.serviceId : undefined]
+    const running = details.filter(({ status }) => ids.includes(status.id) && status.state !== 'idle')
+    for (const user of running.length === 0 ? [record.owner] : running.map(({ status }) => status.user))
+      if (!isPermitted('control', roleTowards(requester, user, this.#parts.options.entitlements)))
+        throw this.#refusal(403, `Only ${user} and administrators may restart ${token}`)
+    this.#requireMatch(record)
+    for (const { status, instances } of running) {
+      if (status.healthy === 0) await this.#startAfresh(status)
+      else
+        for (const instance of instances)
+          await link.signalInstance({
+            serviceId: status.id,
+            instanceId: instance['instance-id'],
+            kind: 'expire',
+            drainTimeoutMs: 0,
+          })
+    }
+    return {
+      'service-ids': running.map(({ status }) => status.id),
+      'instance-ids': running.flatMap(({ instances }) => instances.map(instance => instance['instance-id'])),
+    }
+  }
+
+  /** Nothing serves, so nothing is lost. This ends the back-off of failed starts. */
+  async #startAfresh({ id, sources }: ServiceStatus): Promise<void> {
+    const { link } = this.#inspector
+    const [view] = (await link.viewServices(id)).services
+    if (view === undefined) return
+    await link.deleteService(id)
+    link.needService(view.definition, sources.filter(({ token }) => token === this.#call.token).slice(-1))
+  }
+
+  async #isOnlyOurs({ id, sources }: ServiceStatus): Promise<boolean> {
+    const [view] = (await this.#inspector.link.viewServices(id)).services
+    return view?.summary.isOnTheFly === false && sources.every(({ token }) => token === this.#call.token)
+  }
+
+  #start({ token, record, latest, predecessor, percent, withdrawsBadVersions }: TokenStanding): void {
+    const { requester } = this.#call
+    const { services: config, entitlements } = this.#parts.options
+    const resolved = resolveVersion(record, { token, requester, config, entitlements })
+    if (!resolved.ok) throw tokenFailure(resolved.error)
+    const { definition, reference: sourceTokens, isPreauthorized, effective } = resolved.value
+    if (!isPreauthorized && !entitlements.mayRunAs(requester, effective['run-as-user']))
+      throw this.#refusal(
+        403,
+        `Only ${effective['run-as-user']} may start ${token}, because it names no permitted-user`,
+      )
+    const { link } = this.#inspector
+    const predecessorId = predecessor?.serviceId
+    if (predecessorId === undefined) link.needService(definition, sourceTokens)
+    else
+      link.wantSuccession({
+        definition,
+        sourceTokens,
+        predecessorId,
+        share: percent / 100,
+        withdrawIfBad: withdrawsBadVersions,
+        token,
+        version: latest.etag,
+      })
+  }
+
+  async #write(read: TokenRecord, body: JsonObject, { isRetry }: { isRetry: boolean }): Promise<TokenPostDecision> {
+    return await this.#parts.tokenService.post({
+      ...this.#call,
+      body,
+      isRetry,
+      ifMatch: tokenEtag(read),
+      nowMs: Date.now(),
+    })
+  }
+
+  async #read(): Promise<TokenRecord> {
+    const record = await this.#inspector.read(this.#call.token)
+    if (record === undefined) throw this.#refusal(404, `Couldn't find token ${this.#call.token}`)
+    return record
+  }
+
+  async #readToChange(): Promise<TokenRecord> {
+    const { token, requester } = this.#call
+    const record = await this.#read()
+    if (!isPermitted('change-token', roleTowardsToken(requester, record, this.#parts.options.entitlements)))
+      throw this.#refusal(
+        403,
+        `${token} is owned by ${record.owner}; its owner, its editor and administrators may do this`,
+      )
+    this.#requireMatch(record)
+    return record
+  }
+
+  #requireMatch(record: TokenRecord): void {
+    const { token, ifMatch } = this.#call
+    const unmet = findUnmetCondition({ ifMatch }, { token, etag: tokenEtag(record), isPresent: true })
+    if (unmet !== undefined) throw tokenFailure(unmet)
+  }
+
+  #refusal(status: number, message: string): WaiterError {
+    return tokenFailure({ status, message, details: { token: this.#call.token } })
+  }
+}

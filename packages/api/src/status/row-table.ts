@@ -1,0 +1,136 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Millis, ServiceId } from '@waiter/base'
+import type { KnownToken } from '@waiter/router'
+import { findMissingRequired, type TokenRecord } from '@waiter/services'
+import { rowOfService, rowOfToken, type ServiceStatus, type StatusRow, type TokenVersion } from '@waiter/services/status'
+import { StatusReplica } from './status-replica.ts'
+import type { StatusParts, TokenInspector } from './token-inspector.ts'
+
+/** Requests get a turn after so many rows. */
+const ROWS_PER_TURN = 250
+
+export interface RowChange {
+  readonly changed: readonly StatusRow[]
+  readonly removed: readonly string[]
+}
+
+/** A row for each token, and for each running service that no token's row covers. Only marked rows are computed again. */
+export class RowTable {
+  readonly rows: Map<string, StatusRow> = new Map()
+  readonly services: StatusReplica = new StatusReplica(service => this.#mark(service))
+  readonly #parts: StatusParts
+  readonly #inspector: TokenInspector
+  readonly #markedTokens = new Set<string>()
+  readonly #markedServices = new Set<ServiceId>()
+  /** By token: the services that its row covers. */
+  readonly #covered = new Map<string, readonly (ServiceId | undefined)[]>()
+  /** By token: when its fallback period ends. */
+  readonly #expiries = new Map<string, Millis>()
+  readonly #resolved = new WeakMap<TokenRecord, readonly TokenVersion[]>()
+
+  constructor(parts: StatusParts, inspector: TokenInspector) {
+    this.#parts = parts
+    this.#inspector = inspector
+    for (const [token] of parts.tokens.entries()) this.markToken(token)
+  }
+
+  markToken(token: string): void {
+    this.#markedTokens.add(token)
+  }
+
+  markService(id: ServiceId): void {
+    const service = this.services.find(id)
+    if (service !== undefined) this.#mark(service)
+  }
+
+  async compute(): Promise<RowChange> {
+    const nowMs = Date.now()
+    for (const [token, untilMs] of this.#expiries) if (nowMs >= untilMs) this.markToken(token)
+    const computed = new Map<string, StatusRow | undefined>()
+    for (const token of [...this.#markedTokens]) {
+      this.#markedTokens.delete(token)
+      computed.set(token, this.#rowOfToken(token))
+      if (computed.size % ROWS_PER_TURN === 0) await nextTurn()
+    }
+    // A token may be named like a service. The name then means the token.
+    for (const id of this.#markedServices) if (!this.#covered.has(id)) computed.set(id, this.#rowOfService(id))
+    this.#markedServices.clear()
+    const changed: StatusRow[] = []
+    const removed: string[] = []
+    for (const [name, row] of computed) {
+      if (row === undefined && this.rows.delete(name)) removed.push(name)
+      if (row === undefined || isSame(row, this.rows.get(name))) continue
+      this.rows.set(name, row)
+      changed.push(row)
+    }
+    return { changed, removed }
+  }
+
+  #mark({ id, sources }: ServiceStatus): void {
+    this.#markedServices.add(id)
+    for (const { token } of sources) this.markToken(token)
+  }
+
+  #rowOfService(id: ServiceId): StatusRow | undefined {
+    const service = this.services.find(id)
+    if (service === undefined || service.state === 'idle') return undefined
+    return service.sources.some(({ token }) => this.#covered.get(token)?.includes(id))
+      ? undefined
+      : rowOfService(service)
+  }
+
+  #rowOfToken(token: string): StatusRow | undefined {
+    const known = this.#parts.tokens.find(token)
+    const services = this.services.servicesOf(token)
+    for (const { id } of services) this.#markedServices.add(id)
+    this.#expiries.delete(token)
+    if (known === undefined || known.record.deleted === true) {
+      this.#covered.delete(token)
+      return undefined
+    }
+    const versions = this.#findPlainVersion(token, known, services) ?? this.#resolve(token, known.record)
+    const standing = this.#inspector.standingOf(token, known.record, versions, services)
+    const ids = versions.map(({ serviceId }) => serviceId)
+    this.#covered.set(token, ids)
+    if (Number.isFinite(standing.untilMs)) this.#expiries.set(token, standing.untilMs)
+    return rowOfToken(standing, services.filter(({ id, state }) => state !== 'idle' && !ids.includes(id)).length)
+  }
+
+  /**
+   * Resolving thousands of tokens would take seconds. Most need none of it: they have no service, or only one that their
+   * latest version has led to.
+   */
+  #findPlainVersion(
+    token: string,
+    known: KnownToken,
+    services: readonly ServiceStatus[],
+  ): readonly TokenVersion[] | undefined {
+    const { withdrawals, options } = this.#parts
+    const { record } = known
+    if (withdrawals.find(token) !== undefined) return undefined
+    if (services.length === 0) {
+      const hasBasics = record.cmd && record.cpus && record.mem && record.version
+      const isComplete =
+        hasBasics || findMissingRequired(record, options.services).every(name => name === 'run-as-user')
+      return isComplete ? [{ record, etag: '' }] : undefined
+    }
+    const isLatest = ({ sources }: ServiceStatus): boolean => sources.some(({ version }) => version === known.etag)
+    const [only, other] = services.filter(service => service.state !== 'idle' || isLatest(service))
+    if (only === undefined || other !== undefined || !isLatest(only)) return undefined
+    const isPlain =
+      only.user === (record['run-as-user'] ?? record.owner) &&
+      only.version === record.version &&
+      record['allowed-params'] === undefined
+    return isPlain ? [{ record, etag: known.etag, serviceId: only.id }] : undefined
+  }
+
+  #resolve(token: string, record: TokenRecord): readonly TokenVersion[] {
+    const versions = this.#resolved.get(record) ?? this.#inspector.versionsOf(token, record, record.owner)
+    this.#resolved.set(record, versions)
+    return versions
+  }
+}
+
+function isSame(row: StatusRow, other: StatusRow | undefined): boolean {
+  return other !== undefined && (Object.keys(row) as (keyof StatusRow)[]).every(key => row[key] === other[key])
+}

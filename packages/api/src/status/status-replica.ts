@@ -1,0 +1,82 @@
+import type { ServiceId } from '@waiter/base'
+import type { LeaderLink } from '@waiter/protocol'
+import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
+
+/** If services change faster than they are read, the rest waits for the next update. */
+const PAGES_MAX = 200
+/** A leader of release 0.1.0 can only list everything. It is asked less often the more there is: 30 s for 10,000. */
+const LISTING_PAUSE_MS_PER_SERVICE = 3
+const START: StatusCursor = { epoch: '', revision: 0 }
+
+/** A router's copy of the statuses of all services. */
+export class StatusReplica {
+  readonly #services = new Map<ServiceId, ServiceStatus>()
+  readonly #idsByToken = new Map<string, Set<ServiceId>>()
+  readonly #onChange: (service: ServiceStatus) => void
+  #cursor = START
+  /** Services of an earlier epoch. They stay until the new one has been read completely. */
+  #unconfirmed = new Set<ServiceId>()
+  #nextListingMs = 0
+
+  /** @param onChange gets the old and the new status of each service that changes */
+  constructor(onChange: (service: ServiceStatus) => void) {
+    this.#onChange = onChange
+  }
+
+  find(id: ServiceId): ServiceStatus | undefined {
+    return this.#services.get(id)
+  }
+
+  servicesOf(token: string): readonly ServiceStatus[] {
+    return [...(this.#idsByToken.get(token) ?? [])].map(id => this.#services.get(id)!)
+  }
+
+  async update(link: LeaderLink): Promise<{ readonly isOldLeader: boolean }> {
+    for (let page = 0; page < PAGES_MAX; page++) {
+      const changes = await link.readStatus(this.#cursor)
+      if (changes === undefined) {
+        await this.#listAll(link)
+        return { isOldLeader: true }
+      }
+      const { epoch, revision, changed, removed, moreFollows } = changes
+      if (epoch !== this.#cursor.epoch) this.#unconfirmed = new Set(this.#services.keys())
+      this.#cursor = { epoch, revision }
+      for (const service of changed) this.#set(service)
+      for (const id of removed) this.#remove(id)
+      if (moreFollows) continue
+      for (const id of this.#unconfirmed) this.#remove(id)
+      break
+    }
+    return { isOldLeader: false }
+  }
+
+  async #listAll(link: LeaderLink): Promise<void> {
+    if (performance.now() < this.#nextListingMs) return
+    const services = await link.describeServices()
+    this.#nextListingMs = performance.now() + services.length * LISTING_PAUSE_MS_PER_SERVICE
+    this.#cursor = START
+    for (const id of this.#services.keys()) this.#remove(id)
+    for (const { status } of services) this.#set(status)
+  }
+
+  #set(service: ServiceStatus): void {
+    this.#remove(service.id)
+    this.#services.set(service.id, service)
+    for (const { token } of service.sources)
+      this.#idsByToken.set(token, (this.#idsByToken.get(token) ?? new Set()).add(service.id))
+    this.#onChange(service)
+  }
+
+  #remove(id: ServiceId): void {
+    const service = this.#services.get(id)
+    this.#unconfirmed.delete(id)
+    if (service === undefined) return
+    this.#services.delete(id)
+    for (const { token } of service.sources) {
+      const ids = this.#idsByToken.get(token)
+      ids?.delete(id)
+      if (ids?.size === 0) this.#idsByToken.delete(token)
+    }
+    this.#onChange(service)
+  }
+}

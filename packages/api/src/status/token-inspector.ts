@@ -1,0 +1,153 @@
+import { type ServiceId, WaiterError } from '@waiter/base'
+import type { LeaderLink } from '@waiter/protocol'
+import type { RouterOptions, TokenReplica } from '@waiter/router'
+import { mayInspect, type SuspensionRecord, type TokenRecord, type WithdrawalRecord } from '@waiter/services'
+import { computeStanding, deploymentOf, type Explanation, listVersions, type Occurrence, rowOfService, rowOfToken, type ServiceDetails, type ServiceStatus, type TokenStanding, type TokenVersion } from '@waiter/services/status'
+import type { TokenService } from '../writers/token-service.ts'
+
+export const OLD_LEADER =
+  'The leader runs an earlier release. Latencies, errors, decisions and cold starts are missing until it is upgraded.'
+/** Entries in each list of an explanation's history. */
+const ENTRIES_MAX = 100
+
+export interface StatusParts {
+  readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'store' | 'log'>
+  readonly tokens: TokenReplica
+  readonly tokenService: TokenService
+  readonly withdrawals: { find(token: string): WithdrawalRecord | undefined }
+  readonly suspensions: { find(serviceId: ServiceId): SuspensionRecord | undefined }
+  readonly leader: () => LeaderLink | undefined
+}
+
+interface Inspection {
+  readonly details: readonly ServiceDetails[]
+  readonly warnings: readonly string[]
+}
+
+/** Looks at one token or service. It asks the store and the leader each time, so every router gives the same answer. */
+export class TokenInspector {
+  readonly #parts: StatusParts
+
+  constructor(parts: StatusParts) {
+    this.#parts = parts
+  }
+
+  /** @throws WaiterError WTR_STARTING (503) */
+  get link(): LeaderLink {
+    const link = this.#parts.leader()
+    if (link !== undefined) return link
+    throw new WaiterError('this router is still starting', { code: 'WTR_STARTING', status: 503, retryable: true })
+  }
+
+  /** Undefined if there is no such token. */
+  async read(token: string): Promise<TokenRecord | undefined> {
+    const { record } = await this.#parts.tokenService.read(token)
+    return record?.deleted === true ? undefined : record
+  }
+
+  /** @param requester matters only if the token runs as the user who sends the request */
+  versionsOf(token: string, record: TokenRecord, requester: string): readonly TokenVersion[] {
+    const { services: config, entitlements } = this.#parts.options
+    return listVersions(record, { token, requester, config, entitlements })
+  }
+
+  standingOf(
+    token: string,
+    record: TokenRecord,
+    versions: readonly TokenVersion[],
+    services: readonly ServiceStatus[],
+  ): TokenStanding {
+    const { withdrawals, suspensions, options } = this.#parts
+    return computeStanding({
+      token,
+      record,
+      versions,
+      services,
+      withdrawals: withdrawals.find(token)?.withdrawals ?? [],
+      findSuspension: id => suspensions.find(id),
+      config: options.services,
+      nowMs: Date.now(),
+    })
+  }
+
+  async inspect(
+    token: string,
+    record: TokenRecord,
+    requester: string,
+  ): Promise<Inspection & { readonly standing: TokenStanding }> {
+    const versions = this.versionsOf(token, record, requester)
+    const found = await this.#ask([...new Set(versions.flatMap(({ serviceId }) => serviceId ?? []))])
+    const services = found.details.map(({ status }) => status)
+    return { ...found, standing: this.standingOf(token, record, versions, services) }
+  }
+
+  /** @throws WaiterError WTR_NO_SUCH_SERVICE (404) */
+  async explain(name: string, requester: string): Promise<Explanation> {
+    const record = await this.read(name)
+    if (record === undefined) {
+      const found = await this.#ask([name])
+      const [service] = found.details
+      if (service === undefined)
+        throw new WaiterError(`No token or service is named ${name}`, { code: 'WTR_NO_SUCH_SERVICE', status: 404 })
+      return { status: rowOfService(service.status), deployment: null, ...this.#render(found, [name], requester) }
+    }
+    const { standing, ...found } = await this.inspect(name, record, record.owner)
+    const current = [standing.chosen.serviceId, standing.latest.serviceId]
+    return {
+      status: rowOfToken(standing),
+      deployment: deploymentOf(standing),
+      ...this.#render(found, current, requester),
+    }
+  }
+
+  /** How the first of these services has failed, as far as the requester may know. */
+  failureOf(
+    details: readonly ServiceDetails[],
+    serviceIds: readonly (ServiceId | undefined)[],
+    requester: string,
+  ): Pick<Explanation, 'advice' | 'output'> {
+    const failure = details.find(one => one.failure !== undefined && serviceIds.includes(one.status.id))?.failure
+    if (failure === undefined) return { advice: null, output: [] }
+    const isInsider = mayInspect(requester, failure.description, this.#parts.options.entitlements)
+    return { advice: failure.advice, output: isInsider ? failure.output : [] }
+  }
+
+  async #ask(serviceIds: readonly ServiceId[]): Promise<Inspection> {
+    const details = await this.link.explainServices(serviceIds)
+    if (details !== undefined) return { details, warnings: [] }
+    const described = await Promise.all(serviceIds.map(id => this.link.describeServices(id)))
+    return { details: described.flat(), warnings: [OLD_LEADER] }
+  }
+
+  #render(
+    { details, warnings }: Inspection,
+    current: readonly (ServiceId | undefined)[],
+    requester: string,
+  ): Omit<Explanation, 'status' | 'deployment'> {
+    return {
+      ...this.failureOf(details, current, requester),
+      instances: merge(details, one => one.instances),
+      decisions: merge(details, one => one.decisions).slice(0, ENTRIES_MAX),
+      events: merge(details, one => one.events).slice(0, ENTRIES_MAX),
+      'cold-starts': merge(details, one => one.coldStarts).slice(0, ENTRIES_MAX),
+      warnings,
+    }
+  }
+}
+
+/** The entries of all services, newest first. */
+function merge<Entry extends { readonly atMs: number }>(
+  details: readonly ServiceDetails[],
+  pick: (one: ServiceDetails) => readonly Entry[],
+): readonly (Omit<Entry, 'atMs'> & Occurrence)[] {
+  return details
+    .flatMap(one => pick(one).map(entry => ({ entry, status: one.status })))
+    .sort((a, b) => a.entry.atMs - b.entry.atMs)
+    .reverse()
+    .map(({ entry: { atMs, ...entry }, status }) => ({
+      time: new Date(atMs).toISOString(),
+      'service-id': status.id,
+      version: status.version,
+      ...entry,
+    }))
+}

@@ -1,0 +1,204 @@
+import { md5, WaiterError } from '@waiter/base'
+import { nextRequestId, requestErrorOf, TOKEN_PREFIX, TokenWatchers } from '@waiter/router'
+import { isPermitted, mayReadVersion, parseIsoTime, parseTokenListingQuery, renderTokenHistory, renderTokenListing, roleTowards, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenListingContext, type TokenListingQuery, type TokenRecord } from '@waiter/services'
+import { z } from 'zod'
+import { tokenFailure } from '../writers/token-service.ts'
+import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { flag, include, integer, text } from '../contract/query.ts'
+import { JsonStream } from './json-stream.ts'
+import { readJsonObject } from './read-json.ts'
+
+/** What a call to refresh or notify may carry. */
+const NOTICE_LIMITS = { charsMax: 4_096, depthMax: 2, itemsMax: 16 }
+const HISTORY_LENGTH_MAX = 100
+
+const done = z.strictObject({ success: z.boolean() })
+const entrySchema = z.looseObject({ token: z.string(), owner: z.string(), maintenance: z.boolean() })
+
+/** `/tokens` with its watch, `/tokens/…`, `/token-history`, `/reference/notify`. */
+export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): TokenWatchers {
+  const { options, tokens } = parts
+  const context = { entitlements: options.entitlements, config: options.services }
+  const contextOf = (call: ApiCall): TokenListingContext => ({ ...context, requester: call.env.requester })
+  const watchers = new TokenWatchers({ tokens, context, nextId: nextRequestId })
+
+  endpoints.route(
+    {
+      method: 'get',
+      path: '/tokens',
+      summary: 'All tokens that a query selects, or with `watch=true` a stream of them',
+      tag: 'tokens',
+      access: 'user',
+      query: {
+        include: include('include', ['metadata', 'deleted', 'cluster', 'service-id']),
+        watch: flag('Stream changes.'),
+        owner: text('Of this owner.'),
+        'can-manage-as-user': text('That this user may change.'),
+        'streaming-timeout': integer('streaming-timeout', 'Milliseconds without news after which a watch ends.'),
+      },
+      otherQuery: 'Any token parameter filters by equal text or a pattern that matches all of it.',
+      answers: { 200: { description: 'The tokens.', json: z.array(entrySchema) } },
+    },
+    call => {
+      const query = parseTokenListingQuery(queryOf(call))
+      if (!query.ok) throw tokenFailure(query.error)
+      if (query.value.isWatch) return watch(call, query.value, watchers, parts)
+      const records = [...tokens.entries()].map(([name, { record }]): [string, TokenRecord] => [name, record])
+      return call.json(renderTokenListing(records, query.value, contextOf(call)))
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'get',
+      path: '/tokens/owners',
+      summary: 'Owners of tokens',
+      tag: 'tokens',
+      access: 'user',
+      answers: { 200: { description: 'Keys by owner.', json: z.record(z.string(), z.string()) } },
+    },
+    call => {
+      const owners = new Set<string>()
+      for (const [, { record }] of tokens.entries()) owners.add(record.owner)
+      return call.json(Object.fromEntries([...owners].sort().map(owner => [owner, `^TOKEN_OWNERS_${md5(owner)}`])))
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'post',
+      path: '/tokens/reindex',
+      summary: 'Have this router read all tokens anew',
+      tag: 'tokens',
+      access: 'user',
+      answers: {
+        200: { description: 'Done.', json: z.strictObject({ message: z.string(), tokens: z.int() }) },
+      },
+    },
+    async call => {
+      let count = 0
+      for await (const { key, value, version } of options.store.list(TOKEN_PREFIX)) {
+        tokens.learn(key.slice(TOKEN_PREFIX.length), value, version)
+        count += 1
+      }
+      return call.json({ message: 'Successfully re-indexed', tokens: count })
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'post',
+      path: '/tokens/refresh',
+      summary: 'Have this router read a token anew',
+      tag: 'tokens',
+      access: 'administrator',
+      body: z.looseObject({}),
+      answers: { 200: { description: 'Done.', json: done } },
+    },
+    async call => {
+      requireAdministrator(call, parts)
+      const body = await readJsonObject(call.env.exchange, NOTICE_LIMITS)
+      if (body.index !== true && typeof body.token !== 'string')
+        throw badRequest('Name what to refresh: {"token": "…"} or {"index": true}')
+      if (typeof body.token === 'string') await parts.tokenService.read(body.token)
+      return call.json({ success: true })
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'get',
+      path: '/token-history',
+      summary: 'Former versions of a token',
+      tag: 'tokens',
+      access: 'user',
+      query: { token: text('The token; required.'), length: integer('length', 'Versions at most.') },
+      answers: { 200: { description: 'The newest first.', json: z.array(z.looseObject({})) } },
+    },
+    async call => {
+      const token = call.req.query('token') ?? ''
+      if (token === '') throw badRequest('Name a token: /token-history?token=…')
+      const length = call.req.query('length') ?? String(TOKEN_HISTORY_LENGTH_DEFAULT)
+      if (!/^[1-9]\d{0,8}$/.test(length)) throw badRequest('length must be a positive integer')
+      const { record } = await parts.tokenService.read(token)
+      const { requester } = call.env
+      const history = renderTokenHistory(
+        {
+          headers: new Map([['token', token]]),
+          host: undefined,
+          findToken: name => (name === token ? record : undefined),
+          requester,
+          isOneUser: parts.pipeline().authentication.isOneUser,
+          config: options.services,
+          entitlements: options.entitlements,
+        },
+        {
+          mayRead: version => record !== undefined && mayReadVersion(record, version, { ...options, requester }),
+          lengthMax: Math.min(Number(length), HISTORY_LENGTH_MAX),
+          findWithdrawals: name => parts.withdrawals.find(name),
+        },
+      )
+      if (history.ok) return call.json(history.value)
+      const { status, message, details } = requestErrorOf(history.error)
+      throw new WaiterError(message, { code: 'WTR_TOKEN_REFUSED', status, details: details ?? {} })
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'post',
+      path: '/reference/notify',
+      summary: 'Tell watchers that a reference changed',
+      tag: 'tokens',
+      access: 'administrator',
+      body: z.looseObject({}),
+      answers: { 200: { description: 'Done.', json: done } },
+    },
+    async call => {
+      requireAdministrator(call, parts)
+      const body = await readJsonObject(call.env.exchange, NOTICE_LIMITS)
+      const { 'reference-name': name, 'reference-type': type, 'update-time': time } = body
+      if (typeof name !== 'string' || typeof type !== 'string' || typeof time !== 'string')
+        throw badRequest('reference-name, reference-type and update-time must be given as strings')
+      if (parseIsoTime(time) === undefined) throw badRequest('update-time must be an ISO-8601 time')
+      watchers.tellReference({ 'reference-name': name, 'reference-type': type, 'update-time': time })
+      return call.json({ success: true })
+    },
+  )
+  return watchers
+}
+
+/** The answer goes on by itself; what is returned only says so. */
+function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers, parts: ApiParts): Response {
+  const { exchange, context } = call.env
+  let stop = (): void => undefined
+  // Headers are sent by the first message: a refusal must come before.
+  let stream: JsonStream | undefined
+  stop = watchers.add({
+    query,
+    requester: call.env.requester,
+    send: message => {
+      stream ??= new JsonStream({
+        exchange,
+        headers: parts.pipeline().ownHeaders(context),
+        idleTimeoutMs: query.streamingTimeoutMs ?? parts.options.services.token.defaults['streaming-timeout-ms'],
+        onEnd: () => stop(),
+      })
+      stream.send(message)
+    },
+  })
+  return call.body(null, 200, { 'x-waiter-streamed': 'true' })
+}
+
+function requireAdministrator(call: ApiCall, { options }: ApiParts): void {
+  if (isPermitted('administrator', roleTowards(call.env.requester, undefined, options.entitlements))) return
+  throw new WaiterError('Only administrators may do this: routers follow the store by themselves', {
+    code: 'WTR_FORBIDDEN',
+    status: 403,
+  })
+}
+
+function badRequest(message: string): WaiterError {
+  return new WaiterError(message, { code: 'WTR_BAD_REQUEST', status: 400 })
+}

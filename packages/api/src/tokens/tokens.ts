@@ -1,0 +1,158 @@
+import { WaiterError } from '@waiter/base'
+import { ADMIN_TOKEN_BODY_LIMITS, chooseTokenNameForPost, chooseTokenNameForRead, findHostToken, findUnmetCondition, isNamed, type Preconditions, readToken, TOKEN_BODY_LIMITS, type TokenNameSources, withoutPort } from '@waiter/services'
+import { z } from 'zod'
+import { tokenFailure } from '../writers/token-service.ts'
+import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { flag, include, text } from '../contract/query.ts'
+import { descriptionSchema } from '../schemas/service.ts'
+import { readJsonObject } from './read-json.ts'
+
+const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
+const tokenSchema = z.looseObject({ owner: z.string() })
+
+/** `/token`. */
+export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  const { options, tokenService } = parts
+  const { services: config } = options
+  const nameSources = (call: ApiCall) => ({
+    queryToken: call.req.query('token'),
+    headerToken: call.env.waiterHeaders.get('token'),
+    host: call.env.exchange.head.authority,
+    config,
+  })
+  /** On a service's own host a call is about its token, however the host is written. */
+  const withHostToken = async (call: ApiCall): Promise<TokenNameSources> => {
+    const sources = nameSources(call)
+    if (sources.queryToken || sources.headerToken) return sources
+    const discovery = await parts.pipeline().discoverAfresh(call.env.exchange, undefined)
+    return { ...sources, headerToken: discovery?.records[0]?.token }
+  }
+  const requireName = async (call: ApiCall): Promise<string> => {
+    const sources = await withHostToken(call)
+    const name = chooseTokenNameForRead(sources)
+    if (!name.ok) throw tokenFailure(name.error)
+    if (sources.queryToken || sources.headerToken) return name.value
+    // No live token has this host name, but a deleted one may.
+    const find = (token: string): string | undefined => parts.tokens.find(token) && token
+    return findHostToken(withoutPort(call.env.exchange.head.authority), { find }) ?? name.value
+  }
+
+  endpoints.route(
+    {
+      method: 'get',
+      path: '/token',
+      summary: 'A token',
+      tag: 'tokens',
+      access: 'user',
+      query: { token: tokenName, include: include('include', ['metadata', 'deleted']) },
+      answers: {
+        200: { description: 'Its service parameters and metadata; `etag` is its version.', json: tokenSchema },
+        304: { description: '`if-none-match` names the present version.' },
+      },
+    },
+    async call => {
+      const name = await requireName(call)
+      const { queryToken, headerToken } = nameSources(call)
+      const { exchange, requester } = call.env
+      const { foreignPages } = parts.pipeline()
+      const refusal = queryToken || headerToken ? foreignPages.refuseRecord(exchange, name) : undefined
+      if (refusal !== undefined)
+        throw new WaiterError(refusal.message, { code: 'WTR_FOREIGN_HOST', status: refusal.status })
+      const include = includesOf(call)
+      const { record } = await tokenService.read(name)
+      const wanted = { metadata: include.has('metadata'), deleted: include.has('deleted') }
+      const found = readToken(name, record, wanted, {
+        ...options,
+        requester,
+        isPage: foreignPages.isPageOfToken(exchange),
+      })
+      if (!found.ok) throw tokenFailure(found.error)
+      const { body, etag } = found.value
+      const { ifMatch, ifNoneMatch } = conditionsOf(call)
+      const unmet = findUnmetCondition({ ifMatch }, { token: name, etag, isPresent: true })
+      if (unmet !== undefined) throw tokenFailure(unmet)
+      // Users see different parts of a token, so a browser must not reuse one user's response for the next.
+      const headers = { etag, vary: 'authorization, cookie' }
+      const isKnown = ifNoneMatch !== undefined && isNamed(ifNoneMatch, etag)
+      return isKnown ? call.body(null, 304, headers) : call.json(body, 200, headers)
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'post',
+      path: '/token',
+      summary: 'Create or update a token',
+      tag: 'tokens',
+      access: 'change-token',
+      query: { token: tokenName, 'update-mode': text('`admin` copies a token as it is.') },
+      body: z.looseObject({}),
+      answers: {
+        200: {
+          description: 'What became of it; see the header `x-waiter-operation-result`.',
+          json: z.strictObject({
+            message: z.string(),
+            'service-description': descriptionSchema,
+            warnings: z.array(z.string()).optional(),
+          }),
+        },
+      },
+    },
+    async call => {
+      const updateMode = call.req.query('update-mode')
+      const limits = updateMode === 'admin' ? ADMIN_TOKEN_BODY_LIMITS : TOKEN_BODY_LIMITS
+      const body = await readJsonObject(call.env.exchange, limits)
+      const token = chooseTokenNameForPost(body, await withHostToken(call))
+      if (!token.ok) throw tokenFailure(token.error)
+      const decision = await tokenService.post({
+        token: token.value,
+        body,
+        updateMode,
+        ...conditionsOf(call),
+        host: call.env.exchange.head.authority,
+        requester: call.env.requester,
+        nowMs: Date.now(),
+      })
+      return call.json(decision.body, 200, {
+        etag: decision.etag,
+        'x-waiter-operation-result': decision.operationResult,
+      })
+    },
+  )
+
+  endpoints.route(
+    {
+      method: 'delete',
+      path: '/token',
+      summary: 'Delete a token',
+      tag: 'tokens',
+      access: 'hand-over',
+      query: { token: tokenName, 'hard-delete': flag('Forget it with its history; needs `if-match`.') },
+      answers: {
+        200: {
+          description: 'It is deleted.',
+          json: z.strictObject({ delete: z.string(), 'hard-delete': z.boolean(), success: z.boolean() }),
+        },
+      },
+    },
+    async call => {
+      const conditions = conditionsOf(call)
+      const decision = await tokenService.delete({
+        token: await requireName(call),
+        isHardDelete: call.req.query('hard-delete') === 'true',
+        ...conditions,
+        requester: call.env.requester,
+        nowMs: Date.now(),
+      })
+      return call.json(decision.body, 200, {
+        ...(conditions.ifMatch === undefined ? {} : { etag: decision.etag }),
+        'x-waiter-operation-result': decision.operationResult,
+      })
+    },
+  )
+}
+
+function conditionsOf(call: ApiCall): Preconditions {
+  return { ifMatch: call.req.header('if-match'), ifNoneMatch: call.req.header('if-none-match') }
+}

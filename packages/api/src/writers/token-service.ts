@@ -1,0 +1,151 @@
+import { WaiterError } from '@waiter/base'
+import { fitDeletedToken, fitLiveToken, renderToken, TOKEN_PREFIX, type TokenFit, type TokenReplica, withToken } from '@waiter/router'
+import { decideTokenDelete, decideTokenPost, type Entitlements, type ServicesConfig, type TokenDeleteDecision, type TokenError, type TokenPostDecision, type TokenRecord } from '@waiter/services'
+import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
+import { readNameGate } from './name-gate.ts'
+
+/** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
+const CONFLICTS_MAX = 10
+/** A new token that a control node has failed to write is put to its successor, and to one more. */
+const FAILURES_MAX = 3
+
+export interface TokenServiceOptions {
+  readonly store: KeyValueStore
+  readonly replica: TokenReplica
+  readonly services: ServicesConfig
+  readonly entitlements: Entitlements
+}
+
+/** A stored token and where in its life it is. */
+export interface StoredToken {
+  readonly record: TokenRecord | undefined
+  readonly version: Version
+}
+
+type Known = 'existing' | 'entitlements' | 'config' | 'countLiveTokens' | 'findSameHost'
+type PostInput = Omit<Parameters<typeof decideTokenPost>[0], Known>
+type DeleteInput = Omit<Parameters<typeof decideTokenDelete>[0], 'existing' | 'entitlements' | 'config'>
+
+/**
+ * Reads and writes tokens. What to write is decided by pure rules on what is stored; the write goes through only if that
+ * is still stored, else everything is decided anew. There is no lock, and routers learn of it by their watch.
+ */
+export class TokenService {
+  readonly #options: TokenServiceOptions
+
+  constructor(options: TokenServiceOptions) {
+    this.#options = options
+  }
+
+  /** Linearizable. */
+  async read(name: string): Promise<StoredToken> {
+    const entry = await this.#options.store.get(TOKEN_PREFIX + name)
+    if (entry === undefined) return { record: undefined, version: 0 }
+    const known = this.#options.replica.learn(name, entry.value, entry.version)
+    const record = known?.version === entry.version ? known.record : (JSON.parse(entry.value) as TokenRecord)
+    return { record, version: entry.version }
+  }
+
+  async post(input: PostInput): Promise<TokenPostDecision> {
+    const { services, entitlements, replica } = this.#options
+    const known = {
+      entitlements,
+      config: services,
+      countLiveTokens: (owner: string): number => replica.usageOf(owner).liveTokens,
+      findSameHost: (token: string) => replica.findSameHost(token),
+    }
+    const isGated = (existing: TokenRecord | undefined): boolean => existing === undefined || existing.deleted === true
+    return await this.#write({ name: input.token, isGated }, existing => {
+      const decision = decideTokenPost({ ...input, ...known, existing })
+      if (!decision.ok) throw tokenFailure(decision.error)
+      const { kind, record } = decision.value
+      if (kind === 'no-op') return { result: decision.value, change: 'none' }
+      // Administrators copy what others have: theirs is the last word.
+      const isBounded = input.updateMode !== 'admin' && record.deleted !== true
+      const value = isBounded ? fitLiveToken(this.#fitOf(input.token, record)) : renderToken(record, VALUE_BYTES_MAX)
+      return { result: decision.value, change: { value } }
+    })
+  }
+
+  async delete(input: DeleteInput): Promise<TokenDeleteDecision> {
+    const { services, entitlements } = this.#options
+    return await this.#write({ name: input.token, isGated: () => input.isHardDelete }, existing => {
+      const decision = decideTokenDelete({ ...input, existing, entitlements, config: services })
+      if (!decision.ok) throw tokenFailure(decision.error)
+      const { value: decided } = decision
+      const value =
+        decided.kind === 'soft-deleted' ? fitDeletedToken(this.#fitOf(input.token, decided.record)) : undefined
+      return { result: decided, change: { value } }
+    })
+  }
+
+  /** The token was read right before, so that the replica knows it as it is. */
+  #fitOf(token: string, record: TokenRecord): TokenFit {
+    const { replica, services } = this.#options
+    const usage = replica.usageOf(record.owner)
+    const known = replica.find(token)
+    const present = known?.record.owner === record.owner ? known : undefined
+    return {
+      token,
+      record,
+      limit: services.token.storedBytesPerOwnerMax,
+      others: present === undefined ? usage : withToken(usage, present.record, present.bytes, -1),
+      presentBytes: present === undefined || present.record.deleted === true ? 0 : present.bytes,
+    }
+  }
+
+  /** @param about `isGated`: other tokens for the same host matter to the decision (`NameGate`), or this one is forgotten */
+  async #write<T>(
+    { name, isGated }: { readonly name: string; readonly isGated: (existing: TokenRecord | undefined) => boolean },
+    decide: (existing: TokenRecord | undefined) => { result: T; change: 'none' | { value: string | undefined } },
+  ): Promise<T> {
+    const { store, replica } = this.#options
+    for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
+      const stored = await this.read(name)
+      const gate = isGated(stored.record) ? await readNameGate(store, name) : undefined
+      const others = gate?.names.filter(other => other !== name) ?? []
+      await Promise.all(others.map(other => this.read(other)))
+      const { result, change } = decide(stored.record)
+      if (change === 'none') return result
+      const write = { key: TOKEN_PREFIX + name, expected: stored.version, value: change.value }
+      const passage = gate?.passedBy(name, change.value !== undefined)
+      const outcome = await this.#put(write, passage, attempt < FAILURES_MAX)
+      if (outcome.kind === 'written') {
+        // The answer means: from now on this router works with what was written.
+        replica.learn(name, change.value, outcome.version)
+        return result
+      }
+    }
+    throw new WaiterError(`Token ${name} is being changed by others right now: try again`, {
+      code: 'WTR_TOKEN_BUSY',
+      status: 503,
+      retryable: true,
+    })
+  }
+
+  async #put(write: Write, passage: Write | undefined, mayTryAgain: boolean): Promise<Outcome> {
+    const { store } = this.#options
+    if (passage === undefined || store.compareAndSetAll === undefined)
+      return await store.compareAndSet(write.key, write.expected, write.value)
+    try {
+      return await store.compareAndSetAll([passage, write])
+    } catch (error) {
+      if (!mayTryAgain || !(error instanceof WaiterError && error.retryable)) throw error
+      // The control node that was asked is gone. Its successor knows whether it wrote.
+      const current = await store.get(write.key)
+      const isWritten = current?.value === write.value
+      return isWritten
+        ? { kind: 'written', version: current?.version ?? write.expected + 1 }
+        : { kind: 'conflict', current }
+    }
+  }
+}
+
+/** A refusal of a token rule as a failure with its status. */
+export function tokenFailure(error: TokenError): WaiterError {
+  return new WaiterError(error.message, {
+    code: 'WTR_TOKEN_REFUSED',
+    status: error.status,
+    details: error.details,
+  })
+}

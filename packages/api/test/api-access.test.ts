@@ -1,0 +1,28 @@
+import t from 'tap'
+import { accessOf } from '../src/api-access.ts'
+import { startTestRouter } from '../../router/test/support/started-router.ts'
+
+t.test('who may call a path is what its description says', async t => {
+  const { call } = await startTestRouter(t)
+  const { paths } = JSON.parse((await call({ path: '/openapi.json' })).text)
+  t.ok(Object.keys(paths).length > 60)
+  for (const [path, methods] of Object.entries(paths))
+    for (const [method, { 'x-permission': permission }] of Object.entries(methods)) {
+      const isOpen = accessOf(path.replaceAll(/\{[^}]+\}/g, 'x')) === 'open'
+      t.equal(isOpen, permission === 'public', `${method} ${path}: ${permission}`)
+    }
+})
+
+t.test('nobody is let in by a path that looks like an open one', async t => {
+  for (const path of [
+    '/status/x',
+    '/images/a/b',
+    '/metrics/external',
+    '/openapi.json/',
+    '/x/status',
+    '/.well-known',
+    '',
+  ])
+    t.equal(accessOf(path), 'user', path)
+  for (const path of ['/', '/status', '/images/x', '/metrics', '/favicon.ico']) t.equal(accessOf(path), 'open', path)
+})

@@ -1,0 +1,122 @@
+import { detailsOfView } from '@waiter/protocol'
+import type { ServiceStatus, StatusChanges } from '@waiter/services/status'
+import { eventually } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
+
+const BASE = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', 'permitted-user': '*' }
+const RUNNING = detailsOfView(exampleView('waiter-service-alone')).status
+
+async function world(t: Test) {
+  const router = await startTestRouter(t)
+  const post = (path: string, body = {}, headers = {}) =>
+    router.call({ method: 'POST', path, headers, body: JSON.stringify(body) })
+  return {
+    ...router,
+    post,
+    /** Writes the token. @returns the status of its service, as if it ran */
+    write: async (version: string, more = {}): Promise<ServiceStatus> => {
+      const { etag } = (await post('/token?token=shop', { ...BASE, version, ...more })).headers
+      const { text: id } = await router.call({ path: '/service-id?latest=true', headers: { 'x-waiter-token': 'shop' } })
+      return { ...RUNNING, id, version, sources: [{ token: 'shop', version: String(etag) }] }
+    },
+    withdraw: ({ id: serviceId, sources }: ServiceStatus) =>
+      router.store.compareAndSet(
+        'withdrawals/shop',
+        0,
+        JSON.stringify({ withdrawals: [{ ...sources[0], serviceId, reason: 'Slow.' }] }),
+      ),
+    /** The rows after the leader has sent these changes. */
+    rows: async (changes: Partial<StatusChanges> = {}) => {
+      router.link.readStatus = async () => ({
+        epoch: 'a',
+        revision: 1,
+        changed: [],
+        removed: [],
+        moreFollows: false,
+        ...changes,
+      })
+      return (await router.json({ path: '/overview' })).services
+    },
+  }
+}
+
+t.test('rows follow tokens, services, withdrawals and leaders', async t => {
+  const { write, rows, withdraw, call, port } = await world(t)
+  const one = await write('1')
+  t.match(await rows(), [{ name: 'shop', state: 'idle', url: `http://shop.localhost:${port}/` }])
+  t.match(await rows({ changed: [one] }), [{ state: 'running', 'serving-version': '1' }])
+  const two = await write('2', { 'traffic-split': { percent: 10 } })
+  t.match(await rows(), [{ 'serving-version': '1', 'wanted-version': '2', reason: /^Version 2 does not serve yet/ }])
+  t.match(await rows({ changed: [two] }), [{ 'serving-version': '2', 'running-requests': 2, reason: /gets 10 %/ }])
+  const bobs = { ...two, id: 'waiter-service-bobs', user: 'bob', state: 'failing', needsAttention: true } as const
+  t.match(await rows({ changed: [bobs] }), [
+    { name: bobs.id, owner: 'bob' },
+    { name: 'shop', 'needs-attention': false },
+  ])
+  await withdraw(two)
+  const withdrawn = await eventually(async () => {
+    const [row] = await rows({ removed: [bobs.id] })
+    return row['needs-attention'] ? row : undefined
+  }, 'the withdrawal')
+  t.match(withdrawn, { 'serving-version': '1', reason: 'Version 2 was withdrawn. Slow.' })
+  await call({ method: 'DELETE', path: '/token?token=shop' })
+  const left = await rows({ epoch: 'b', changed: [one] })
+  t.same(
+    left.map(({ name }: { name: string }) => name),
+    [one.id],
+    'the token is gone, and the new leader has one service',
+  )
+})
+
+t.test('without a leader, and with one of the previous release', async t => {
+  const { link, call, json } = await world(t)
+  link.failure = new Error('away')
+  t.equal((await call({ path: '/overview' })).status, 503, 'it does not claim that everything is idle')
+  link.failure = undefined
+  link.services = [exampleView(RUNNING.id)]
+  const services = [{ state: 'running', instances: 1, 'wanted-instances': 2, 'waiting-requests': 1 }]
+  t.match(await json({ path: '/overview' }), { services, warnings: [/earlier release/] })
+  t.match(await json({ path: `/explain?name=${RUNNING.id}` }), {
+    events: [{ kind: 'instance-stopped' }, { kind: 'instance-failed' }],
+  })
+  link.readStatus = () => Promise.reject(new Error('away'))
+  t.match(await json({ path: '/overview' }), { services, warnings: [/out of date/] })
+  t.equal((await call({ path: '/explain?name=absent' })).status, 404)
+  t.equal((await call({ path: '/explain' })).status, 400)
+})
+
+t.test('a rollback skips withdrawn and equal versions, and keeps who controls the token', async t => {
+  const { write, withdraw, post, json, call } = await world(t)
+  await write('1', { editor: 'eve', 'traffic-split': { percent: 10 } })
+  t.equal((await post('/token-rollback?token=shop')).status, 409)
+  await withdraw(await write('2'))
+  await write('3')
+  await write('3', { maintenance: { message: 'Soon' } })
+  await eventually(
+    async () => (await json({ path: '/token-versions?token=shop' }))[2].reason ?? undefined,
+    'the withdrawal',
+  )
+  t.equal((await post('/token-rollback?token=shop', {}, { 'if-match': 'E-0' })).status, 412)
+  await post('/token-rollback?token=shop')
+  t.same(await json({ path: '/token?token=shop' }), {
+    ...BASE,
+    version: '1',
+    owner: 'alice',
+    maintenance: { message: 'Soon' },
+  })
+  t.match((await post('/token-rollback?token=shop&to=2')).text, '"version":"2"')
+  await call({ method: 'DELETE', path: '/token?token=shop' })
+  await write('4')
+  t.equal((await post('/token-rollback?token=shop&to=2')).status, 409, 'the deleted token was another one')
+})
+
+t.test('a withdrawn version shows its output while other instances still start', async t => {
+  const view = exampleView(RUNNING.id)
+  const successions = [{ kind: 'withdrawn' }] as unknown as typeof view.summary.successions
+  const instances = view.instances.map(record => ({ ...record, stderrTail: 'no database' }))
+  t.equal(detailsOfView({ ...view, instances }).failure, undefined)
+  t.same(detailsOfView({ ...view, instances, summary: { ...view.summary, successions } }).failure?.output, [
+    'no database',
+  ])
+})

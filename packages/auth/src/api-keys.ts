@@ -1,0 +1,107 @@
+import { createHash, timingSafeEqual } from 'node:crypto'
+import { BoundedMap } from '@waiter/base'
+import type { IdentityFactory } from './client/identity.ts'
+import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
+import { keyProof } from './login-test.ts'
+
+/** A random key that one user holds; only its digest is configured. */
+export interface ApiKey {
+  readonly principal: string
+  /** SHA-256 of the key, in hex. Enough for a random key, which cannot be guessed; not for a password. */
+  readonly sha256: string
+}
+
+/** Proofs remembered, so that a client that comes again costs one map look-up. */
+const REMEMBERED_MAX = 10_000
+/** A longer `authorization` is no key. */
+const CHARS_MAX = 1_024
+const CHALLENGE = 'Basic realm="waiter", charset="UTF-8"'
+/** What a client learns whose `Bearer` was refused (RFC 6750 §3). */
+const REFUSED_BEARER = 'Bearer realm="waiter", error="invalid_token"'
+
+/**
+ * Users present a key as `authorization: Bearer KEY`, or as the password of `Basic` with their name: curl and browsers
+ * can do the latter.
+ */
+export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityFactory): Authenticator {
+  const table = keys.map(({ principal, sha256 }) => ({
+    principal,
+    digest: Buffer.from(sha256, 'hex'),
+    known: {
+      kind: 'known',
+      identity: createIdentity(principal, 'api-key'),
+      expiresAtMs: Number.POSITIVE_INFINITY,
+      proof: keyProof(sha256),
+    } satisfies Authentication,
+  }))
+  const remembered = new BoundedMap<string, Authentication>(REMEMBERED_MAX)
+  const digests = new Set(keys.map(({ sha256 }) => sha256))
+  const isKey = (text: string): boolean => digests.has(createHash('sha256').update(text).digest('hex'))
+  /** What other values hold: services have tokens of their own, which come with every request. */
+  const judged = new BoundedMap<string, boolean>(REMEMBERED_MAX)
+
+  const find = (key: string, name: string | undefined): Authentication | undefined => {
+    const digest = createHash('sha256').update(key).digest()
+    let found: Authentication | undefined
+    // All of them, always: the time tells nothing about which one it was.
+    for (const entry of table)
+      if (timingSafeEqual(entry.digest, digest) && (name === undefined || name === entry.principal)) found = entry.known
+    return found
+  }
+
+  const authenticator: Authenticator = {
+    onlyPrincipal: null,
+    hasKeys: true,
+    privateHeaders: [],
+    holdsCredential: authorization => {
+      if (authorization.length > CHARS_MAX) return false
+      const earlier = judged.get(authorization)
+      if (earlier !== undefined) return earlier
+      const holds = credentialsIn(authorization).some(isKey)
+      judged.set(authorization, holds)
+      return holds
+    },
+    authenticate: ({ head }) => {
+      const authorization = head.get('authorization')
+      if (authorization === undefined) return unauthorized(CHALLENGE)
+      if (authorization.length > CHARS_MAX) return refuse(authorization)
+      const earlier = remembered.get(authorization)
+      if (earlier !== undefined) return earlier
+      const proof = readProof(authorization)
+      const found = proof && find(proof.key, proof.name)
+      if (found === undefined) return refuse(authorization)
+      remembered.set(authorization, found)
+      return found
+    },
+    readShown: exchange => {
+      const authorization = exchange.head.get('authorization')
+      if (authorization === undefined || !authenticator.holdsCredential(authorization)) return undefined
+      const shown = authenticator.authenticate(exchange, undefined) as Authentication
+      return shown.kind === 'known' ? shown : undefined
+    },
+  }
+  return authenticator
+}
+
+function refuse(authorization: string): Authentication {
+  return /^bearer /i.test(authorization) ? unauthorized(CHALLENGE, REFUSED_BEARER) : unauthorized(CHALLENGE)
+}
+
+/** All that might be a key, under whatever scheme and name: a backend could show it in the right form. */
+function credentialsIn(authorization: string): readonly string[] {
+  const blank = authorization.indexOf(' ')
+  const rest = authorization.slice(blank + 1).trim()
+  if (authorization.slice(0, blank).toLowerCase() !== 'basic') return [rest]
+  const text = Buffer.from(rest, 'base64').toString('utf8')
+  const colon = text.indexOf(':')
+  return colon < 0 ? [rest, text] : [rest, text.slice(0, colon), text.slice(colon + 1)]
+}
+
+function readProof(authorization: string): { key: string; name?: string } | undefined {
+  const [, scheme = '', rest = ''] = /^(Bearer|Basic) +(\S+) *$/i.exec(authorization) ?? []
+  if (rest === '') return undefined
+  if (scheme.toLowerCase() === 'bearer') return { key: rest }
+  const text = Buffer.from(rest, 'base64').toString('utf8')
+  const colon = text.indexOf(':')
+  return colon <= 0 ? undefined : { name: text.slice(0, colon), key: text.slice(colon + 1) }
+}

@@ -1,0 +1,167 @@
+import { BoundedMap } from '@waiter/base'
+import { findCookies, readAuthCookie, writeAuthCookie } from '@waiter/services'
+import type { Identity, IdentityFactory } from './client/identity.ts'
+import type { Authentication } from './authenticator.ts'
+import { type Login, PROOF } from './login-test.ts'
+import type { SealedBox } from './sealed-box.ts'
+
+export const AUTH_COOKIE = 'x-waiter-auth'
+export const EXPIRES_COOKIE = 'x-auth-expires-at'
+/** Longest cookie value that is looked at. */
+export const COOKIE_CHARS_MAX = 4_096
+/** A page of a neighbouring host may set cookies of this name beside ours; opening one costs more than finding it. */
+const TRIED_MAX = 8
+/** Browsers keep 4,096 characters of name, value and attributes. */
+const BROWSER_CHARS_MAX = 3_900
+/** Opened cookies remembered: a client that comes again costs one map look-up. */
+const REMEMBERED_MAX = 10_000
+/** A cookie is given again to the same user for so long: sealing costs more than a request. */
+const REISSUE_MS = 60_000
+const REISSUED_MAX = 1_000
+
+/** How cookies are given. */
+export interface AuthCookieOptions {
+  readonly maxAgeSecs: number
+  readonly sameSite: SameSite
+  readonly box: SealedBox
+  readonly createIdentity: IdentityFactory
+  /** Does a login still hold? */
+  readonly isValid: (login: Login) => boolean
+  /** Cookies that browsers get on such a host are bound to it. By default none is. */
+  readonly isTokenHost?: (host: string) => boolean
+  readonly nowMs: () => number
+}
+
+export type SameSite = 'lax' | 'strict' | 'none'
+
+export interface LoginCookie {
+  readonly principal: string
+  readonly webToken: string
+  /** Where the browser logged in. */
+  readonly host?: string
+  readonly maxAgeSecs: number
+  readonly sameSite: SameSite
+}
+
+type Known = Extract<Authentication, { kind: 'known' }>
+interface Issued {
+  readonly untilMs: number
+  readonly value: string
+  readonly expiresAtSecs: number
+}
+
+/** The login cookie: sealed, so that only routers of this cluster can make or read one. */
+export class AuthCookies {
+  readonly #options: AuthCookieOptions
+  readonly #opened = new BoundedMap<string, Known>(REMEMBERED_MAX)
+  readonly #issued = new BoundedMap<string, Issued>(REISSUED_MAX)
+
+  constructor(options: AuthCookieOptions) {
+    this.#options = options
+  }
+
+  /** The cookie's user. Undefined without a cookie that is valid on this host. */
+  read(cookieHeader: string | undefined, host = ''): Known | undefined {
+    if (cookieHeader === undefined) return undefined
+    let tried = 0
+    for (const value of findCookies(cookieHeader, AUTH_COOKIE)) {
+      if (++tried > TRIED_MAX) break
+      if (value.length > COOKIE_CHARS_MAX) continue
+      const nowMs = this.#options.nowMs()
+      const opened = this.#opened.get(value)
+      const known = opened !== undefined && opened.expiresAtMs > nowMs ? opened : this.#open(value, nowMs)
+      if (known !== undefined && (known.cookieHost ?? host) === host) return known
+    }
+    return undefined
+  }
+
+  /**
+   * `set-cookie` fields for a user who has just authenticated.
+   *
+   * @param browserHost the host of the request, if a browser sent it
+   */
+  issue(
+    { principal }: Pick<Identity, 'principal'>,
+    proof: string,
+    isHttps: boolean,
+    browserHost?: string,
+  ): readonly (readonly [name: string, value: string])[] {
+    const { maxAgeSecs, sameSite } = this.#options
+    return this.#render(this.#sealFor(principal, proof, this.#bind(browserHost)), { maxAgeSecs, sameSite, isHttps })
+  }
+
+  /** Makes the next `issue` seal a new cookie instead of repeating a recent one. */
+  forgetIssued({ principal }: Pick<Identity, 'principal'>, proof: string, browserHost?: string): void {
+    this.#issued.delete(issueKey(principal, proof, this.#bind(browserHost)))
+  }
+
+  /** `set-cookie` fields for an OpenID login, which is over https: backends get its token as long as the cookie lasts. */
+  issueForLogin(login: LoginCookie): readonly (readonly [name: string, value: string])[] {
+    const { box, nowMs } = this.#options
+    const maxAgeSecs = Math.min(login.maxAgeSecs, this.#options.maxAgeSecs)
+    const seal = (webToken: string | undefined): Issued => {
+      const { principal } = login
+      const host = this.#bind(login.host)
+      const content = writeAuthCookie({ principal, proof: PROOF.openId, webToken, host }, nowMs(), maxAgeSecs)
+      return { untilMs: 0, value: box.seal(content), expiresAtSecs: content[2]['expires-at'] }
+    }
+    const whole = seal(login.webToken)
+    // Browsers keep no longer one: then the login is without the token.
+    const issued = whole.value.length > BROWSER_CHARS_MAX ? seal(undefined) : whole
+    return this.#render(issued, { maxAgeSecs, sameSite: login.sameSite, isHttps: true })
+  }
+
+  #bind(host: string | undefined): string | undefined {
+    return host !== undefined && this.#options.isTokenHost?.(host) ? host : undefined
+  }
+
+  #render(
+    { value, expiresAtSecs }: Issued,
+    { maxAgeSecs, sameSite, isHttps }: { maxAgeSecs: number; sameSite: SameSite; isHttps: boolean },
+  ): readonly (readonly [name: string, value: string])[] {
+    // SameSite=None without Secure is refused by browsers; it is for clusters that are reached by https only.
+    const attributes = `Path=/; Max-Age=${maxAgeSecs}; SameSite=${SAME_SITE[sameSite]}${
+      isHttps || sameSite === 'none' ? '; Secure' : ''
+    }`
+    return [
+      ['set-cookie', `${AUTH_COOKIE}=${value}; ${attributes}; HttpOnly`],
+      ['set-cookie', `${EXPIRES_COOKIE}=${expiresAtSecs}; ${attributes}`],
+    ]
+  }
+
+  #open(value: string, nowMs: number): Known | undefined {
+    const { box, createIdentity, isValid, maxAgeSecs } = this.#options
+    const cookie = readAuthCookie(box.open(value), nowMs, maxAgeSecs)
+    if (cookie === undefined || !isValid({ ...cookie, hasWebToken: cookie.webToken !== undefined })) {
+      this.#opened.delete(value)
+      return undefined
+    }
+    const { principal, expiresAtMs, webToken, host } = cookie
+    const identity = createIdentity(principal, 'cookie', webToken)
+    const known: Known = { kind: 'known', identity, expiresAtMs, ...(host === undefined ? {} : { cookieHost: host }) }
+    this.#opened.set(value, known)
+    return known
+  }
+
+  #sealFor(principal: string, proof: string, host: string | undefined): Issued {
+    const { box, maxAgeSecs, nowMs } = this.#options
+    const now = nowMs()
+    const key = issueKey(principal, proof, host)
+    const earlier = this.#issued.get(key)
+    if (earlier !== undefined && now < earlier.untilMs) return earlier
+    const content = writeAuthCookie({ principal, proof, webToken: undefined, host }, now, maxAgeSecs)
+    const issued = {
+      untilMs: now + Math.min(REISSUE_MS, maxAgeSecs * 100),
+      value: box.seal(content),
+      expiresAtSecs: content[2]['expires-at'],
+    }
+    this.#issued.set(key, issued)
+    return issued
+  }
+}
+
+function issueKey(principal: string, proof: string, host = ''): string {
+  return `${host} ${proof} ${principal}`
+}
+
+export const SAME_SITE: Readonly<Record<SameSite, string>> = { lax: 'Lax', strict: 'Strict', none: 'None' }

@@ -1,0 +1,48 @@
+import { BoundedMap } from '@waiter/base'
+import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
+import type { IdentityFactory } from './client/identity.ts'
+import { PROOF } from './login-test.ts'
+
+const REMEMBERED_MAX = 10_000
+/** A name goes into headers and logs. */
+const PRINCIPAL = /^[\x21-\x7e]{1,256}$/
+/** Some proxies join two headers by a comma, and one of them may be the client's. Distinguished names have commas, too. */
+const JOINED = /,(?![\w.-]+=)/
+
+/** A proxy in front of Waiter has authenticated the user and says in a header who it is. */
+export interface TrustedHeaderOptions {
+  /** Lower-case. */
+  readonly header: string
+  /** Does the request come from a configured proxy? Any other client could forge the header. */
+  readonly isTrustedAddress: (address: string) => boolean
+}
+
+export function createTrustedHeader(options: TrustedHeaderOptions, createIdentity: IdentityFactory): Authenticator {
+  const remembered = new BoundedMap<string, Authentication>(REMEMBERED_MAX)
+  const authenticator: Authenticator = {
+    onlyPrincipal: null,
+    privateHeaders: [options.header],
+    holdsCredential: () => false,
+    authenticate: ({ head, remoteAddress }) => {
+      const principal = head.get(options.header)
+      if (principal === undefined || !PRINCIPAL.test(principal) || JOINED.test(principal)) return unauthorized()
+      if (!options.isTrustedAddress(remoteAddress)) return unauthorized()
+      const earlier = remembered.get(principal)
+      if (earlier !== undefined) return earlier
+      const known: Authentication = {
+        kind: 'known',
+        identity: createIdentity(principal, 'trusted-header'),
+        expiresAtMs: Number.POSITIVE_INFINITY,
+        proof: PROOF.trustedHeader,
+      }
+      remembered.set(principal, known)
+      return known
+    },
+    readShown: exchange => {
+      const isProxy =
+        exchange.head.get(options.header) !== undefined && options.isTrustedAddress(exchange.remoteAddress)
+      return isProxy ? (authenticator.authenticate(exchange, undefined) as Authentication) : undefined
+    },
+  }
+  return authenticator
+}

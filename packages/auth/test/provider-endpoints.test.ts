@@ -1,0 +1,60 @@
+import t from 'tap'
+import { type EndpointSettings, ProviderEndpoints } from '../src/web-token/provider-endpoints.ts'
+
+const ISSUER = 'https://login.example.com/tenant/'
+const DOCUMENT = {
+  issuer: ISSUER,
+  jwks_uri: 'https://keys.example.com/all',
+  authorization_endpoint: 'https://login.example.com/authorize',
+  token_endpoint: 'https://login.example.com/token',
+}
+
+/** What is found out with this answer of the provider. */
+async function find(settings: EndpointSettings, answer: unknown) {
+  const asked: string[] = []
+  const endpoints = new ProviderEndpoints(settings, {
+    timeoutMs: 1_000,
+    fetchJson: async ({ url }) => {
+      asked.push(url)
+      return answer
+    },
+  })
+  const keysUrl = await endpoints.findKeysUrl(new AbortController().signal)
+  return { asked, keysUrl, known: endpoints.known }
+}
+
+t.test('what is configured needs no document', async t => {
+  const keysUrl = 'https://login.example.com/keys'
+  t.match(await find({ keysUrl }, undefined), { asked: [], keysUrl, known: { authorizeUri: undefined } })
+})
+
+t.test('the rest is in the document of the issuer', async t => {
+  const tokenUri = 'https://inside.example.com/token'
+  const found = await find({ discoveryIssuer: ISSUER, tokenUri, userInfoUri: undefined }, DOCUMENT)
+  t.same(found.asked, ['https://login.example.com/tenant/.well-known/openid-configuration'])
+  t.equal(found.keysUrl, DOCUMENT.jwks_uri)
+  const authorizeUri = DOCUMENT.authorization_endpoint
+  t.same(found.known, { keysUrl: DOCUMENT.jwks_uri, authorizeUri, tokenUri, userInfoUri: undefined })
+})
+
+t.test('documents that are not believed', async t => {
+  const rows: readonly (readonly [answer: unknown, problem: RegExp])[] = [
+    [
+      { ...DOCUMENT, issuer: 'https://login.example.com/tenant' },
+      /of the issuer "https:\/\/login.example.com\/tenant"/,
+    ],
+    [{ ...DOCUMENT, issuer: undefined }, /of the issuer undefined/],
+    [{ ...DOCUMENT, issuer: 'x'.repeat(100_000) }, /^.{1,400}$/],
+    [null, /issuer undefined/],
+    ['text', /issuer undefined/],
+    [{ ...DOCUMENT, jwks_uri: undefined }, /no jwks_uri/],
+    [{ ...DOCUMENT, jwks_uri: 7 }, /jwks_uri .* not a text/],
+    [{ ...DOCUMENT, token_endpoint: 'http://login.example.com/token' }, /token_endpoint .* must begin with https/],
+  ]
+  for (const [answer, problem] of rows)
+    await t.rejects(
+      find({ discoveryIssuer: ISSUER }, answer),
+      { message: problem },
+      JSON.stringify(answer)?.slice(0, 80),
+    )
+})

@@ -1,0 +1,285 @@
+import type { ClientReadableStream, ServiceError } from '@grpc/grpc-js'
+import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
+import { callUnary, channelOptions, type ClientCall, ClientPool, fromServiceError, isUnimplemented, type NodeAuth } from '@waiter/protocol'
+import { type BusyInstance, HostSchedulerServiceClient, type KillHostedResponse, type ListHostedLogsResponse, type LowerHostedResponse, type ReadHostedLogResponse, type ReadHostedOutputResponse, type WatchHostResponse } from '@waiter/protocol/messages'
+import type { Fence, FleetHost, HostCapacity, InstanceRef, KillRequest, KillResult, LogEntry, LogPiece, LogRange, OutputAnswer, OutputQuery, Scheduler, SchedulerEvent } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+
+/** After this long without a message (four heartbeats), another process of the host is tried. */
+const SILENT_MS_MAX = 2_000
+/** A start only writes an entry to disk. A host that takes longer has a disk problem. */
+const ORDER_MS_MAX = 5_000
+/** Beyond the grace period that was asked for, until SIGKILL has done its work. */
+const KILL_SLACK_MS = 15_000
+/** Longer than grace periods are; a host that goes away meanwhile is noticed by the connection's keep-alive. */
+const DELETE_MS_MAX = 900_000
+/** Services that are noted as used within this go in one message. */
+const USE_BATCH_MS = 100
+/** A service that goes on being used is not mentioned again before: hosts let rest what was not used for 30 s. */
+const USE_AGAIN_MS = 5_000
+/** Of a host that has not said what it can carry. */
+const UNKNOWN_CAPACITY: HostCapacity = { cpus: 1, memMb: 1024 }
+
+export interface RemoteHostOptions {
+  readonly hostId: string
+  /** In whose name it is watched. */
+  readonly term: Term
+  readonly auth: NodeAuth
+  /** `host:port` of the host's control processes: one of them keeps its scheduler. */
+  readonly addresses: readonly string[]
+  readonly log?: Logger
+  /** It is about to stop, or goes on after all. */
+  readonly onDrains?: () => void
+}
+
+type Call<Response> = ClientCall<HostSchedulerServiceClient, Response>
+
+/** The scheduler of another host, by gRPC to the control process that keeps it. */
+export class RemoteHost implements FleetHost, Scheduler {
+  readonly name = 'remote'
+  readonly hostId: string
+  readonly #options: RemoteHostOptions
+  readonly #clients: ClientPool<HostSchedulerServiceClient>
+  #addresses: readonly string[]
+  /** Which of them is tried next. */
+  #next = 0
+  /** The process that keeps the scheduler. Undefined while none is reachable. */
+  #keeper: string | undefined
+  #capacity = UNKNOWN_CAPACITY
+  #drains = false
+  /** What ran when this leader looked for the first time; undefined: it has not yet. */
+  #firstIds: ReadonlySet<InstanceId> | undefined
+  /** Services whose use was reported to the host recently or is about to be, and the latter alone. */
+  readonly #used = new Set<ServiceId>()
+  readonly #unsaid = new Set<ServiceId>()
+  readonly #unsaidBusy = new Map<InstanceId, BusyInstance>()
+  #sayTimer: NodeJS.Timeout | undefined
+  #againTimer: NodeJS.Timeout | undefined
+
+  constructor(options: RemoteHostOptions) {
+    this.#options = options
+    this.hostId = options.hostId
+    this.#addresses = options.addresses
+    this.#clients = new ClientPool(
+      address => new HostSchedulerServiceClient(address, options.auth.channelCredentials, channelOptions(options.auth)),
+    )
+  }
+
+  get scheduler(): Scheduler {
+    return this
+  }
+
+  capacity(): HostCapacity {
+    return this.#capacity
+  }
+
+  /** Whether it is about to stop, as far as it has said. */
+  get drains(): boolean {
+    return this.#drains
+  }
+
+  /** Its control processes are others, or elsewhere. */
+  setAddresses(addresses: readonly string[]): void {
+    this.#addresses = addresses
+  }
+
+  close(): void {
+    clearTimeout(this.#sayTimer)
+    clearTimeout(this.#againTimer)
+    this.#clients.close()
+  }
+
+  /** An earlier leader gets no events from the host since this leader watches it (`Watchers` there). */
+  isUnheard({ instanceId }: InstanceRef): boolean {
+    return this.#firstIds?.has(instanceId) === false
+  }
+
+  /** Cheap: called with every look at a service. */
+  noteUse(id: ServiceId): void {
+    if (this.#used.has(id)) return
+    this.#used.add(id)
+    this.#unsaid.add(id)
+    this.#sayTimer ??= setTimeout(() => void this.#sayUse(), USE_BATCH_MS).unref()
+    this.#againTimer ??= setTimeout(() => this.#forgetUse(), USE_AGAIN_MS).unref()
+  }
+
+  noteBusy({ serviceId, instanceId }: InstanceRef, forMs: number): void {
+    this.#unsaidBusy.set(instanceId, { serviceId, instanceId, forMs: Math.round(forMs) })
+    this.#sayTimer ??= setTimeout(() => void this.#sayUse(), USE_BATCH_MS).unref()
+  }
+
+  async *watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    const address = this.#addresses[this.#next++ % Math.max(1, this.#addresses.length)]
+    if (address === undefined) throw this.#unreachable()
+    const { hostId, term } = this.#options
+    const stream = this.#clients.get(address).watchHost({ order: { hostId, term }, joinsPieces: true })
+    const cancel = (): void => stream.cancel()
+    const watchdog = setTimeout(cancel, SILENT_MS_MAX)
+    signal.addEventListener('abort', cancel, { once: true })
+    if (signal.aborted) cancel()
+    try {
+      yield* this.#read(stream, address, watchdog)
+      // The process has let the scheduler go.
+      if (!signal.aborted) throw this.#unreachable()
+    } catch (error) {
+      if (signal.aborted) return
+      throw error instanceof WaiterError ? error : this.#toError(error as ServiceError)
+    } finally {
+      clearTimeout(watchdog)
+      signal.removeEventListener('abort', cancel)
+      if (this.#keeper === address) this.#keeper = undefined
+      stream.cancel()
+    }
+  }
+
+  async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition), count }
+    await this.#call((client, ...rest) => client.createHosted(request, ...rest))
+  }
+
+  async scale(serviceId: ServiceId, to: number, fence: Fence): Promise<void> {
+    const request = { order: this.#order(fence), serviceId, to }
+    await this.#call((client, ...rest) => client.scaleHosted(request, ...rest))
+  }
+
+  async lower(serviceId: ServiceId, to: number, fence: Fence): Promise<boolean> {
+    const request = { order: this.#order(fence), serviceId, to }
+    try {
+      const { isLowered } = await this.#call<LowerHostedResponse>((client, ...rest) =>
+        client.lowerHosted(request, ...rest),
+      )
+      return isLowered
+    } catch (error) {
+      // A host of an earlier release lowers only what it stops.
+      if (isUnimplemented(error)) return false
+      throw error
+    }
+  }
+
+  async kill({ serviceId, instanceId, graceMs, reason }: KillRequest, fence: Fence): Promise<KillResult> {
+    const request = { order: this.#order(fence), serviceId, instanceId, graceMs: Math.ceil(graceMs), reason }
+    const { isKilled } = await this.#call<KillHostedResponse>(
+      (client, ...rest) => client.killHosted(request, ...rest),
+      graceMs + KILL_SLACK_MS,
+    )
+    return { kind: isKilled ? 'killed' : 'no-such-instance' }
+  }
+
+  async delete(serviceId: ServiceId, fence: Fence, reason = ''): Promise<void> {
+    const request = { order: this.#order(fence), serviceId, reason }
+    await this.#call((client, ...rest) => client.deleteHosted(request, ...rest), DELETE_MS_MAX)
+  }
+
+  async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition) }
+    await this.#call((client, ...rest) => client.updateHosted(request, ...rest))
+  }
+
+  async logs({ serviceId, instanceId }: InstanceRef, path: string): Promise<readonly LogEntry[]> {
+    const request = { order: this.#order(), serviceId, instanceId, path }
+    const { entriesJson } = await this.#call<ListHostedLogsResponse>((client, ...rest) =>
+      client.listHostedLogs(request, ...rest),
+    )
+    return JSON.parse(entriesJson) as LogEntry[]
+  }
+
+  async readLog({ serviceId, instanceId }: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
+    const request = { order: this.#order(), serviceId, instanceId, path, ...range }
+    return await this.#call<ReadHostedLogResponse>((client, ...rest) => client.readHostedLog(request, ...rest))
+  }
+
+  async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
+    const request = { order: this.#order(), queryJson: JSON.stringify(query) }
+    try {
+      const { answersJson } = await this.#call<ReadHostedOutputResponse>((client, ...rest) =>
+        client.readHostedOutput(request, ...rest),
+      )
+      return JSON.parse(answersJson) as OutputAnswer[]
+    } catch (error) {
+      if (!isUnimplemented(error)) throw error
+      return [
+        { warning: `Host ${this.hostId} runs a release that keeps no logs. Read the files of its instances instead.` },
+      ]
+    }
+  }
+
+  async *#read(
+    stream: ClientReadableStream<WatchHostResponse>,
+    address: string,
+    watchdog: NodeJS.Timeout,
+  ): AsyncIterable<SchedulerEvent> {
+    const pieces: Uint8Array[] = []
+    for await (const { news } of stream as AsyncIterable<WatchHostResponse>) {
+      watchdog.refresh()
+      if (news?.$case === 'capacity') this.#capacity = news.value
+      if (news?.$case === 'signOfLife') this.#setDraining(news.value.drains)
+      if (news?.$case === 'eventPiece') pieces.push(news.value.json)
+      const isWhole = news?.$case === 'eventJson' || (news?.$case === 'eventPiece' && !news.value.moreFollows)
+      if (!isWhole) continue
+      this.#keeper = address
+      const json = news.$case === 'eventJson' ? news.value : Buffer.concat(pieces.splice(0)).toString()
+      const event = JSON.parse(json) as SchedulerEvent
+      if (event.kind === 'listing') this.#firstIds ??= idsOf(event)
+      yield event
+    }
+  }
+
+  async #sayUse(): Promise<void> {
+    const serviceIds = [...this.#unsaid]
+    const busy = [...this.#unsaidBusy.values()]
+    this.#unsaid.clear()
+    this.#unsaidBusy.clear()
+    this.#sayTimer = undefined
+    try {
+      const request = { order: this.#order(), serviceIds, busy }
+      await this.#call((client, ...rest) => client.noteHostedUse(request, ...rest))
+    } catch (error) {
+      // It is said again as long as it is true.
+      for (const id of serviceIds) this.#used.delete(id)
+      this.#options.log?.debug({ err: error, hostId: this.hostId }, 'a host could not be told what is in use')
+    }
+  }
+
+  #setDraining(drains: boolean): void {
+    if (drains === this.#drains) return
+    this.#drains = drains
+    this.#options.onDrains?.()
+  }
+
+  #forgetUse(): void {
+    this.#againTimer = undefined
+    this.#used.clear()
+  }
+
+  #order(fence?: Fence): { hostId: string; term: Term } {
+    return { hostId: this.hostId, term: fence?.term ?? this.#options.term }
+  }
+
+  async #call<Response = unknown>(start: Call<Response>, timeoutMs = ORDER_MS_MAX): Promise<Response> {
+    const keeper = this.#keeper
+    if (keeper === undefined) throw this.#unreachable()
+    try {
+      return await callUnary<Response>((...rest) => start(this.#clients.get(keeper), ...rest), timeoutMs)
+    } catch (error) {
+      throw error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE' ? this.#unreachable(error) : error
+    }
+  }
+
+  #toError(error: ServiceError): WaiterError {
+    const known = fromServiceError(error)
+    return known.code === 'WTR_CONTROL_UNREACHABLE' ? this.#unreachable(error) : known
+  }
+
+  #unreachable(cause?: unknown): WaiterError {
+    return new WaiterError(`no control process of the host ${this.hostId} serves its scheduler at present`, {
+      code: 'WTR_HOST_UNREACHABLE',
+      status: 503,
+      retryable: true,
+      ...(cause === undefined ? {} : { cause }),
+    })
+  }
+}
+
+function idsOf({ services }: Extract<SchedulerEvent, { kind: 'listing' }>): ReadonlySet<InstanceId> {
+  return new Set(services.flatMap(({ instances }) => instances.map(({ instanceId }) => instanceId)))
+}

@@ -1,0 +1,47 @@
+import { silentLogger } from '@waiter/base'
+import { HostSchedulerServiceService, type RpcServer, startRpcServer } from '@waiter/protocol'
+import type { Fence, Scheduler } from '@waiter/schedulers'
+import { createHostSchedulerHandlers, type HostSeat, notHostKeeper } from '../../src/remote/host-scheduler-service.ts'
+import { auth } from '../../../protocol/test/support/rpc-world.ts'
+
+type Kept = Scheduler & { admit(fence: Fence): void }
+
+/** A control process of a host: it may keep the host's scheduler, or not. */
+export interface ControlSeat {
+  readonly address: string
+  kept: Kept | undefined
+  /** The host is about to stop. */
+  drains: boolean
+  close(): void
+}
+
+/** Serves what `kept` is set to, on a port of its own; an earlier release knows no `lowerHosted`. */
+export async function openSeat(hostId: string, release: 'this' | 'earlier' = 'this'): Promise<ControlSeat> {
+  const own: { address: string; kept: Kept | undefined; drains: boolean; close(): void } = {
+    address: '',
+    kept: undefined,
+    drains: false,
+    close: () => server.close(),
+  }
+  const keptNow = (): Kept => {
+    if (own.kept === undefined) throw notHostKeeper(hostId)
+    return own.kept
+  }
+  const capacity = { cpus: 8, memMb: 4096 }
+  const seat: HostSeat = {
+    take: async fence => {
+      keptNow().admit(fence)
+      return { capacity, scheduler: keptNow(), drains: () => own.drains }
+    },
+    current: () => ({ capacity, scheduler: keptNow(), drains: () => own.drains }),
+  }
+  const { lowerHosted, ...known } = createHostSchedulerHandlers(hostId, seat, silentLogger)
+  const handlers = release === 'this' ? { ...known, lowerHosted } : known
+  const server: RpcServer = await startRpcServer(
+    { host: '127.0.0.1', port: 0 },
+    [{ definition: HostSchedulerServiceService, handlers: { ...handlers } }],
+    auth,
+  )
+  own.address = server.address
+  return own
+}

@@ -1,0 +1,119 @@
+import { readFileSync } from 'node:fs'
+import type { ClientRequest } from 'node:http'
+import type { RequestOptions } from 'node:https'
+import { dirname } from 'node:path'
+import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
+import { decodeText, WaiterError } from '@waiter/base'
+import { systemTimers } from '@waiter/schedulers'
+import { waitAtMost } from '@waiter/schedulers/driver'
+
+/** Certificates and tokens are read again after this: files are replaced while Waiter runs. */
+const CREDENTIALS_MS_MAX = 10_000
+/** A credential plugin that waits for a login would block every call. */
+const PLUGIN_MS_MAX = 20_000
+/** Connections for calls. Each watch has one of its own. */
+const CALLS_AT_ONCE_MAX = 32
+
+export interface ConnectionSettings {
+  /** Undefined: `$KUBECONFIG`, `~/.kube/config`, or the service account of the pod that Waiter runs in. */
+  readonly kubeconfig?: string | undefined
+  /** A context of the kubeconfig; undefined: the current one. */
+  readonly context?: string | undefined
+}
+
+/** How the API server is reached. */
+export interface Connection {
+  readonly url: URL
+  /** The namespace that the kubeconfig names. */
+  readonly namespace: string
+  /** The credentials and the agent for a request. A stream gets a connection of its own. */
+  options(kind: 'call' | 'stream'): Promise<RequestOptions>
+  send(options: RequestOptions): ClientRequest
+  close(): void
+}
+
+/**
+ * Reads the configuration that `kubectl` would use.
+ *
+ * @throws WaiterError `WTR_CONFIG` when there is none, or it cannot be used
+ */
+export async function openConnection(settings: ConnectionSettings): Promise<Connection> {
+  const config = new KubeConfig()
+  // `loadFromDefault` calls this method, too.
+  config.loadFromFile = file => loadFile(config, file)
+  try {
+    if (settings.kubeconfig === undefined) config.loadFromDefault()
+    else config.loadFromFile(settings.kubeconfig)
+    if (settings.context !== undefined) config.setCurrentContext(settings.context)
+  } catch (cause) {
+    throw configError(`The kubeconfig cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`, cause)
+  }
+  const cluster = config.getCurrentCluster()
+  if (cluster === null || isFallback(config)) {
+    const where =
+      settings.context === undefined ? 'No Kubernetes cluster is configured' : `No context ${settings.context}`
+    throw configError(
+      `${where}: set scheduler-config.kubernetes.kubeconfig, or run Waiter in a pod with a service account.`,
+    )
+  }
+  const namespace = config.getContextObject(config.getCurrentContext())?.namespace ?? 'default'
+  const isProxied = cluster.proxyUrl !== undefined
+  return { url: new URL(cluster.server), namespace, ...createTransport(config, cluster.server, isProxied) }
+}
+
+/** The library's own method would take any bytes for UTF-8. */
+function loadFile(config: KubeConfig, file: string): void {
+  try {
+    config.loadFromString(decodeText(readFileSync(file)))
+  } catch (cause) {
+    throw new Error(`${file}: ${(cause as Error).message}`, { cause })
+  }
+  config.makePathsAbsolute(dirname(file))
+}
+
+/** Without any configuration the library would try a port of this machine. */
+function isFallback(config: KubeConfig): boolean {
+  return config.getCurrentContext() === 'loaded-context'
+}
+
+function createTransport(
+  config: KubeConfig,
+  server: string,
+  isProxied: boolean,
+): Omit<Connection, 'url' | 'namespace'> {
+  const { Agent, request } = server.startsWith('https:')
+    ? process.getBuiltinModule('node:https')
+    : process.getBuiltinModule('node:http')
+  const agents = {
+    call: new Agent({ keepAlive: true, maxSockets: CALLS_AT_ONCE_MAX }),
+    stream: new Agent({ keepAlive: false }),
+  }
+  let known: Promise<RequestOptions> | undefined
+  let knownAtMs = 0
+  const read = async (): Promise<RequestOptions> => {
+    const options: RequestOptions = {}
+    const applied = config.applyToHTTPSOptions(options)
+    const late = waitAtMost(systemTimers, PLUGIN_MS_MAX, applied).then(() => Promise.reject(new Error('timed out')))
+    await Promise.race([applied, late])
+    return options
+  }
+  const options: Connection['options'] = async kind => {
+    if (known === undefined || performance.now() - knownAtMs > CREDENTIALS_MS_MAX) {
+      known = read()
+      knownAtMs = performance.now()
+    }
+    try {
+      const options = await known
+      // The library's own agents keep no connection open, which would cost every call a TLS handshake.
+      return isProxied ? options : { ...options, agent: agents[kind] }
+    } catch (cause) {
+      known = undefined
+      throw cause
+    }
+  }
+  return { options, send: request, close: () => agents.call.destroy() }
+}
+
+function configError(message: string, cause?: unknown): WaiterError {
+  return new WaiterError(message, { code: 'WTR_CONFIG', ...(cause === undefined ? {} : { cause }) })
+}

@@ -1,0 +1,163 @@
+import type { Millis } from '@waiter/base'
+import type { Timer, Timers } from '@waiter/schedulers'
+import { computeRetryDelayMs, pause, readLines } from '@waiter/schedulers/driver'
+import type { Times } from '../times.ts'
+import type { ApiClient } from './api-client.ts'
+import { ApiError, hasStatus } from './api-error.ts'
+import type { KubeObject, ObjectList, Status } from './objects.ts'
+
+/** Small pages keep the memory low and the event loop responsive. */
+const PAGE_OBJECTS_MAX = 250
+/** A watch that ends sooner without an event counts as a failure, so that it is not reopened in a tight loop. */
+const WATCH_MS_MIN = 1_000
+const EXPIRED = 410
+
+export interface ListAndWatchOptions<T extends KubeObject> {
+  readonly api: ApiClient
+  readonly path: string
+  readonly labelSelector: string
+  readonly times: Times
+  readonly timers: Timers
+  /** `listedAtMs` is set if the object comes from a list that began then. */
+  onChange(object: T, listedAtMs?: Millis): void
+  onDeleted(uid: string): void
+  /** A list is complete. Objects that have not been reported since `listedAtMs` are gone. */
+  onListed(listedAtMs: Millis): void
+  /** Null: the watch is open again. */
+  onProblem(problem: Error | null): void
+}
+
+interface WatchEvent<T> {
+  readonly type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK' | 'ERROR'
+  readonly object: T & Status
+}
+
+/** Follows all objects of one kind: it lists them, then watches for changes, and recovers from every failure. */
+export class ListAndWatch<T extends KubeObject> {
+  readonly #options: ListAndWatchOptions<T>
+  #version = ''
+  #nextListMs: Millis = Number.NEGATIVE_INFINITY
+  /** The latest watch delivered nothing or broke, so the server may not know `#version`. */
+  #isInDoubt = false
+  #failures = 0
+  /** Interrupts the present watch or pause. */
+  #interrupt = new AbortController()
+  #echo: Timer | undefined
+
+  constructor(options: ListAndWatchOptions<T>) {
+    this.#options = options
+  }
+
+  /** Call it before a write. If no event follows, the watch has stalled and is reopened. */
+  expectEvent(): void {
+    this.#echo ??= this.#options.timers.setTimer(this.#options.times.echoMs, () => {
+      this.#echo = undefined
+      this.#interrupt.abort()
+    })
+  }
+
+  listAgain(): void {
+    this.#nextListMs = Number.NEGATIVE_INFINITY
+    this.#interrupt.abort()
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { timers } = this.#options
+    signal.addEventListener('abort', () => this.#interrupt.abort(), { once: true })
+    while (!signal.aborted) {
+      this.#interrupt = new AbortController()
+      let waitMs = 0
+      try {
+        if (timers.nowMs() >= this.#nextListMs || (await this.#isVersionFromFuture())) await this.#list()
+        await this.#watch()
+      } catch (error) {
+        if (!signal.aborted) this.#fail(error as Error)
+        if (error instanceof ApiError) waitMs = error.retryAfterMs
+      }
+      if (this.#failures > 0) waitMs = Math.max(waitMs, computeRetryDelayMs(this.#failures))
+      this.#failures += 1
+      await pause(timers, waitMs, this.#interrupt.signal)
+    }
+    this.#echo?.cancel()
+  }
+
+  #fail(error: Error): void {
+    this.#isInDoubt = true
+    if (hasStatus(error, EXPIRED)) this.#nextListMs = Number.NEGATIVE_INFINITY
+    else if (!hasStatus(error, 429)) this.#options.onProblem(error)
+  }
+
+  /** After etcd is restored from a backup, a watch from a later version succeeds but stays silent. */
+  async #isVersionFromFuture(): Promise<boolean> {
+    if (!this.#isInDoubt) return false
+    const { metadata } = await this.#options.api.get<ObjectList<T>>(this.#options.path, { limit: 1 })
+    return Number(metadata.resourceVersion) < Number(this.#version)
+  }
+
+  /** A consistent read. With `resourceVersion=0` the server could answer from a stale cache, and without pages. */
+  async #list(): Promise<void> {
+    const { api, path, labelSelector, timers, times, onChange, onListed } = this.#options
+    const listedAtMs = timers.nowMs()
+    this.#nextListMs = Number.NEGATIVE_INFINITY
+    let next: string | undefined
+    do {
+      const page = await api.get<ObjectList<T>>(path, { labelSelector, limit: PAGE_OBJECTS_MAX, continue: next })
+      for (const object of page.items ?? []) onChange(object, listedAtMs)
+      this.#version = page.metadata.resourceVersion
+      next = page.metadata.continue || undefined
+    } while (next !== undefined)
+    this.#nextListMs = listedAtMs + times.listEveryMs
+    onListed(listedAtMs)
+  }
+
+  async #watch(): Promise<void> {
+    const { api, path, labelSelector, times, timers, onProblem } = this.#options
+    const interrupt = this.#interrupt
+    const silence = setTimeout(() => interrupt.abort(), times.silenceMs)
+    const query = { watch: 'true', allowWatchBookmarks: 'true', timeoutSeconds: times.watchSecs }
+    const beganMs = timers.nowMs()
+    this.#isInDoubt = true
+    try {
+      const response = await api.open(
+        path,
+        { labelSelector, resourceVersion: this.#version, ...query },
+        interrupt.signal,
+      )
+      onProblem(null)
+      for await (const line of readLines(response)) {
+        silence.refresh()
+        this.#apply(parseEvent(line))
+      }
+    } catch (error) {
+      if (!interrupt.signal.aborted) throw error
+      this.#isInDoubt = true
+    } finally {
+      clearTimeout(silence)
+      if (timers.nowMs() - beganMs >= WATCH_MS_MIN) this.#failures = 0
+    }
+  }
+
+  #apply({ type, object }: WatchEvent<T>): void {
+    if (type === 'ERROR')
+      throw new ApiError(`Kubernetes ended a watch: ${object.message}`, { httpStatus: object.code ?? 0 })
+    const { resourceVersion, uid } = object.metadata
+    if (Number(resourceVersion) < Number(this.#version)) this.listAgain()
+    this.#version = resourceVersion
+    this.#isInDoubt = false
+    if (type === 'BOOKMARK') return
+    this.#failures = 0
+    this.#echo?.cancel()
+    this.#echo = undefined
+    if (type === 'DELETED') this.#options.onDeleted(uid)
+    else this.#options.onChange(object)
+  }
+}
+
+/** The message of a `SyntaxError` would quote the line, which may contain a pod's variables. */
+function parseEvent<T>(line: string): WatchEvent<T> {
+  try {
+    return JSON.parse(line) as WatchEvent<T>
+  } catch {
+    throw new ApiError('A watch of Kubernetes sent a line that is not JSON', { httpStatus: 0 })
+  }
+}

@@ -1,0 +1,136 @@
+import type { ServiceId } from '@waiter/base'
+import { type Fence, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent, type Timers } from '@waiter/schedulers'
+import { computeStopGraceMs, pause, type PlatformOutage } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import type { ApiClient } from './api/api-client.ts'
+import { ApiError } from './api/api-error.ts'
+import { listPodLogs, type PodRun, readPodLog } from './pod-logs.ts'
+import type { ClusterWatch } from './state/cluster-watch.ts'
+import { type KubeService, ownPods } from './state/kube-service.ts'
+import { BACKGROUND_DELAY_MS } from './times.ts'
+import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
+import { dropUnstarted } from './write/scale-down.ts'
+
+/** An order waits this long for the first listing. Then the leader retries it. */
+const LISTING_MS_MAX = 30_000
+
+export interface KubernetesParts extends RemovalsOptions {
+  readonly api: ApiClient
+  readonly watch: ClusterWatch
+  readonly timers: Timers
+  readonly signal: AbortSignal
+}
+
+/** Runs instances as pods, with one ReplicaSet for each service. `openKubernetesScheduler` creates it. */
+export class KubernetesScheduler implements Scheduler {
+  readonly name = 'kubernetes'
+  readonly #parts: KubernetesParts
+  readonly #removals: Removals
+
+  constructor(parts: KubernetesParts) {
+    this.#parts = parts
+    this.#removals = new Removals(parts)
+  }
+
+  watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    return this.#parts.inventory.watch(signal)
+  }
+
+  outage(): PlatformOutage | null {
+    return this.#parts.watch.outage
+  }
+
+  create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    return this.#order(definition.id, fence, async service => {
+      if (service?.set === undefined) await this.#parts.sets.create(definition, count, fence)
+    })
+  }
+
+  scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
+    const { sets, termFence } = this.#parts
+    return this.#order(id, fence, async service => {
+      if (service?.definition === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
+      await sets.change(service, fence, ({ replicas }) => (to > replicas ? { spec: { replicas: to } } : undefined))
+      if (service.set !== undefined) return
+      // Another client has deleted the ReplicaSet. It is created again, unless a later leader did so.
+      await termFence.confirm(fence)
+      await sets.create(service.definition, to, fence)
+    })
+  }
+
+  lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
+    return this.#order(
+      id,
+      fence,
+      async service => service !== undefined && (await dropUnstarted(service, to, fence, this.#parts)),
+    )
+  }
+
+  async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
+    this.#parts.termFence.check(fence)
+    if (!this.#parts.inventory.isListed) await this.#untilListed()
+    return await this.#removals.kill(request, fence)
+  }
+
+  async delete(id: ServiceId, fence: Fence): Promise<void> {
+    const { inventory, sets, termFence } = this.#parts
+    const deleted = await this.#order(id, fence, async service => {
+      if (service?.definition === undefined) return undefined
+      await termFence.confirm(fence)
+      const pods = ownPods(service)
+      const graceMs = computeStopGraceMs(service.definition.effective)
+      await sets.delete(service, fence)
+      return { graceMs, isGone: () => !pods.some(({ facts }) => service.pods.has(facts.uid)) }
+    })
+    if (deleted !== undefined) await inventory.until(deleted.isGone, deleted.graceMs + GONE_MS_MAX)
+  }
+
+  async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    // The leader records the result of a service's first health check this way, while the first request still waits.
+    await pause(this.#parts.timers, BACKGROUND_DELAY_MS, this.#parts.signal)
+    await this.#order(definition.id, fence, async service => {
+      if (service?.definition === undefined) return
+      await this.#parts.sets.redefine(service, definition, fence)
+      if (service.set === undefined) service.definition = definition
+    })
+  }
+
+  noteUse(id: ServiceId): void {
+    this.#parts.inventory.noteUse(id)
+  }
+
+  noteBusy(instance: InstanceRef, forMs: number): void {
+    this.#parts.inventory.noteBusy(instance, forMs)
+  }
+
+  async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
+    return await listPodLogs(this.#parts.api, this.#requireRun(instance), path)
+  }
+
+  async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
+    return await readPodLog(this.#parts.api, this.#requireRun(instance), path, range)
+  }
+
+  /** Orders for one service run one after the other. */
+  #order<T>(id: ServiceId, fence: Fence, work: (service: KubeService | undefined) => Promise<T>): Promise<T> {
+    const { lock, termFence, cache } = this.#parts
+    return lock.run(id, async () => {
+      await termFence.admit(fence)
+      await this.#untilListed()
+      return await work(cache.services.get(id))
+    })
+  }
+
+  async #untilListed(): Promise<void> {
+    const { inventory } = this.#parts
+    if (await inventory.until(() => inventory.isListed, LISTING_MS_MAX)) return
+    throw new ApiError(this.outage()?.reason ?? 'Kubernetes has not listed its pods yet.', { httpStatus: 0 })
+  }
+
+  #requireRun({ serviceId, instanceId }: InstanceRef): PodRun {
+    const service = this.#parts.cache.services.get(serviceId)
+    const entry = service && ownPods(service).find(({ facts }) => facts.runs.some(run => run.instanceId === instanceId))
+    if (entry !== undefined) return { pod: entry.facts, instanceId }
+    throw schedulerError('WTR_NO_SUCH_INSTANCE', `Kubernetes has no log of instance ${instanceId} any more.`)
+  }
+}

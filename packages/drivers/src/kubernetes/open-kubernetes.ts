@@ -1,0 +1,79 @@
+import { setMaxListeners } from 'node:events'
+import type { Logger, ServiceId, Term } from '@waiter/base'
+import { systemTimers, type Timers } from '@waiter/schedulers'
+import { Inventory, KeyedLock } from '@waiter/schedulers/driver'
+import { createServicesConfig, type ServicesConfig } from '@waiter/services'
+import { ApiClient } from './api/api-client.ts'
+import { type ConnectionSettings, openConnection } from './api/connection.ts'
+import { KubernetesScheduler } from './kubernetes-scheduler.ts'
+import type { AccessPolicy, AccessRule } from './spec/access.ts'
+import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
+import { ClusterCache } from './state/cluster-cache.ts'
+import { ClusterWatch } from './state/cluster-watch.ts'
+import { type Times, TIMES } from './times.ts'
+import { Pods } from './write/pods.ts'
+import { ReplicaSets } from './write/replica-sets.ts'
+import { TermFence } from './write/term-fence.ts'
+import { Upkeep } from './write/upkeep.ts'
+
+export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSpecOptions, keyof AccessPolicy> {
+  /** The default namespace. Undefined: the one that the kubeconfig names. */
+  readonly namespace?: string | undefined
+  /** Absent: nothing is granted. */
+  readonly access?: readonly AccessRule[]
+  /** Absent: there are no profiles. */
+  readonly servicesConfig?: ServicesConfig
+  /** How long a service may wait for a node or for quota before that is a deployment error. Absent: not at all. */
+  readonly capacityWaitMs?: number
+  /** The leader's term, and the Raft group that elected it. */
+  readonly term: Term
+  readonly group: string
+  /** Ends all calls, watches and health checks. The pods keep running. */
+  readonly signal: AbortSignal
+  /** The name of this cluster in the log. */
+  readonly platform?: string
+  readonly log: Logger
+  /** The password that authenticated health checks send. */
+  passwordFor(id: ServiceId): string
+  readonly timers?: Timers
+  readonly times?: Partial<Times>
+}
+
+/**
+ * Opens the scheduler of a leader, without waiting for the API server. It adopts the pods of earlier leaders.
+ *
+ * @throws WaiterError `WTR_CONFIG` without a usable kubeconfig
+ */
+export async function openKubernetesScheduler(options: KubernetesOptions): Promise<KubernetesScheduler> {
+  const { signal, log, clusterName, group, passwordFor, servicesConfig = createServicesConfig() } = options
+  const { timers = systemTimers, platform = 'kubernetes', access = [], capacityWaitMs = 0 } = options
+  const connection = await openConnection(options)
+  const policy = { namespace: options.namespace ?? connection.namespace, access, servicesConfig }
+  // Every watch and every call in progress listens to the signal.
+  setMaxListeners(0, signal)
+  const api = new ApiClient({ connection, timers, signal })
+  const common = { api, policy, clusterName, group, timers, times: { ...TIMES, ...options.times }, signal, log }
+  const termFence = new TermFence({ ...common, namespace: policy.namespace })
+  const confirmTerm = (): Promise<void> => termFence.confirm(options)
+  const inventory = new Inventory({ timers, signal, passwordFor })
+  const wakeUpkeep = (): void => upkeep.wake()
+  const cache = new ClusterCache({
+    ...common,
+    inventory,
+    capacityWaitMs,
+    hooks: { onHealthy: wakeUpkeep, onGivenUp: wakeUpkeep },
+  })
+  const watch = new ClusterWatch({
+    ...common,
+    cache,
+    platform,
+    heartbeat: confirmTerm,
+    onListed: () => inventory.endListing(),
+  })
+  const pods = new Pods(api, watch)
+  const sets = new ReplicaSets({ ...common, cache, watch, specOptions: { ...options, ...policy } })
+  const upkeep = new Upkeep({ ...common, cache, watch, pods, sets, confirmTerm })
+  watch.start()
+  void upkeep.run()
+  return new KubernetesScheduler({ ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() })
+}

@@ -1,0 +1,134 @@
+import { schedulerError } from '@waiter/schedulers'
+import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import { APP_CONTAINER, type EffectiveDescription, type ServiceDefinition, type TemplateContainer } from '@waiter/services'
+import { type DataFields, renderDataSources } from './data-sources.ts'
+
+/** Each pod has its own address, so all instances can use the same `$PORT0`. */
+const DEFAULT_PORT = 8080
+const PORT_MAX = 65_535
+/** Routing does not depend on the probe. Kubernetes uses it to choose the pods that go first. */
+const READINESS_PERIOD_SECS = 1
+const MILLICPUS = 1000
+const GPU = 'nvidia.com/gpu'
+
+export interface PodSpecOptions {
+  /** For services without an image. Undefined: they are refused. */
+  readonly defaultImage: string | undefined
+  /** Pods then meet the `restricted` Pod Security Standard instead of `baseline`. */
+  readonly requiresNonRoot: boolean
+  /** The variables of an instance. They contain the service's password: never log them. */
+  environmentFor(definition: ServiceDefinition, ports: readonly number[]): Readonly<Record<string, string>>
+}
+
+/** The ports of every instance, `$PORT0` first. The variable `PORT` chooses the first one. */
+export function portsOf({ effective }: ServiceDefinition): readonly number[] {
+  const chosen = Number(effective.env.PORT)
+  const first =
+    Number.isInteger(chosen) && chosen > 0 && chosen + effective.ports - 1 <= PORT_MAX ? chosen : DEFAULT_PORT
+  return Array.from({ length: effective.ports }, (_, index) => first + index)
+}
+
+/** Waiter's fields are written over the user's template. Undefined fields disappear in JSON. */
+export function createPodSpec(definition: ServiceDefinition, options: PodSpecOptions): object {
+  const { effective } = definition
+  const { containers = [], initContainers, volumes = [], ...template } = effective['pod-template']?.spec ?? {}
+  const data = renderDataSources(effective)
+  const own = containers.find(({ name }) => name === APP_CONTAINER) ?? { name: APP_CONTAINER }
+  const createOther = (container: TemplateContainer): object => createOtherContainer(container, effective, options)
+  const gpuTolerations = effective.gpus ? [{ key: GPU, operator: 'Exists', effect: 'NoSchedule' }] : []
+  return {
+    ...template,
+    containers: [
+      createAppContainer(own, data, definition, options),
+      ...containers.filter(one => one !== own).map(createOther),
+    ],
+    initContainers: initContainers?.map(createOther),
+    volumes: [...volumes, ...data.volumes],
+    nodeSelector: effective['node-selector'],
+    tolerations: [...(effective.tolerations ?? []), ...gpuTolerations],
+    serviceAccountName: effective['service-account'],
+    automountServiceAccountToken: effective['service-account'] !== undefined,
+    terminationGracePeriodSeconds: Math.ceil(computeStopGraceMs(effective) / 1000),
+    // Otherwise the pod gets variables for every Service of its namespace.
+    enableServiceLinks: false,
+    securityContext: {
+      ...template.securityContext,
+      seccompProfile: { type: 'RuntimeDefault' },
+      ...(options.requiresNonRoot ? { runAsNonRoot: true } : {}),
+    },
+  }
+}
+
+function createAppContainer(
+  template: TemplateContainer,
+  data: DataFields,
+  definition: ServiceDefinition,
+  options: PodSpecOptions,
+): object {
+  const { effective } = definition
+  const ports = portsOf(definition)
+  const memory = memoryOf(effective)
+  const variables = Object.entries(options.environmentFor(definition, ports)).map(([name, value]) => ({
+    name,
+    value: escapeDollars(value),
+  }))
+  return {
+    ...restrict(template, options),
+    image: chooseImage(effective, options),
+    ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(effective.cmd)] }),
+    // Of two variables with the same name, the later one wins.
+    env: [...(template.env ?? []), ...data.env, ...variables],
+    envFrom: [...(template.envFrom ?? []), ...data.envFrom],
+    volumeMounts: [...(template.volumeMounts ?? []), ...data.volumeMounts],
+    ports: ports.map(containerPort => ({ containerPort })),
+    resources: {
+      requests: {
+        ...template.resources?.requests,
+        cpu: `${Math.max(1, Math.round(effective.cpus * MILLICPUS))}m`,
+        memory,
+      },
+      limits: { ...template.resources?.limits, memory, ...(effective.gpus ? { [GPU]: String(effective.gpus) } : {}) },
+    },
+    readinessProbe: { tcpSocket: { port: ports[0] }, periodSeconds: READINESS_PERIOD_SECS },
+    // The status of a failed container then has its last lines.
+    terminationMessagePolicy: 'FallbackToLogsOnError',
+  }
+}
+
+/** Sidecars and init containers always have a memory limit. */
+function createOtherContainer(
+  template: TemplateContainer,
+  effective: EffectiveDescription,
+  options: PodSpecOptions,
+): object {
+  const { requests, limits } = template.resources ?? {}
+  const memory = requests?.memory ?? memoryOf(effective)
+  return { ...restrict(template, options), resources: { requests, limits: { memory, ...limits } } }
+}
+
+/** Images that start as root, such as nginx, need the runtime's default capabilities to change their user. */
+function restrict(container: TemplateContainer, { requiresNonRoot }: PodSpecOptions): object {
+  const capabilities = { drop: [requiresNonRoot ? 'ALL' : 'NET_RAW'] }
+  return {
+    ...container,
+    securityContext: { ...container.securityContext, allowPrivilegeEscalation: false, capabilities },
+  }
+}
+
+function memoryOf({ mem }: EffectiveDescription): string {
+  return `${Math.ceil(mem)}Mi`
+}
+
+function chooseImage(effective: EffectiveDescription, { defaultImage }: PodSpecOptions): string {
+  const image = effective.image ?? defaultImage
+  if (image !== undefined) return image
+  throw schedulerError(
+    'WTR_UNSUPPORTED_SERVICE',
+    'Services run in containers here: name a container image in `image`. An administrator can set one for all with scheduler-config.kubernetes.default-image.',
+  )
+}
+
+/** Kubernetes expands `$(NAME)` in commands and variables, and turns `$$` into `$`. */
+function escapeDollars(text: string): string {
+  return text.replaceAll('$', '$$$$')
+}

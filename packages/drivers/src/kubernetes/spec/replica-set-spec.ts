@@ -1,0 +1,60 @@
+import { schedulerError } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { ObjectName } from '../api/paths.ts'
+import { type AccessPolicy, findDenial, namespaceOf } from './access.ts'
+import { ANNOTATIONS, LABELS, labelValue, replicaSetName } from './names.ts'
+import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
+
+/** Kubernetes allows 256 KiB of annotations. The rest is kept for the list of pods that are being removed. */
+export const DEFINITION_BYTES_MAX: number = 176 * 1024
+
+export interface ReplicaSetSpecOptions extends PodSpecOptions, AccessPolicy {
+  readonly clusterName: string
+  readonly servicePrefix: string
+}
+
+/** A ReplicaSet without its replica count. */
+export interface ReplicaSetSpec {
+  readonly metadata: ObjectName & { readonly labels: object; readonly annotations: Readonly<Record<string, string>> }
+  readonly spec: { readonly selector: object; readonly template: object }
+}
+
+/** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service may not or cannot run as pods */
+export function createReplicaSetSpec(definition: ServiceDefinition, options: ReplicaSetSpecOptions): ReplicaSetSpec {
+  const { id, effective } = definition
+  const denial = findDenial(effective, options)
+  if (denial !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', denial)
+  const name = replicaSetName(id, options.servicePrefix)
+  const matchLabels = { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.service]: name }
+  const labels = {
+    ...matchLabels,
+    'app.kubernetes.io/managed-by': 'waiter',
+    [LABELS.user]: labelValue(effective['run-as-user']),
+  }
+  const annotations = { [ANNOTATIONS.serviceId]: id }
+  const added = effective['pod-template']?.metadata
+  return {
+    metadata: {
+      name,
+      namespace: namespaceOf(effective, options),
+      labels,
+      annotations: { ...annotations, [ANNOTATIONS.definition]: renderDefinition(definition) },
+    },
+    spec: {
+      selector: { matchLabels },
+      template: {
+        metadata: { labels: { ...added?.labels, ...labels }, annotations: { ...added?.annotations, ...annotations } },
+        spec: createPodSpec(definition, options),
+      },
+    },
+  }
+}
+
+function renderDefinition(definition: ServiceDefinition): string {
+  const text = JSON.stringify(definition)
+  if (Buffer.byteLength(text) <= DEFINITION_BYTES_MAX) return text
+  throw schedulerError(
+    'WTR_UNSUPPORTED_SERVICE',
+    `The description of the service needs more than the ${DEFINITION_BYTES_MAX} bytes that fit into a ReplicaSet. Shorten env, metadata or pod-template.`,
+  )
+}

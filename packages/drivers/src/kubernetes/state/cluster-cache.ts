@@ -1,0 +1,192 @@
+import type { Logger, Millis, ServiceId } from '@waiter/base'
+import type { Timers } from '@waiter/schedulers'
+import type { Pod, ReplicaSet } from '../api/objects.ts'
+import { ALL_NAMESPACES } from '../api/paths.ts'
+import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
+import { findNoRoom } from './find-no-room.ts'
+import { countRequested, createService, findTrouble, isPlaced, type KubeService, stayingPods } from './kube-service.ts'
+import { readPod } from './read-pod.ts'
+import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
+import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
+import { isLackOfRoom, toStartError } from './trouble.ts'
+
+/** Late events arrive within seconds. Far fewer ReplicaSets are deleted in that time. */
+const TOMBSTONES_MAX = 10_000
+
+export interface ClusterCacheOptions extends InstanceContext {
+  readonly policy: AdoptionPolicy
+  readonly capacityWaitMs: number
+  readonly timers: Timers
+  readonly log: Logger
+}
+
+/**
+ * Waiter's copy of its ReplicaSets and pods. It reports them to the inventory as services and instances.
+ *
+ * Pods come only from their list and watch, so they arrive in order. ReplicaSets also come from responses to calls, in any order.
+ */
+export class ClusterCache {
+  readonly services: Map<ServiceId, KubeService> = new Map()
+  /** The services that this leader is creating. Any other new ReplicaSet is unknown to the leader. */
+  readonly creating: Set<ServiceId> = new Set()
+  /** When the latest pod went, and freed its part of a quota. */
+  podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
+  readonly #options: ClusterCacheOptions
+  readonly #serviceOfUid = new Map<string, KubeService>()
+  /** When ReplicaSets were deleted, by `uid`. A late event or response must not bring one back. */
+  readonly #tombstones = new Map<string, Millis>()
+  #relisting: NodeJS.Immediate | undefined
+
+  constructor(options: ClusterCacheOptions) {
+    this.#options = options
+  }
+
+  /** @param readAtMs when the consistent read began that returned the object, if one did */
+  changeSet(object: ReplicaSet, readAtMs: Millis = Number.NEGATIVE_INFINITY): void {
+    const { policy, timers, log } = this.#options
+    const { uid, namespace, name, deletionTimestamp } = object.metadata
+    if (deletionTimestamp !== undefined) this.removeSet(uid)
+    const deletedAtMs = this.#tombstones.get(uid)
+    if (deletedAtMs !== undefined && deletedAtMs >= readAtMs) return
+    this.#tombstones.delete(uid)
+    const set = readReplicaSet(object, this.#serviceOfUid.get(uid)?.set)
+    if (set === undefined || !belongsIn(set.namespace, set.definition, policy)) {
+      log.warn(
+        { namespace, name },
+        'ignoring a ReplicaSet: its definition is damaged, or has no access to this namespace',
+      )
+      // Otherwise the cache would keep an old version, with which every write conflicts.
+      this.removeSet(uid)
+      return
+    }
+    const service = this.#serviceFor(set.definition.id)
+    if (!supersedes(set, readAtMs, service)) return
+    if (service.set !== undefined && service.set.uid !== uid) this.removeSet(service.set.uid)
+    if (service.definition === undefined && !this.creating.has(service.id)) this.#relistSoon()
+    service.set = set
+    service.setSeenAtMs = timers.nowMs()
+    service.definition = set.definition
+    this.#serviceOfUid.set(uid, service)
+    this.#sync(service)
+  }
+
+  /** The service stays, with no instances requested. If the leader scales it up, it gets a new ReplicaSet. */
+  removeSet(uid: string): void {
+    this.#tombstones.set(uid, this.#options.timers.nowMs())
+    if (this.#tombstones.size > TOMBSTONES_MAX) this.#tombstones.delete(this.#tombstones.keys().next().value ?? '')
+    const service = this.#serviceOfUid.get(uid)
+    if (service === undefined) return
+    this.#serviceOfUid.delete(uid)
+    service.set = undefined
+    this.#sync(service)
+  }
+
+  /** The leader has deleted the service. */
+  removeService(service: KubeService): void {
+    service.definition = undefined
+    this.#options.inventory.removeService(service.id)
+    if (service.set !== undefined) this.removeSet(service.set.uid)
+    this.#forgetIfEmpty(service)
+  }
+
+  changePod(object: Pod): void {
+    const facts = readPod(object)
+    const { uid } = object.metadata
+    if (this.#serviceOfUid.get(uid)?.id !== facts?.serviceId) this.removePod(uid)
+    if (facts === undefined) return
+    const service = this.#serviceFor(facts.serviceId)
+    const seenAtMs = this.#options.timers.nowMs()
+    const known = service.pods.get(uid) ?? {
+      instance: undefined,
+      endedBelow: 0,
+      warning: null,
+      eventsReadAtMs: seenAtMs,
+    }
+    const entry = Object.assign(known, { facts, seenAtMs })
+    service.pods.set(uid, entry)
+    this.#serviceOfUid.set(uid, service)
+    syncInstances(service, entry, this.#options)
+    this.report(service)
+  }
+
+  removePod(uid: string): void {
+    const service = this.#serviceOfUid.get(uid)
+    const entry = service?.pods.get(uid)
+    if (service === undefined || entry === undefined) return
+    this.#serviceOfUid.delete(uid)
+    service.pods.delete(uid)
+    this.podGoneAtMs = this.#options.timers.nowMs()
+    entry.instance?.end(describePodEnd(service, entry.facts))
+    this.#forgetIfEmpty(service)
+    this.report(service)
+  }
+
+  /** Removes the ReplicaSets that a complete list of `scope` did not contain. */
+  pruneSets(scope: string, listedAtMs: Millis): void {
+    for (const { set, setSeenAtMs } of this.services.values())
+      if (set !== undefined && setSeenAtMs < listedAtMs && isIn(scope, set.namespace)) this.removeSet(set.uid)
+  }
+
+  prunePods(scope: string, listedAtMs: Millis): void {
+    for (const { pods } of this.services.values())
+      for (const { facts, seenAtMs } of pods.values())
+        if (seenAtMs < listedAtMs && isIn(scope, facts.namespace)) this.removePod(facts.uid)
+  }
+
+  /** Reports the service's count and trouble. The inventory publishes them only if they have changed. */
+  report(service: KubeService): void {
+    const { inventory, timers, capacityWaitMs } = this.#options
+    const { definition } = service
+    if (definition !== undefined) {
+      const nowMs = timers.nowMs()
+      const { trouble, isBlocked } = findTrouble(service)
+      service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
+      const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
+      const noRoom = findNoRoom(trouble, service.set)
+      inventory.setService({
+        definition,
+        requested: countRequested(service),
+        placed: stayingPods(service).filter(isPlaced).length,
+        startTrouble: trouble?.message ?? null,
+        startError: trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null,
+        ...(noRoom && { noRoom }),
+      })
+    }
+    inventory.wake()
+  }
+
+  #sync(service: KubeService): void {
+    this.report(service)
+    for (const entry of service.pods.values()) syncInstances(service, entry, this.#options)
+  }
+
+  /** The leader adopts services only from listings. A former leader's last call may create one after the first listing. */
+  #relistSoon(): void {
+    if (!this.#options.inventory.isListed) return
+    this.#relisting ??= setImmediate(() => {
+      this.#relisting = undefined
+      this.#options.inventory.relist()
+    })
+  }
+
+  #serviceFor(id: ServiceId): KubeService {
+    const service = this.services.get(id) ?? createService(id)
+    this.services.set(id, service)
+    return service
+  }
+
+  #forgetIfEmpty({ id, definition, pods }: KubeService): void {
+    if (definition === undefined && pods.size === 0) this.services.delete(id)
+  }
+}
+
+/** A consistent read wins over everything seen before it, even with a lower version: etcd may have been restored. */
+function supersedes(next: SetFacts, readAtMs: Millis, { set, setSeenAtMs }: KubeService): boolean {
+  if (set === undefined) return true
+  if (next.namespace !== set.namespace || next.name !== set.name) return false
+  return readAtMs > setSeenAtMs || Number(next.version) > Number(set.version)
+}
+
+function isIn(scope: string, namespace: string): boolean {
+  return scope === ALL_NAMESPACES || scope === namespace
+}

@@ -1,0 +1,105 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { RemoteInstance } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import type { PodFacts } from './read-pod.ts'
+import type { SetFacts } from './read-replica-set.ts'
+import type { Trouble } from './trouble.ts'
+
+export interface PodEntry {
+  facts: PodFacts
+  seenAtMs: Millis
+  /** Undefined while the container does not run. An ended instance here means that the pod must be deleted. */
+  instance: RemoteInstance | undefined
+  /** Runs with fewer restarts have been reported as ended. */
+  endedBelow: number
+  /** From the pod's events, and when they were last read. */
+  warning: Trouble | null
+  eventsReadAtMs: Millis
+}
+
+/** The Kubernetes objects of one service. */
+export interface KubeService {
+  readonly id: ServiceId
+  /** Undefined: the ReplicaSet is deleted, or its pods were seen first. */
+  set: SetFacts | undefined
+  setSeenAtMs: Millis
+  /** Set as long as the service exists for the leader, even if somebody else deletes its ReplicaSet. */
+  definition: ServiceDefinition | undefined
+  /** By `uid`: all pods that claim to belong to the service. */
+  readonly pods: Map<string, PodEntry>
+  /** The `uid` of each pod that the leader has asked to remove, until the replica count is lowered. */
+  readonly pendingRemovals: Set<string>
+  lacksRoomSinceMs: Millis | undefined
+  /** When the controller was last made to retry pods that a quota had refused. */
+  retriedAtMs: Millis
+}
+
+export function createService(id: ServiceId): KubeService {
+  return {
+    id,
+    set: undefined,
+    setSeenAtMs: 0,
+    definition: undefined,
+    pods: new Map(),
+    pendingRemovals: new Set(),
+    lacksRoomSinceMs: undefined,
+    retriedAtMs: 0,
+  }
+}
+
+/** Anybody who can create pods can copy labels and annotations, so only pods of the service's ReplicaSet count. */
+export function owns({ set }: KubeService, pod: PodFacts): boolean {
+  return set !== undefined && pod.ownerUid === set.uid && pod.namespace === set.namespace
+}
+
+export function ownPods(service: KubeService): PodEntry[] {
+  return [...service.pods.values()].filter(({ facts }) => owns(service, facts))
+}
+
+/** The pods that count as replicas. */
+export function activePods(service: KubeService): PodEntry[] {
+  return ownPods(service).filter(({ facts }) => isActive(facts))
+}
+
+export function isActive(pod: PodFacts | undefined): boolean {
+  return pod !== undefined && !pod.isTerminating && !pod.isFinished
+}
+
+/** The replica count has been lowered for this pod. */
+export function isRemoved({ set }: KubeService, { uid }: PodFacts): boolean {
+  return set?.removed.has(uid) === true
+}
+
+export function stayingPods(service: KubeService): PodEntry[] {
+  return activePods(service).filter(({ facts }) => !isRemoved(service, facts))
+}
+
+export function isPlaced({ facts }: PodEntry): boolean {
+  return facts.node !== null
+}
+
+export function isRunning({ instance }: PodEntry): boolean {
+  return instance?.hasEnded === false
+}
+
+/** Routers may have requests on it. */
+export function isServing(entry: PodEntry): boolean {
+  return isRunning(entry) && entry.instance?.record.state !== 'starting'
+}
+
+/** The leader lowers its count when it asks for a removal. Events must not raise it again while the removal is under way. */
+export function countRequested({ set, pendingRemovals }: KubeService): number {
+  if (set === undefined) return 0
+  return Math.max(0, set.replicas - [...pendingRemovals].filter(uid => !set.removed.has(uid)).length)
+}
+
+/** Why pods do not start. `isBlocked`: no pod is making progress. */
+export function findTrouble(service: KubeService): { readonly trouble: Trouble | null; readonly isBlocked: boolean } {
+  const troubles = stayingPods(service).map(({ facts, instance, warning }) =>
+    instance === undefined ? (facts.trouble ?? (facts.runs.length === 0 ? warning : null)) : null,
+  )
+  return {
+    trouble: troubles.find(one => one !== null) ?? service.set?.trouble ?? null,
+    isBlocked: troubles.every(one => one !== null && one.code !== null),
+  }
+}

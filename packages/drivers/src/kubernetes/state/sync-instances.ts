@@ -1,0 +1,70 @@
+import { describeExit, type Ending, type InstanceFacts, type InstanceHooks, type Inventory } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import { portsOf } from '../spec/pod-spec.ts'
+import { isActive, isRemoved, type KubeService, owns, type PodEntry } from './kube-service.ts'
+import type { PodFacts, Run } from './read-pod.ts'
+
+export interface InstanceContext {
+  readonly inventory: Inventory
+  readonly hooks: InstanceHooks
+}
+
+/** Reports the runs of a pod's container as instances. Each restart is a new instance. */
+export function syncInstances(service: KubeService, entry: PodEntry, { inventory, hooks }: InstanceContext): void {
+  const { definition } = service
+  const pod = entry.facts
+  if (definition === undefined) return
+  // A terminating pod is still Running and Ready for a while, but it must get no more requests.
+  if (!isActive(pod) || !owns(service, pod) || isRemoved(service, pod)) {
+    entry.instance?.end(describePodEnd(service, pod))
+    return
+  }
+  for (const run of pod.runs) {
+    if (run.restarts < entry.endedBelow) continue
+    if (entry.instance?.record.instanceId !== run.instanceId) {
+      entry.instance?.end({ state: 'failed', message: 'The container was restarted' })
+      entry.instance = undefined
+    }
+    const facts = describeRun(pod, run, definition)
+    if (run.end !== null) {
+      if (entry.instance === undefined) inventory.addEnded(facts, describeExit(run.end, facts.healthyAtMs !== null))
+      else entry.instance.exit(run.end)
+      entry.instance = undefined
+      entry.endedBelow = run.restarts + 1
+    } else if (pod.ip !== null) {
+      entry.instance ??= inventory.addRunning(facts, hooks)
+      entry.instance.setHostContact(pod.isNodeLost ? 'lost' : undefined, { isRemovable: true })
+      entry.endedBelow = run.restarts
+    }
+  }
+}
+
+export function describePodEnd(service: KubeService, pod: PodFacts): Ending {
+  if (isRemoved(service, pod) || service.pendingRemovals.has(pod.uid))
+    return { state: 'killed', message: pod.stopReason ?? 'The pod was removed' }
+  if (pod.isFinished && !pod.isTerminating) return { state: 'failed', message: pod.disruption ?? 'The pod has failed' }
+  return { state: 'killed', message: pod.disruption ?? 'The pod was deleted' }
+}
+
+function describeRun(
+  pod: PodFacts,
+  { instanceId, startedAtMs, restarts }: Run,
+  definition: ServiceDefinition,
+): InstanceFacts {
+  const [port = 0, ...extraPorts] = portsOf(definition)
+  return {
+    serviceId: pod.serviceId,
+    instanceId,
+    host: pod.ip ?? '',
+    port,
+    extraPorts,
+    startedAtMs,
+    healthyAtMs: pod.healthy?.instanceId === instanceId ? pod.healthy.atMs : null,
+    extra: {
+      'k8s/namespace': pod.namespace,
+      'k8s/pod-name': pod.name,
+      'k8s/node-name': pod.node,
+      'k8s/restart-count': restarts,
+    },
+  }
+}

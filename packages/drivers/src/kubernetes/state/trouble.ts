@@ -1,0 +1,84 @@
+import type { StartError } from '@waiter/schedulers'
+import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
+
+const MESSAGE_CHARS_MAX = 1_000
+
+/** The deployment errors of pods, with their advice. */
+const ADVICE = {
+  'image-pull-failed': 'Check the name and tag in image. A private registry needs imagePullSecrets in pod-template.',
+  'pod-misconfigured': 'Create what is missing in the namespace, or correct the token.',
+  'init-container-failed': 'Read the log of the init container with kubectl logs.',
+  'quota-exceeded': 'Lower cpus, mem or gpus, stop other services, or ask for a larger quota.',
+  unschedulable:
+    'Check cpus, mem, gpus, node-selector and tolerations. If the cluster adds nodes on demand, raise scheduler-config.kubernetes.capacity-wait-secs.',
+} as const
+
+/** Why a pod does not run. */
+export interface Trouble {
+  /** In Kubernetes' words, as `kubectl describe` shows them. */
+  readonly message: string
+  /** Null: it may pass, so requests keep waiting. */
+  readonly code: keyof typeof ADVICE | null
+}
+
+const NORMAL_WAITS: ReadonlySet<string> = new Set(['ContainerCreating', 'PodInitializing'])
+/** A crash loop is not listed: the leader reports it from the failed instances, with their exit code and output. */
+const CODE_OF_REASON: ReadonlyMap<string, Trouble['code']> = new Map([
+  ['ErrImagePull', 'image-pull-failed'],
+  ['ImagePullBackOff', 'image-pull-failed'],
+  ['ErrImageNeverPull', 'image-pull-failed'],
+  ['InvalidImageName', 'image-pull-failed'],
+  ['CreateContainerConfigError', 'pod-misconfigured'],
+  ['CreateContainerError', 'pod-misconfigured'],
+  ['Init:CrashLoopBackOff', 'init-container-failed'],
+  ['Unschedulable', 'unschedulable'],
+])
+
+export function readPodTrouble(status: Pod['status'] = {}): Trouble | null {
+  const scheduled = status.conditions?.find(({ type }) => type === 'PodScheduled')
+  if (scheduled?.status === 'False') return describe(scheduled.reason ?? 'Unschedulable', scheduled.message)
+  const init = findWaiting(status.initContainerStatuses)
+  if (init?.reason === 'CrashLoopBackOff') return describe('Init:CrashLoopBackOff', init.message)
+  const waiting = init ?? findWaiting(status.containerStatuses)
+  return waiting?.reason === undefined ? null : describe(waiting.reason, waiting.message)
+}
+
+/** A quota or a missing service account does not fail a call. It shows only in a condition of the ReplicaSet. */
+export function describeFailedCreate(message = ''): Trouble {
+  const isRefused = /is (forbidden|invalid)|denied/.test(message)
+  const code = message.includes('exceeded quota') ? 'quota-exceeded' : isRefused ? 'pod-misconfigured' : null
+  return { ...describe('FailedCreate', message), code }
+}
+
+/** A volume or network that cannot be set up shows only in the pod's events. A warning counts until another event follows. */
+export function readEventTrouble(events: readonly KubeEvent[]): Trouble | null {
+  const latest = events
+    // The scheduler's events may be written after the kubelet's first one.
+    .filter(({ reason }) => reason !== 'Scheduled' && reason !== 'FailedScheduling')
+    .sort((a, b) => Number(a.metadata.resourceVersion) - Number(b.metadata.resourceVersion))
+    .at(-1)
+  if (latest?.type !== 'Warning') return null
+  const { reason = 'Warning', message = '' } = latest
+  const isMissing = reason === 'FailedMount' && /(secret|configmap) "[^"]+" not found|non-existent/.test(message)
+  return { ...describe(reason, message), code: isMissing ? 'pod-misconfigured' : null }
+}
+
+/** Room appears when other pods end or the cluster adds a node. */
+export function isLackOfRoom(trouble: Trouble | null): boolean {
+  return trouble?.code === 'unschedulable' || trouble?.code === 'quota-exceeded'
+}
+
+export function toStartError({ code, message }: Trouble): StartError | null {
+  return code === null ? null : { code, message, advice: ADVICE[code] }
+}
+
+function findWaiting(containers: readonly ContainerStatus[] = []) {
+  return containers
+    .map(({ state }) => state?.waiting)
+    .find(one => one?.reason !== undefined && !NORMAL_WAITS.has(one.reason))
+}
+
+function describe(reason: string, text = ''): Trouble {
+  const message = text === '' ? reason : `${reason}: ${text.slice(0, MESSAGE_CHARS_MAX)}`
+  return { message, code: CODE_OF_REASON.get(reason) ?? null }
+}

@@ -1,0 +1,160 @@
+import { type Fence, schedulerError, type Timers } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { ApiClient } from '../api/api-client.ts'
+import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
+import type { ReplicaSet } from '../api/objects.ts'
+import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
+import { ANNOTATIONS, LABELS, labelValue } from '../spec/names.ts'
+import { createReplicaSetSpec, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
+import type { ClusterCache } from '../state/cluster-cache.ts'
+import type { ClusterWatch } from '../state/cluster-watch.ts'
+import type { KubeService } from '../state/kube-service.ts'
+import { renderLeader, type SetFacts } from '../state/read-replica-set.ts'
+
+/** The controller writes the status whenever a pod changes, so several conflicts in a row are normal. */
+const CONFLICTS_MAX = 20
+
+export interface ReplicaSetsOptions {
+  readonly api: ApiClient
+  readonly cache: ClusterCache
+  readonly watch: ClusterWatch
+  readonly specOptions: ReplicaSetSpecOptions
+  readonly group: string
+  readonly timers: Timers
+}
+
+export interface SetChange {
+  readonly spec: { readonly replicas: number } | { readonly template: object }
+  readonly annotations?: Readonly<Record<string, string>>
+}
+
+/** Writes ReplicaSets. Each change is a compare-and-set on the resource version, and records the leader's term. */
+export class ReplicaSets {
+  readonly #options: ReplicaSetsOptions
+
+  constructor(options: ReplicaSetsOptions) {
+    this.#options = options
+  }
+
+  async create(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
+    const { api, cache, watch, specOptions } = this.#options
+    const { metadata, spec } = createReplicaSetSpec(definition, specOptions)
+    const annotations = { ...metadata.annotations, ...this.#sign(fence) }
+    const object = {
+      apiVersion: 'apps/v1',
+      kind: 'ReplicaSet',
+      metadata: { ...metadata, annotations },
+      spec: { ...spec, replicas },
+    }
+    watch.assertWatched(metadata.namespace)
+    this.#expectEvents(metadata)
+    cache.creating.add(definition.id)
+    try {
+      cache.changeSet(await api.create<ReplicaSet>(collectionPath('replicasets', metadata.namespace), object))
+    } catch (error) {
+      if (!hasReason(error, 'AlreadyExists')) throw error
+      await this.#adopt(definition, metadata)
+    } finally {
+      cache.creating.delete(definition.id)
+    }
+  }
+
+  /**
+   * `choose` is asked again after a conflict. The conflict may come from this very change if a response was lost, so `choose`
+   * must be idempotent. Undefined: nothing is written.
+   */
+  async change(service: KubeService, fence: Fence, choose: (set: SetFacts) => SetChange | undefined): Promise<void> {
+    const { api, cache } = this.#options
+    await this.#compareAndSet(service, fence, async set => {
+      const change = choose(set)
+      if (change === undefined) return
+      // A JSON patch replaces the whole template. A merge patch would keep keys that the new template lacks.
+      const operations = [
+        { op: 'replace', path: '/metadata/resourceVersion', value: set.version },
+        ...setFields('/metadata/annotations', { ...change.annotations, ...this.#sign(fence) }),
+        ...setFields('/spec', change.spec),
+      ]
+      if ('replicas' in change.spec) this.#expectEvents(set)
+      cache.changeSet(await api.patch<ReplicaSet>(objectPath('replicasets', set), operations))
+    })
+  }
+
+  /** Only new pods get the new template. */
+  async redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
+    const { metadata, spec } = createReplicaSetSpec(definition, this.#options.specOptions)
+    await this.change(service, fence, () => ({ annotations: metadata.annotations, spec: { template: spec.template } }))
+  }
+
+  /** After a refused pod, the controller backs off for up to 16 minutes. Any change makes it try again at once. */
+  async retry({ set }: KubeService): Promise<void> {
+    if (set === undefined) return
+    const { api, timers } = this.#options
+    const operations = setFields('/metadata/annotations', {
+      [ANNOTATIONS.retried]: new Date(timers.wallMs()).toISOString(),
+    })
+    await unlessGone(api.patch(objectPath('replicasets', set), operations))
+  }
+
+  /** The garbage collector deletes the pods. */
+  async delete(service: KubeService, fence: Fence): Promise<void> {
+    await this.#compareAndSet(service, fence, async set => {
+      const preconditions = { uid: set.uid, resourceVersion: set.version }
+      this.#expectEvents(set)
+      await this.#options.api.delete(objectPath('replicasets', set), { propagationPolicy: 'Background', preconditions })
+    })
+    this.#options.cache.removeService(service)
+  }
+
+  /** Does nothing if the ReplicaSet is gone. */
+  async #compareAndSet(service: KubeService, { term }: Fence, write: (set: SetFacts) => Promise<void>): Promise<void> {
+    const { api, cache, group, timers } = this.#options
+    for (let attempt = 1; service.set !== undefined; attempt++) {
+      const { set } = service
+      if (set.leader.group === group && set.leader.term > term)
+        throw schedulerError(
+          'WTR_FENCED',
+          `A leader of term ${set.leader.term} has changed ${set.name} already; this one has term ${term}.`,
+        )
+      try {
+        return await write(set)
+      } catch (error) {
+        if (attempt === CONFLICTS_MAX || !(hasReason(error, 'Conflict') || hasReason(error, 'NotFound'))) throw error
+      }
+      const readAtMs = timers.nowMs()
+      const current = await unlessGone(api.get<ReplicaSet>(objectPath('replicasets', set)))
+      if (current === undefined) cache.removeSet(set.uid)
+      else cache.changeSet(current, readAtMs)
+    }
+  }
+
+  /** The name is taken: by an earlier attempt, or by another Waiter in the same namespace. */
+  async #adopt({ id }: ServiceDefinition, { namespace, name }: ObjectName): Promise<void> {
+    const { api, cache, specOptions } = this.#options
+    const existing = await unlessGone(api.get<ReplicaSet>(objectPath('replicasets', { namespace, name })))
+    if (existing === undefined || existing.metadata.deletionTimestamp !== undefined)
+      throw new ApiError(`The former ReplicaSet ${name} is still being deleted.`, { httpStatus: 409 })
+    if (existing.metadata.labels?.[LABELS.cluster] === labelValue(specOptions.clusterName)) cache.changeSet(existing)
+    if (cache.services.get(id)?.set !== undefined) return
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      `The ReplicaSet ${name} in namespace ${namespace} is damaged or belongs to another Waiter. Use another namespace, or delete it.`,
+    )
+  }
+
+  #expectEvents({ namespace }: ObjectName): void {
+    this.#options.watch.expectEvent('replicasets', namespace)
+    this.#options.watch.expectEvent('pods', namespace)
+  }
+
+  #sign({ term }: Fence): Record<string, string> {
+    return { [ANNOTATIONS.leader]: renderLeader({ group: this.#options.group, term }) }
+  }
+}
+
+function setFields(parent: string, fields: object): object[] {
+  return Object.entries(fields).map(([key, value]) => ({
+    op: 'add',
+    path: `${parent}/${key.replaceAll('/', '~1')}`,
+    value,
+  }))
+}

@@ -1,0 +1,143 @@
+import type { Logger } from '@waiter/base'
+import type { Timers } from '@waiter/schedulers'
+import { computeRetryDelayMs, pause } from '@waiter/schedulers/driver'
+import type { ApiClient } from '../api/api-client.ts'
+import type { KubeEvent, ObjectList } from '../api/objects.ts'
+import { collectionPath } from '../api/paths.ts'
+import { ANNOTATIONS } from '../spec/names.ts'
+import type { ClusterCache } from '../state/cluster-cache.ts'
+import type { ClusterWatch } from '../state/cluster-watch.ts'
+import { activePods, isRemoved, type KubeService, type PodEntry } from '../state/kube-service.ts'
+import { renderHealthy } from '../state/read-pod.ts'
+import { readEventTrouble } from '../state/trouble.ts'
+import { BACKGROUND_DELAY_MS, type Times } from '../times.ts'
+import type { Pods } from './pods.ts'
+import type { ReplicaSets } from './replica-sets.ts'
+
+/** Leaves most connections free for calls that requests wait for. */
+const CALLS_AT_ONCE_MAX = 4
+/** The server scans all events of a namespace for each query, so a round asks about few pods. */
+const EVENT_QUERIES_MAX = 5
+const EVENTS_MAX = 100
+/** Kubernetes updates the usage of a quota a little after a pod has gone, so refused pods are retried for some rounds. */
+const QUOTA_RETRY_ROUNDS = 3
+/** Each retry is a write, and makes the controller create pods. Further services get their turn in the next rounds. */
+const QUOTA_RETRIES_MAX = 20
+
+export interface UpkeepOptions {
+  readonly api: ApiClient
+  readonly cache: ClusterCache
+  readonly watch: ClusterWatch
+  readonly pods: Pods
+  readonly sets: ReplicaSets
+  readonly times: Times
+  readonly timers: Timers
+  readonly signal: AbortSignal
+  readonly log: Logger
+  /** Throws if this leader is deposed. */
+  confirmTerm(): Promise<void>
+}
+
+type Task = () => Promise<void>
+
+/** Does the work that no caller waits for. Each round derives it from the cache, so nothing is lost in an outage or a crash. */
+export class Upkeep {
+  readonly #options: UpkeepOptions
+  #wake = new AbortController()
+
+  constructor(options: UpkeepOptions) {
+    this.#options = options
+  }
+
+  /** Starts the next round early. */
+  wake(): void {
+    this.#wake.abort()
+  }
+
+  async run(): Promise<void> {
+    const { cache, watch, timers, times, signal, log } = this.#options
+    signal.addEventListener('abort', () => this.wake(), { once: true })
+    let failures = 0
+    while (!signal.aborted) {
+      this.#wake = new AbortController()
+      for (const service of cache.services.values()) if (service.lacksRoomSinceMs !== undefined) cache.report(service)
+      const error = watch.outage === null ? await runAll(this.#listTasks()) : undefined
+      failures = error === undefined ? 0 : failures + 1
+      if (failures === 1 && !signal.aborted)
+        log.warn({ err: error }, 'cannot update pods or read their events; retrying')
+      await pause(timers, times.upkeepMs, this.#wake.signal)
+      await pause(timers, failures === 0 ? BACKGROUND_DELAY_MS : computeRetryDelayMs(failures), signal)
+    }
+  }
+
+  #listTasks(): Task[] {
+    const { cache, timers, times } = this.#options
+    const tasks: Task[] = []
+    const slow: { service: KubeService; entry: PodEntry }[] = []
+    const dueMs = timers.nowMs() - times.eventsMs
+    for (const service of cache.services.values()) {
+      for (const entry of activePods(service)) {
+        const task = this.#findWrite(service, entry)
+        if (task !== undefined) tasks.push(task)
+        else if (isCreating(entry) && entry.eventsReadAtMs <= dueMs) slow.push({ service, entry })
+      }
+    }
+    slow.sort((a, b) => a.entry.eventsReadAtMs - b.entry.eventsReadAtMs)
+    for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
+      tasks.push(() => this.#readEvents(service, entry))
+    return [...tasks, ...this.#listQuotaRetries()]
+  }
+
+  #listQuotaRetries(): Task[] {
+    const { cache, sets, timers, times } = this.#options
+    const nowMs = timers.nowMs()
+    const dueMs = Math.min(nowMs - times.upkeepMs, cache.podGoneAtMs + QUOTA_RETRY_ROUNDS * times.upkeepMs)
+    const refused = [...cache.services.values()]
+      .filter(({ set, retriedAtMs }) => set?.trouble?.code === 'quota-exceeded' && retriedAtMs < dueMs)
+      .sort((a, b) => a.retriedAtMs - b.retriedAtMs)
+      .slice(0, QUOTA_RETRIES_MAX)
+    for (const service of refused) service.retriedAtMs = nowMs
+    return refused.map(service => () => sets.retry(service))
+  }
+
+  #findWrite(service: KubeService, { facts, instance }: PodEntry): Task | undefined {
+    const { pods, confirmTerm } = this.#options
+    // The controller has skipped a removed pod, or the instance has failed its health checks.
+    const mustGo = isRemoved(service, facts) ? service.set?.isObserved : instance?.hasEnded
+    if (mustGo) return () => confirmTerm().then(() => pods.delete(facts))
+    if (instance === undefined) return undefined
+    // The next leader can then route to the instance before it has checked it.
+    const { instanceId, healthyAtMs } = instance.record
+    if (healthyAtMs === null || facts.healthy?.instanceId === instanceId) return undefined
+    return () => pods.annotate(facts, { [ANNOTATIONS.healthy]: renderHealthy(instanceId, healthyAtMs) })
+  }
+
+  async #readEvents(service: KubeService, entry: PodEntry): Promise<void> {
+    const { api, cache, timers } = this.#options
+    const query = { fieldSelector: `involvedObject.uid=${entry.facts.uid}`, limit: EVENTS_MAX }
+    entry.eventsReadAtMs = timers.nowMs()
+    const { items } = await api.get<ObjectList<KubeEvent>>(collectionPath('events', entry.facts.namespace), query)
+    entry.warning = readEventTrouble(items ?? [])
+    cache.report(service)
+  }
+}
+
+/** The pod has a node, but its status does not say why nothing runs yet. */
+function isCreating({ facts }: PodEntry): boolean {
+  return facts.node !== null && facts.runs.length === 0 && facts.trouble === null
+}
+
+/** Resolves with the first error. One failed task does not stop the others. */
+async function runAll(tasks: readonly Task[]): Promise<unknown> {
+  const queue = tasks.values()
+  let first: unknown
+  const work = async (): Promise<void> => {
+    for (const task of queue) {
+      await task().catch(error => {
+        first ??= error
+      })
+    }
+  }
+  await Promise.all(Array.from({ length: CALLS_AT_ONCE_MAX }, work))
+  return first
+}

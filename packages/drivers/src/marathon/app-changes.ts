@@ -1,0 +1,114 @@
+import type { ServiceId } from '@waiter/base'
+import { type KillRequest, schedulerError, type Timers } from '@waiter/schedulers'
+import { computeRetryDelayMs, computeStopGraceMs, type Inventory, pause } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import { appIdOf, type AppSettings, createAppSpec } from './app-spec.ts'
+import type { AppTable } from './app-table.ts'
+import type { MarathonApi } from './marathon-api.ts'
+import type { MarathonApp, TrackedTask } from './marathon-app.ts'
+
+/** Marathon begins a deployment, or reports the end of a task, well within this time. */
+const SETTLE_MS = 10_000
+/** A deployment that still stops an app after the longest grace period is stuck. */
+const STUCK_AFTER_MS = 300_000 + SETTLE_MS
+
+export interface AppChangesOptions extends AppSettings {
+  readonly api: MarathonApi
+  readonly apps: AppTable
+  readonly inventory: Inventory
+  readonly timers: Timers
+  readonly signal: AbortSignal
+}
+
+export interface Removal {
+  readonly app: MarathonApp
+  readonly task: TrackedTask
+}
+
+/** Changes apps. Each change can be repeated after a failure or a crash. The caller runs one at a time for each app. */
+export class AppChanges {
+  readonly #options: AppChangesOptions
+
+  constructor(options: AppChangesOptions) {
+    this.#options = options
+  }
+
+  async create(definition: ServiceDefinition, count: number): Promise<void> {
+    const { api, apps, timers } = this.#options
+    const appId = appIdOf(definition.id)
+    await api.createApp(createAppSpec(definition, count, this.#options))
+    if ((await apps.refresh(appId)) !== undefined) return
+    if ((await api.readApp(appId)) !== undefined)
+      throw schedulerError(
+        'WTR_MARATHON_REFUSED',
+        `The app ${appId} does not belong to this cluster. Give each cluster its own cluster-config.service-prefix.`,
+      )
+    for (const { id, version } of await api.listDeployments(appId))
+      if (timers.wallMs() - Date.parse(version) > STUCK_AFTER_MS) await api.cancelDeployment(id)
+    throw schedulerError('WTR_MARATHON_BUSY', `Marathon is still stopping an earlier app ${appId}.`)
+  }
+
+  async raise(id: ServiceId, to: number): Promise<void> {
+    const app = await this.#options.apps.refresh(appIdOf(id))
+    if (app === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `Marathon has no app for the service ${id}.`)
+    if (to > app.requested) await this.#setCount(app, to)
+  }
+
+  /** Never goes below the number of tasks, because Marathon would then choose which ones to kill. */
+  async lower(id: ServiceId, to: number): Promise<boolean> {
+    const app = await this.#options.apps.refresh(appIdOf(id))
+    const count = Math.max(to, app?.activeCount ?? 0)
+    if (app === undefined || count >= app.requested) return false
+    await this.#setCount(app, count)
+    return true
+  }
+
+  /** Kills a task and lowers the count in one call. Undefined: the instance does not run. */
+  async remove({ serviceId, instanceId, reason }: KillRequest): Promise<Removal | undefined> {
+    const { api, apps, inventory } = this.#options
+    const app = await apps.refresh(appIdOf(serviceId))
+    if (app?.findTask(instanceId) === undefined) return undefined
+    // A surplus task is being killed, perhaps this one by a call whose answer was lost. A second call would cost a healthy task.
+    if (!(await inventory.until(() => app.activeCount <= app.requested, SETTLE_MS)))
+      throw schedulerError('WTR_MARATHON_BUSY', `Marathon is still stopping a task of ${app.id}.`)
+    const task = app.findTask(instanceId)
+    if (task === undefined) return undefined
+    task.stopReason = reason
+    task.isRemoved ||= await api.killTask(app.id, task.id, { scale: true })
+    await apps.refresh(app.id)
+    if (!task.isRemoved) return undefined
+    // The next change cancels this deployment. If it had not begun by then, Marathon would choose another task.
+    await inventory.until(() => app.findTask(instanceId) === undefined, SETTLE_MS)
+    return { app, task }
+  }
+
+  /** Other changes may run meanwhile. */
+  async untilRemoved({ app, task }: Removal): Promise<void> {
+    const { api, inventory } = this.#options
+    if (await inventory.until(() => !app.tasks.has(task.id), stopMsMaxOf(app))) return
+    await api.killTask(app.id, task.id, { scale: false })
+    throw schedulerError('WTR_MARATHON_BUSY', `Marathon has not stopped the task ${task.id} yet.`)
+  }
+
+  /** Marathon forgets the app at once. Its tasks are gone when the deployment ends. */
+  async delete(id: ServiceId): Promise<void> {
+    const { api, apps, timers, signal } = this.#options
+    const app = await apps.refresh(appIdOf(id))
+    if (app === undefined) return
+    app.isDeleting = true
+    await api.deleteApp(app.id)
+    await apps.refresh(app.id)
+    const deadlineMs = timers.nowMs() + stopMsMaxOf(app)
+    for (let polls = 0; timers.nowMs() < deadlineMs && (await api.listDeployments(app.id)).length > 0; polls++)
+      await pause(timers, computeRetryDelayMs(polls), signal)
+  }
+
+  async #setCount(app: MarathonApp, count: number): Promise<void> {
+    await this.#options.api.scaleApp(app.id, count)
+    await this.#options.apps.refresh(app.id)
+  }
+}
+
+function stopMsMaxOf({ definition }: MarathonApp): number {
+  return computeStopGraceMs(definition.effective) + SETTLE_MS
+}

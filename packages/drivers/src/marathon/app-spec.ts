@@ -1,0 +1,107 @@
+import type { InstanceId, ServiceId } from '@waiter/base'
+import { schedulerError } from '@waiter/schedulers'
+import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import { computeInstanceEnvironment, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import type { App } from './messages.ts'
+
+export const CLUSTER_LABEL = 'waiter-cluster'
+/** The next leader reads the service from this variable. A label would show the service's secrets in the Mesos UI. */
+const DEFINITION_VARIABLE = 'WAITER_DEFINITION'
+/** Linux starts no program with a variable above 128 KiB. */
+export const DEFINITION_BYTES_MAX: number = 120 * 1024
+/** As for local processes. */
+const LAUNCH_DELAY_SECS_MAX = 60
+/** A task on an unreachable agent is replaced after this time, which is enough for a restart of the agent. */
+export const UNREACHABLE_SECS = 300
+
+export interface AppSettings {
+  readonly clusterName: string
+  /** The account of all tasks. Undefined: the `run-as-user` of each service. */
+  readonly user?: string | undefined
+  passwordFor(id: ServiceId): string
+}
+
+/** Marathon allows few characters. Service ids end with a hash, so they stay unique. */
+export function appIdOf(id: ServiceId): string {
+  return `/${id
+    .toLowerCase()
+    .replace(/[^a-z0-9]/g, '-')
+    .replace(/^-+/, '')}`
+}
+
+/** Task ids look like `APP.instance-UUID._app.1`. */
+export function instanceIdOf(serviceId: ServiceId, taskId: string): InstanceId {
+  return `${serviceId}.${taskId.replace(/^[^.]*\.(?:instance-)?/, '').replace(/[._]+/g, '-')}`
+}
+
+/**
+ * The app of a service. It has no Marathon health check, because Waiter's own checks decide.
+ *
+ * @throws WaiterError `WTR_UNSUPPORTED_SERVICE`
+ */
+export function createAppSpec(definition: ServiceDefinition, instances: number, settings: AppSettings): object {
+  assertSupported(definition, settings)
+  const { effective } = definition
+  // Port 0 lets Marathon choose. It then sets PORT and PORT0… itself.
+  const ports = Array.from({ length: effective.ports }, () => 0)
+  const { clusterName } = settings
+  const password = settings.passwordFor(definition.id)
+  const variables = Object.entries(
+    computeInstanceEnvironment({ definition, ports, clusterName, password, home: undefined }),
+  )
+  const env = Object.fromEntries(variables.filter(([name, value]) => !(/^PORT\d*$/.test(name) && value === '0')))
+  const home = 'HOME' in env ? '' : ' HOME="$MESOS_SANDBOX"'
+  const script = `unset ${DEFINITION_VARIABLE}; export WAITER_SANDBOX="$MESOS_SANDBOX"${home}; exec /bin/bash -c "$1"`
+  return {
+    id: appIdOf(definition.id),
+    instances,
+    args: ['/bin/sh', '-c', script, 'sh', effective.cmd],
+    user: settings.user ?? effective['run-as-user'],
+    cpus: effective.cpus,
+    mem: effective.mem,
+    portDefinitions: ports.map(port => ({ port })),
+    env: { ...env, [DEFINITION_VARIABLE]: JSON.stringify(definition) },
+    labels: { source: 'waiter', user: effective['run-as-user'], [CLUSTER_LABEL]: clusterName },
+    backoffSeconds: 1,
+    backoffFactor: effective['restart-backoff-factor'],
+    maxLaunchDelaySeconds: LAUNCH_DELAY_SECS_MAX,
+    taskKillGracePeriodSeconds: Math.ceil(computeStopGraceMs(effective) / 1000),
+    // With equal times Marathon kills a task that returns late, and not its replacement.
+    unreachableStrategy: { inactiveAfterSeconds: UNREACHABLE_SECS, expungeAfterSeconds: UNREACHABLE_SECS },
+  }
+}
+
+/** The service of an app. Undefined: this cluster did not create the app, or somebody has copied or damaged it. */
+export function readDefinition(app: App, clusterName: string): ServiceDefinition | undefined {
+  if (app.labels?.[CLUSTER_LABEL] !== clusterName) return undefined
+  try {
+    const definition = JSON.parse(String(app.env?.[DEFINITION_VARIABLE])) as ServiceDefinition
+    return appIdOf(definition.id) === app.id && definition.core && definition.effective ? definition : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function assertSupported(definition: ServiceDefinition, settings: AppSettings): void {
+  const { effective } = definition
+  if (settings.user === undefined && effective['run-as-user'] === 'root')
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      'Waiter does not run Marathon apps as root. Choose another run-as-user, or ask an administrator to set marathon.user.',
+    )
+  const names = [
+    ...(effective.image === undefined ? [] : ['image']),
+    ...((effective['cmd-type'] ?? 'shell') === 'shell' ? [] : ['cmd-type']),
+    ...listPodParameters(effective),
+  ]
+  if (names.length > 0)
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      `On Marathon, Waiter runs only shell commands. Remove ${names.join(', ')}, or choose another platform with scheduler.`,
+    )
+  if (Buffer.byteLength(JSON.stringify(definition)) > DEFINITION_BYTES_MAX)
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      'The description is too large for Marathon. Shorten env or metadata.',
+    )
+}

@@ -1,0 +1,76 @@
+import type { Timers } from '@waiter/schedulers'
+import { computeRetryDelayMs, pause, type Reachability } from '@waiter/schedulers/driver'
+import { appIdOf } from './app-spec.ts'
+import type { AppTable } from './app-table.ts'
+import type { MarathonApi } from './marathon-api.ts'
+import { hasEnded, type MarathonEvent } from './messages.ts'
+
+/** Marathon drops events for slow readers, and a connection can die silently. So Waiter reconnects and lists this often. */
+const SESSION_MS = 30_000
+/** While an app lacks tasks, Waiter asks this often for the reason. */
+const QUEUE_EVERY_MS = 2_000
+
+export interface FollowOptions {
+  readonly api: MarathonApi
+  readonly apps: AppTable
+  /** Events of other apps are ignored. */
+  readonly servicePrefix: string
+  readonly reachability: Reachability
+  readonly timers: Timers
+  readonly signal: AbortSignal
+}
+
+/** Keeps the table of apps current until the signal. An event only says which app to read again. */
+export async function followMarathon(options: FollowOptions): Promise<void> {
+  const { reachability, timers, signal } = options
+  let failures = 0
+  while (!signal.aborted) {
+    const session = new AbortController()
+    try {
+      await runSession(options, session, () => {
+        failures = 0
+        reachability.succeeded()
+      })
+    } catch (error) {
+      if (!signal.aborted) reachability.failed((error as Error).message)
+      failures += 1
+    }
+    session.abort()
+    if (failures > 0) await pause(timers, computeRetryDelayMs(failures), signal)
+  }
+}
+
+/** The stream opens before the listing, so that no change falls between them. */
+async function runSession(options: FollowOptions, session: AbortController, onListed: () => void): Promise<void> {
+  const { api, apps, timers } = options
+  const signal = AbortSignal.any([options.signal, session.signal])
+  void readEvents(await api.openEvents(signal), options, error => session.abort(error))
+  await apps.refreshAll()
+  signal.throwIfAborted()
+  onListed()
+  for (const endMs = timers.nowMs() + SESSION_MS; timers.nowMs() < endMs; ) {
+    await pause(timers, QUEUE_EVERY_MS, signal)
+    signal.throwIfAborted()
+    await apps.explainShortages()
+  }
+}
+
+async function readEvents(
+  events: AsyncIterable<MarathonEvent>,
+  { apps, servicePrefix }: FollowOptions,
+  fail: (error: unknown) => void,
+): Promise<void> {
+  const prefix = appIdOf(servicePrefix)
+  try {
+    for await (const event of events) {
+      const appId = event.eventType === 'api_post_event' ? event.appDefinition.id : event.appId
+      const app = apps.get(appId)
+      if (event.eventType === 'status_update_event' && hasEnded(event.taskStatus))
+        app?.noteEnd({ ...event, state: event.taskStatus })
+      if (app !== undefined || appId.startsWith(prefix)) apps.refresh(appId).catch(fail)
+    }
+    fail(new Error('Marathon closed the event stream'))
+  } catch (error) {
+    fail(new Error(`The event stream of Marathon broke: ${(error as Error).message}`))
+  }
+}

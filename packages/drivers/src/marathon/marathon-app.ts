@@ -1,0 +1,172 @@
+import type { InstanceId, Millis, ServiceId } from '@waiter/base'
+import type { Timers } from '@waiter/schedulers'
+import type { InstanceFacts, Inventory, RemoteInstance } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import { describeEnd } from '../mesos/tasks/describe-end.ts'
+import { appIdOf, instanceIdOf } from './app-spec.ts'
+import { describeDeclines } from './declined-offers.ts'
+import { type App, hasEnded, type Task, type TaskEnd } from './messages.ts'
+
+export const TASK_ID_FIELD = 'marathon/task-id'
+/** Ends that wait for the next read of the app. Further tasks end without Marathon's message. */
+const PENDING_ENDS_MAX = 1_000
+
+export interface AppContext {
+  readonly inventory: Inventory
+  readonly timers: Timers
+  /** When an earlier leader saw the instance pass its first health check. */
+  healthySince(id: InstanceId): Millis | null
+  /** Never rejects. */
+  readStderrTail(instance: InstanceFacts): Promise<string>
+  /** Kills a task, so that Marathon starts another. */
+  replace(appId: string, taskId: string): void
+}
+
+export interface TrackedTask {
+  readonly id: string
+  state: string
+  /** Set once the task runs. */
+  instance?: RemoteInstance
+  /** Set before Waiter asks Marathon to remove the task. */
+  stopReason?: string
+  /** Marathon has lowered the count for it. It may still list the task as running during the grace period. */
+  isRemoved?: boolean
+}
+
+/** One app. It turns what Marathon returns into the service and the instances of the inventory. */
+export class MarathonApp {
+  readonly id: string
+  readonly serviceId: ServiceId
+  readonly tasks: Map<string, TrackedTask> = new Map()
+  /** Waiter is deleting it. */
+  isDeleting = false
+  readonly #context: AppContext
+  readonly #ends = new Map<string, TaskEnd>()
+  #definition: ServiceDefinition
+  #requested = 0
+  #placed = 0
+  #declineReasons: readonly string[] = []
+  #lastFailureId: string | undefined
+
+  constructor(definition: ServiceDefinition, context: AppContext) {
+    this.id = appIdOf(definition.id)
+    this.serviceId = definition.id
+    this.#definition = definition
+    this.#context = context
+  }
+
+  get definition(): ServiceDefinition {
+    return this.#definition
+  }
+
+  get requested(): number {
+    return this.#requested
+  }
+
+  /** The tasks that count towards `requested`. */
+  get activeCount(): number {
+    return [...this.tasks.values()].filter(task => !task.isRemoved && task.state !== 'TASK_KILLING').length
+  }
+
+  findTask(id: InstanceId): TrackedTask | undefined {
+    return [...this.tasks.values()].find(({ instance }) => instance?.record.instanceId === id && !instance.hasEnded)
+  }
+
+  redefine(definition: ServiceDefinition): void {
+    this.#definition = definition
+    this.#publish()
+  }
+
+  /** Says why Marathon has declined its latest offers for this app. */
+  setDeclineReasons(reasons: readonly string[]): void {
+    this.#declineReasons = reasons
+    this.#publish()
+  }
+
+  /** Keeps the message of an event for the next `apply`, because an app does not list the tasks that have ended. */
+  noteEnd(end: TaskEnd): void {
+    if (this.#ends.size < PENDING_ENDS_MAX) this.#ends.set(end.taskId, end)
+  }
+
+  apply(app: App): void {
+    const listed = new Map(app.tasks?.filter(task => !hasEnded(task.state)).map(task => [task.id, task]))
+    this.#requested = app.instances
+    this.#placed = Math.min(app.instances, listed.size)
+    if (listed.size >= app.instances) this.#declineReasons = []
+    this.#publish()
+    this.#noteLastFailure(app)
+    for (const task of listed.values()) this.#track(task)
+    for (const id of new Set([...this.tasks.keys(), ...this.#ends.keys()])) if (!listed.has(id)) this.#finish(id)
+    this.#context.inventory.wake()
+  }
+
+  /** It makes up for a missed event. It may also stem from an earlier app with this id. */
+  #noteLastFailure({ lastTaskFailure: failure, versionInfo }: App): void {
+    if (failure === undefined || failure.taskId === this.#lastFailureId) return
+    this.#lastFailureId = failure.taskId
+    const isStale = Date.parse(failure.timestamp) < Date.parse(versionInfo?.lastConfigChangeAt ?? '')
+    if (!isStale) this.noteEnd(failure)
+  }
+
+  #track(task: Task): void {
+    const { inventory, replace } = this.#context
+    const tracked = this.tasks.get(task.id) ?? { id: task.id, state: task.state }
+    tracked.state = task.state
+    this.tasks.set(task.id, tracked)
+    const isUnreachable = task.state === 'TASK_UNREACHABLE'
+    if (task.state === 'TASK_KILLING') tracked.instance?.stop(tracked.stopReason ?? 'Marathon is killing the task')
+    else if (tracked.instance?.hasEnded) {
+      // It has failed its health checks, and the first kill may have been lost.
+      if (!isUnreachable) replace(this.id, task.id)
+    } else if (task.state === 'TASK_RUNNING' || (isUnreachable && task.startedAt)) {
+      tracked.instance ??= inventory.addRunning(this.#factsOf(task), { onGivenUp: () => replace(this.id, task.id) })
+      tracked.instance.setHostContact(isUnreachable ? 'lost' : undefined)
+    }
+  }
+
+  #finish(taskId: string): void {
+    const { instance, stopReason } = this.tasks.get(taskId) ?? {}
+    const end = this.#ends.get(taskId)
+    this.tasks.delete(taskId)
+    this.#ends.delete(taskId)
+    if (stopReason !== undefined) instance?.stop(stopReason)
+    else if (end === undefined) instance?.end({ state: 'failed', message: 'Marathon no longer lists the task' })
+    else if (instance !== undefined || end.state !== 'TASK_KILLED') void this.#reportEnd(end, instance)
+  }
+
+  async #reportEnd(end: TaskEnd, instance: RemoteInstance | undefined): Promise<void> {
+    const { inventory, readStderrTail } = this.#context
+    const facts = instance?.record ?? this.#factsOf({ ...end, id: end.taskId, startedAt: end.timestamp })
+    const ending = describeEnd(end, typeof facts.healthyAtMs === 'number')
+    instance?.detach()
+    const stderrTail = ending.exitCode === undefined ? '' : await readStderrTail(facts)
+    if (instance !== undefined) instance.end({ ...ending, stderrTail })
+    else if (inventory.services.has(this.serviceId))
+      inventory.addEnded(facts, { ...ending, stderrTail, atMs: facts.startedAtMs })
+  }
+
+  #factsOf({ id, host, ports = [], startedAt }: Task): InstanceFacts {
+    const { timers, healthySince } = this.#context
+    const [port = 0, ...extraPorts] = ports
+    const instanceId = instanceIdOf(this.serviceId, id)
+    return {
+      serviceId: this.serviceId,
+      instanceId,
+      host,
+      port,
+      extraPorts,
+      startedAtMs: Date.parse(startedAt ?? '') || timers.wallMs(),
+      healthyAtMs: healthySince(instanceId),
+      extra: { [TASK_ID_FIELD]: id },
+    }
+  }
+
+  #publish(): void {
+    this.#context.inventory.setService({
+      definition: this.#definition,
+      requested: this.#requested,
+      placed: this.#placed,
+      ...describeDeclines(this.#declineReasons),
+    })
+  }
+}

@@ -1,0 +1,142 @@
+import type { Logger, ServiceId, Term } from '@waiter/base'
+import { type Fence, type InstanceRecord, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent, systemTimers, type Timers } from '@waiter/schedulers'
+import { Inventory, type InventoryOptions, KeyedLock, type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import { HttpClient, type HttpClientOptions } from '../mesos/api/http-client.ts'
+import { AppChanges } from './app-changes.ts'
+import { appIdOf, type AppSettings } from './app-spec.ts'
+import { AppTable } from './app-table.ts'
+import { followMarathon } from './follow-marathon.ts'
+import { MarathonApi } from './marathon-api.ts'
+import type { AppContext } from './marathon-app.ts'
+import { admit, type StoredFenceOptions } from './stored-fence.ts'
+import { TaskLogs } from './task-logs.ts'
+
+/** The context that the leader gives the driver. */
+export interface MarathonContext
+  extends AppSettings,
+    StoredFenceOptions,
+    Pick<InventoryOptions, 'signal'>,
+    Pick<AppContext, 'healthySince'> {
+  readonly servicePrefix: string
+  readonly term: Term
+  readonly log: Logger
+  readonly timers?: Timers
+}
+
+export interface MarathonSchedulerOptions extends MarathonContext {
+  readonly urls: readonly string[]
+  readonly access: HttpClientOptions
+  /** With `{host}` in place of an agent's host name. */
+  readonly agentUrl: string
+  readonly agentAccess: HttpClientOptions
+}
+
+/** Runs each service as an app of Marathon, which places the tasks and replaces those that end. */
+export class MarathonScheduler implements Scheduler {
+  readonly name = 'marathon'
+  readonly #options: MarathonSchedulerOptions
+  readonly #inventory: Inventory
+  readonly #reachability: Reachability
+  readonly #api: MarathonApi
+  readonly #apps: AppTable
+  readonly #changes: AppChanges
+  readonly #logs: TaskLogs
+  readonly #lock = new KeyedLock()
+
+  constructor(given: MarathonSchedulerOptions) {
+    const options = { timers: systemTimers, ...given }
+    const [http, agents] = [new HttpClient(options.access), new HttpClient(options.agentAccess)]
+    for (const client of [http, agents]) options.signal.addEventListener('abort', () => client.close(), { once: true })
+    this.#options = options
+    this.#inventory = new Inventory(options)
+    this.#reachability = new Reachability(options)
+    this.#api = new MarathonApi({ ...options, http })
+    this.#logs = new TaskLogs(this.#api, agents, options.agentUrl)
+    const parts = { ...options, api: this.#api, inventory: this.#inventory, reachability: this.#reachability }
+    this.#apps = new AppTable({
+      ...parts,
+      readStderrTail: instance => this.#logs.readStderrTail(instance),
+      replace: (appId, taskId) => void this.#replace(appId, taskId),
+    })
+    this.#changes = new AppChanges({ ...parts, apps: this.#apps })
+    void followMarathon({ ...parts, apps: this.#apps })
+  }
+
+  watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    return this.#inventory.watch(signal)
+  }
+
+  outage(): PlatformOutage | null {
+    return this.#reachability.outage
+  }
+
+  create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    return this.#change(definition.id, fence, () => this.#changes.create(definition, count))
+  }
+
+  scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
+    return this.#change(id, fence, () => this.#changes.raise(id, to))
+  }
+
+  lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
+    return this.#change(id, fence, () => this.#changes.lower(id, to))
+  }
+
+  /** The grace period is that of the app: Marathon takes none with a kill. */
+  async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
+    const removal = await this.#change(request.serviceId, fence, () => this.#changes.remove(request))
+    if (removal === undefined) return { kind: 'no-such-instance' }
+    await this.#changes.untilRemoved(removal)
+    return { kind: 'killed' }
+  }
+
+  delete(id: ServiceId, fence: Fence): Promise<void> {
+    return this.#change(id, fence, () => this.#changes.delete(id))
+  }
+
+  /** The app stays as it is, because a change would restart its tasks. Each new leader applies the overrides again. */
+  update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    return this.#change(definition.id, fence, async () => this.#apps.get(appIdOf(definition.id))?.redefine(definition))
+  }
+
+  noteUse(id: ServiceId): void {
+    this.#inventory.noteUse(id)
+  }
+
+  noteBusy(instance: InstanceRef, forMs: number): void {
+    this.#inventory.noteBusy(instance, forMs)
+  }
+
+  async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
+    return await this.#logs.list(this.#requireRecord(instance), path)
+  }
+
+  async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
+    return await this.#logs.read(this.#requireRecord(instance), path, range)
+  }
+
+  #requireRecord(instance: InstanceRef): InstanceRecord {
+    const record = this.#inventory.findRecord(instance)
+    if (record !== undefined) return record
+    throw schedulerError('WTR_NO_SUCH_INSTANCE', `Marathon has no task for the instance ${instance.instanceId}.`)
+  }
+
+  #change<T>(id: ServiceId, fence: Fence, work: () => Promise<T>): Promise<T> {
+    return this.#lock.run(id, async () => {
+      await admit(this.#options, fence)
+      return await work()
+    })
+  }
+
+  /** After a failure, the next read of the app tries again. */
+  async #replace(appId: string, taskId: string): Promise<void> {
+    const { term, signal, log } = this.#options
+    try {
+      await admit(this.#options, { term })
+      await this.#api.killTask(appId, taskId, { scale: false })
+    } catch (error) {
+      if (!signal.aborted) log.warn({ err: error, taskId }, 'cannot kill a task that has failed its health checks')
+    }
+  }
+}

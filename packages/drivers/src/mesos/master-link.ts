@@ -1,0 +1,76 @@
+import { type Logger, WaiterError } from '@waiter/base'
+import type { Timers } from '@waiter/schedulers'
+import { computeRetryDelayMs, pause, type Reachability } from '@waiter/schedulers/driver'
+import type { HttpClient } from './api/http-client.ts'
+import type { MesosEvent } from './api/messages.ts'
+import { createSubscribeCall, type FrameworkSettings } from './api/subscribe-call.ts'
+import { Subscription } from './api/subscription.ts'
+import type { FrameworkStore } from './state/framework-store.ts'
+
+/** A subscription that lasts this long resets the back-off. */
+const STABLE_MS = 5_000
+/** Mesos has no code for this error. */
+const FRAMEWORK_REMOVED = 'Framework has been removed'
+
+export interface MasterLinkOptions {
+  readonly masters: readonly string[]
+  readonly framework: FrameworkSettings
+  readonly http: HttpClient
+  readonly store: FrameworkStore
+  readonly reachability: Reachability
+  readonly timers: Timers
+  readonly signal: AbortSignal
+  readonly log: Logger
+  /** Returns what handles the events of a new subscription. */
+  onSubscribed(subscription: Subscription): { receive(event: MesosEvent): void }
+}
+
+/**
+ * Keeps the framework subscribed until `signal` aborts. It tries the masters in turn.
+ *
+ * @throws WaiterError `WTR_FENCED` when another leader has taken over
+ */
+export async function staySubscribed(options: MasterLinkOptions): Promise<void> {
+  const { masters, store, reachability, timers, signal, log } = options
+  for (let turn = 0, failures = 0; !signal.aborted; ) {
+    // The latest subscription wins. Only the leader can write, so a deposed one stops here.
+    await store.saveFrameworkId(store.frameworkId)
+    const subscription = new Subscription(masters[turn % masters.length] ?? '', options)
+    const beganMs = timers.nowMs()
+    try {
+      await follow(subscription, options)
+    } catch (error) {
+      if (signal.aborted) return
+      if (error instanceof WaiterError && error.code === 'WTR_FENCED') throw error
+      const { message, code } = error as NodeJS.ErrnoException
+      reachability.failed(`${subscription.master}: ${message === 'aborted' ? 'the connection broke' : message || code}`)
+      if (message === FRAMEWORK_REMOVED) {
+        log.warn({ frameworkId: store.frameworkId }, 'Mesos has removed the framework and its tasks; registering again')
+        await store.saveFrameworkId(undefined)
+      }
+      turn += 1
+      failures = timers.nowMs() - beganMs >= STABLE_MS ? 0 : failures + 1
+      // The back-off applies to a round through all masters.
+      await pause(timers, computeRetryDelayMs(Math.floor(failures / masters.length)) / masters.length, signal)
+    }
+  }
+}
+
+/** Returns only after it has registered a new framework. The next subscription then sets the real failover timeout. */
+async function follow(subscription: Subscription, options: MasterLinkOptions): Promise<void> {
+  const { store, framework, reachability, log } = options
+  const { frameworkId } = store
+  let handler: ReturnType<MasterLinkOptions['onSubscribed']> | undefined
+  for await (const event of subscription.events(createSubscribeCall(framework, frameworkId))) {
+    if (event.type !== 'SUBSCRIBED') {
+      handler?.receive(event)
+      continue
+    }
+    // A leader that was deposed in the meantime must not go on: it would kill the tasks of its successor as unknown.
+    await store.saveFrameworkId(subscription.frameworkId)
+    if (frameworkId === undefined) return
+    reachability.succeeded()
+    log.info({ frameworkId, master: subscription.master }, 'subscribed to Mesos')
+    handler = options.onSubscribed(subscription)
+  }
+}

@@ -1,0 +1,52 @@
+import type { Millis } from '@waiter/base'
+import type { Timer, Timers } from '@waiter/schedulers'
+import type { InverseOffer, Unavailability } from '../api/messages.ts'
+import type { Subscription } from '../api/subscription.ts'
+
+/** Instances leave an agent this long before its maintenance, so that slow ones can start elsewhere. */
+const LEAD_MS = 15 * 60_000
+/** The master repeats an inverse offer after this time, while the maintenance is planned and tasks are left. */
+const REPEAT_SECS = 30
+/** The master does not announce a cancelled maintenance. It only stops repeating the inverse offer. */
+const EXPIRY_MS = 3 * REPEAT_SECS * 1000
+
+/** Whether a maintenance window is near or has begun. */
+export function isMaintenanceDue(window: Unavailability | undefined, wallMs: Millis): boolean {
+  if (window === undefined) return false
+  const startMs = window.start.nanoseconds / 1e6
+  const endMs = startMs + (window.duration?.nanoseconds ?? Number.POSITIVE_INFINITY) / 1e6
+  return wallMs >= startMs - LEAD_MS && wallMs < endMs
+}
+
+/** Follows the inverse offers, by which the master asks for agents to be drained. */
+export class Maintenance {
+  readonly #expiries = new Map<string, Timer>()
+  readonly #timers: Timers
+  readonly #setDraining: (agentId: string, isDraining: boolean) => void
+
+  constructor(timers: Timers, setDraining: (agentId: string, isDraining: boolean) => void) {
+    this.#timers = timers
+    this.#setDraining = setDraining
+  }
+
+  receive({ id, agent_id, unavailability }: InverseOffer, subscription: Subscription): void {
+    if (agent_id !== undefined) this.#set(agent_id.value, isMaintenanceDue(unavailability, this.#timers.wallMs()))
+    const accept_inverse_offers = { inverse_offer_ids: [id], filters: { refuse_seconds: REPEAT_SECS } }
+    void subscription.send({ type: 'ACCEPT_INVERSE_OFFERS', accept_inverse_offers })
+  }
+
+  close(): void {
+    for (const timer of this.#expiries.values()) timer.cancel()
+  }
+
+  #set(agentId: string, isDraining: boolean): void {
+    this.#expiries.get(agentId)?.cancel()
+    const wasDraining = this.#expiries.delete(agentId)
+    if (isDraining)
+      this.#expiries.set(
+        agentId,
+        this.#timers.setTimer(EXPIRY_MS, () => this.#set(agentId, false)),
+      )
+    if (isDraining || wasDraining) this.#setDraining(agentId, isDraining)
+  }
+}

@@ -1,0 +1,145 @@
+import type { Timers } from '@waiter/schedulers'
+import type { Offer } from '../api/messages.ts'
+import type { Subscription } from '../api/subscription.ts'
+import { countActive, type Service, type ServiceTable } from '../state/service-table.ts'
+import type { Reconciler } from '../tasks/reconciler.ts'
+import { createTaskInfo, type TaskSettings } from '../tasks/task-info.ts'
+import { createStoredTask } from '../tasks/task-records.ts'
+import type { TaskTracker } from '../tasks/task-tracker.ts'
+import { isMaintenanceDue } from './maintenance.ts'
+import { type Demand, LAUNCHES_PER_ROUND_MAX, type Placement, placeTasks } from './place-tasks.ts'
+import { ResourcePool } from './resource-pool.ts'
+
+/** Other frameworks get what Waiter cannot use. New demand clears the filter, and freed resources pass it. */
+const FILTERS = { refuse_seconds: 30 }
+
+export interface OfferLoopOptions {
+  readonly services: ServiceTable
+  readonly tracker: TaskTracker
+  readonly taskSettings: TaskSettings
+  readonly timers: Timers
+}
+
+/**
+ * Answers every offer of one subscription at once, and asks for offers only while instances are missing. One round runs at
+ * a time, so that a DECLINE or SUPPRESS never overtakes a later REVIVE.
+ */
+export class OfferLoop {
+  readonly #options: OfferLoopOptions
+  readonly #subscription: Subscription
+  readonly #reconciler: Reconciler
+  readonly #offers = new Map<string, Offer>()
+  /** The services that every offer since the last REVIVE was tried for. For any other, a filter may hide a fitting one. */
+  #covered = new Set<Service>()
+  #isSuppressed = true
+  #isRunning = false
+  #isDue = false
+
+  constructor(subscription: Subscription, reconciler: Reconciler, options: OfferLoopOptions) {
+    this.#subscription = subscription
+    this.#reconciler = reconciler
+    this.#options = options
+  }
+
+  add(offers: readonly Offer[]): void {
+    for (const offer of offers) this.#offers.set(offer.id.value, offer)
+    this.wake()
+  }
+
+  rescind(offerId: string): void {
+    this.#offers.delete(offerId)
+  }
+
+  /** The demand may have changed. */
+  wake(): void {
+    this.#isDue = true
+    if (this.#isRunning) return
+    this.#isRunning = true
+    setImmediate(() => void this.#run().catch(error => this.#subscription.fail(error)))
+  }
+
+  async #run(): Promise<void> {
+    while (this.#isDue && !this.#subscription.signal.aborted) {
+      this.#isDue = false
+      if (this.#offers.size > 0) await this.#answerOffers()
+      await this.#signalDemand()
+    }
+    this.#isRunning = false
+  }
+
+  async #answerOffers(): Promise<void> {
+    const { services, timers } = this.#options
+    const offers = [...this.#offers.values()]
+    this.#offers.clear()
+    const postponed = this.#askAboutReturnedTasks(offers)
+    const demands = services.waiting().flatMap(service => (postponed.has(service) ? [] : toDemand(service)))
+    const usable = offers.filter(offer => !isMaintenanceDue(offer.unavailability, timers.wallMs()))
+    const placements = placeTasks(usable, demands, Math.random)
+    const calls = placements.map(placement => this.#launch(placement))
+
+    const isCutShort = placements.flatMap(({ launches }) => launches).length === LAUNCHES_PER_ROUND_MAX
+    const unserved = isCutShort ? [] : services.waiting()
+    this.#covered = new Set(unserved.filter(service => this.#covered.has(service) && !postponed.has(service)))
+
+    const used = new Set(placements.flatMap(placement => placement.offers))
+    const offer_ids = offers.filter(offer => !used.has(offer)).map(({ id }) => id)
+    this.#noteLacks(
+      unserved,
+      usable.filter(offer => !used.has(offer)),
+    )
+    if (offer_ids.length > 0)
+      calls.push(this.#subscription.send({ type: 'DECLINE', decline: { offer_ids, filters: FILTERS } }))
+    await Promise.all(calls)
+  }
+
+  #noteLacks(unserved: readonly Service[], declined: readonly Offer[]): void {
+    const pools =
+      unserved.length === 0 ? [] : declined.map(({ resources = [] }) => new ResourcePool(resources, Math.random))
+    for (const service of unserved) {
+      const lacks = [...new Set(pools.flatMap(pool => pool.lacks(service.definition.effective)))].sort()
+      if (lacks.length === 0 || lacks.join() === service.lacks?.join()) continue
+      service.lacks = lacks
+      this.#options.services.refresh(service)
+    }
+  }
+
+  /** An offer shows that an agent is back. Returns the services that had tasks there, which may need no replacement. */
+  #askAboutReturnedTasks(offers: readonly Offer[]): Set<Service> {
+    const agentIds = new Set(offers.map(offer => offer.agent_id.value))
+    const tasks = this.#options.services.waiting().flatMap(service => [...service.tasks])
+    const returned = tasks.filter(
+      ({ stored, stopReason }) => stored.isUnreachable && stopReason === undefined && agentIds.has(stored.agentId),
+    )
+    this.#reconciler.ask(returned)
+    return new Set(returned.map(({ service }) => service))
+  }
+
+  async #launch({ offers, launches }: Placement<Service>): Promise<void> {
+    const { tracker, taskSettings, timers } = this.#options
+    const common = { frameworkId: this.#subscription.frameworkId, launchedAtMs: timers.wallMs() }
+    const storing = launches.map(async ({ service, share: { ports, resources } }) => {
+      const stored = createStoredTask(offers[0], { ...common, serviceId: service.definition.id, ports })
+      return { task: await tracker.add(service, stored), resources }
+    })
+    // A service may have been deleted during the writes.
+    const wanted = (await Promise.all(storing)).filter(({ task }) => task.stopReason === undefined)
+    const task_infos = wanted.map(({ task, resources }) => createTaskInfo(task, resources, taskSettings))
+    const operations = [{ type: 'LAUNCH', launch: { task_infos } }] as const
+    const offer_ids = offers.map(({ id }) => id)
+    await this.#subscription.send({ type: 'ACCEPT', accept: { offer_ids, operations, filters: FILTERS } })
+    for (const { task } of wanted) this.#reconciler.review(task.stored.id)
+  }
+
+  async #signalDemand(): Promise<void> {
+    const waiting = this.#options.services.waiting()
+    const isKnown = waiting.length === 0 ? this.#isSuppressed : waiting.every(service => this.#covered.has(service))
+    this.#covered = new Set(waiting)
+    this.#isSuppressed = waiting.length === 0
+    if (!isKnown) await this.#subscription.send({ type: this.#isSuppressed ? 'SUPPRESS' : 'REVIVE' })
+  }
+}
+
+function toDemand(service: Service): Demand<Service> {
+  const agentIds = Array.from(service.tasks, ({ stored }) => stored.agentId)
+  return { service, needs: service.definition.effective, missing: service.requested - countActive(service), agentIds }
+}

@@ -1,0 +1,93 @@
+import { constants } from 'node:fs'
+import { posix } from 'node:path'
+import { type LogEntry, type LogPiece, type LogRange, schedulerError } from '@waiter/schedulers'
+import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
+import { describeAnswer, type HttpClient } from './api/http-client.ts'
+
+export const ENTRIES_MAX = 1_000
+const TAIL_BYTES_MAX = 4_096
+/** The report of a failed instance waits at most this long for its output. */
+const TAIL_MS_MAX = 5_000
+/** The executor writes its own log to the stderr of the task. */
+const EXECUTOR_LOG_LINE = /^[IW]\d{4} [\d:.]+ +\d+ \w+\.[ch]pp:\d+\] .*\n?/gm
+
+/** The working directory of a task on its agent. */
+export interface Sandbox {
+  readonly agentUrl: string
+  readonly frameworkId: string
+  readonly taskId: string
+}
+
+interface FilesAnswer {
+  readonly list_files?: { readonly file_infos?: readonly { path: string; size?: number; mode?: number }[] }
+  readonly read_file?: { readonly size: number; readonly data: string }
+}
+
+/** Reads sandboxes through the operator API of the agents. Unlike `/files/read`, it keeps binary data intact. */
+export class SandboxFiles {
+  readonly #http: HttpClient
+
+  constructor(http: HttpClient) {
+    this.#http = http
+  }
+
+  async list(sandbox: Sandbox, path: string): Promise<readonly LogEntry[]> {
+    const call = { type: 'LIST_FILES', list_files: { path: locate(sandbox, path) } }
+    const files = (await this.#ask(sandbox, path, call)).list_files?.file_infos ?? []
+    return files.slice(0, ENTRIES_MAX).map(({ path: location, mode = 0, size = 0 }) => {
+      const name = posix.basename(location)
+      const entry = { name, path: posix.join(path, name) }
+      const isDirectory = (mode & constants.S_IFMT) === constants.S_IFDIR
+      return isDirectory ? { ...entry, type: 'directory' } : { ...entry, type: 'file', size }
+    })
+  }
+
+  async read(sandbox: Sandbox, path: string, range: LogRange, signal?: AbortSignal): Promise<LogPiece> {
+    const end = range.offset + Math.min(range.length, LOG_PIECE_BYTES_MAX)
+    const pieces: Buffer[] = []
+    // An agent returns at most 16 pages of memory for each call.
+    for (let { offset } = range; ; ) {
+      const call = { type: 'READ_FILE', read_file: { path: locate(sandbox, path), offset, length: end - offset } }
+      const { size = 0, data = '' } = (await this.#ask(sandbox, path, call, signal)).read_file ?? {}
+      const piece = Buffer.from(data, 'base64')
+      pieces.push(piece)
+      offset += piece.length
+      if (piece.length === 0 || offset >= Math.min(end, size)) return { content: Buffer.concat(pieces), size }
+    }
+  }
+
+  /** The last lines that the task wrote to stderr. Empty if the agent does not provide them. */
+  async readStderrTail(sandbox: Sandbox): Promise<string> {
+    const signal = AbortSignal.timeout(TAIL_MS_MAX)
+    const readFrom = (offset: number) => this.read(sandbox, 'stderr', { offset, length: TAIL_BYTES_MAX }, signal)
+    try {
+      const start = await readFrom(0)
+      const { content } = start.size > TAIL_BYTES_MAX ? await readFrom(start.size - TAIL_BYTES_MAX) : start
+      return Buffer.from(content).toString().replace(EXECUTOR_LOG_LINE, '').trimEnd()
+    } catch {
+      return ''
+    }
+  }
+
+  async #ask({ agentUrl, taskId }: Sandbox, path: string, call: object, signal?: AbortSignal): Promise<FilesAnswer> {
+    try {
+      const answer = await this.#http.post(new URL('/api/v1', agentUrl), call, { signal })
+      if (answer.status === 200) return JSON.parse(answer.text)
+      if (answer.status !== 400 && answer.status !== 404) throw new Error(describeAnswer(answer))
+    } catch (cause) {
+      const message = `Cannot read files from the Mesos agent ${agentUrl}: ${(cause as Error).message}.`
+      throw schedulerError('WTR_HOST_UNREACHABLE', message, cause)
+    }
+    throw schedulerError('WTR_BAD_PATH', `The sandbox of ${taskId} has no file ${JSON.stringify(path)}.`)
+  }
+}
+
+/** An agent serves each sandbox under this virtual path. The executor of a command has the id of its task. */
+function locate({ frameworkId, taskId }: Sandbox, path: string): string {
+  if (path.startsWith('/') || path.includes('\0') || path.split('/').includes('..'))
+    throw schedulerError(
+      'WTR_BAD_PATH',
+      `${JSON.stringify(path)} is outside the sandbox. Use a relative path without "..".`,
+    )
+  return posix.join('/frameworks', frameworkId, 'executors', taskId, 'runs/latest', path)
+}

@@ -1,0 +1,124 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { PlatformResource, ServiceRecord, Timer, Timers } from '@waiter/schedulers'
+import type { Inventory, RemoteInstance } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import type { StoredService, StoredTask } from './framework-store.ts'
+
+/** A master allocates once a second. If no offer fits for this long, this is reported to users. */
+const OFFER_PATIENCE_MS = 3_000
+
+export interface Task {
+  stored: StoredTask
+  readonly service: Service
+  /** The `streak` of its service at its launch. Tasks that fail together count once. */
+  readonly streak: number
+  /** Set once Mesos has reported TASK_RUNNING. */
+  instance?: RemoteInstance
+  /** Set once Waiter has decided to stop it. */
+  stopReason?: string
+}
+
+export interface Service {
+  definition: ServiceDefinition
+  requested: number
+  readonly tasks: Set<Task>
+  /** Failed starts in a row. */
+  streak: number
+  /** The end of its back-off. */
+  startsFromMs: Millis
+  /** Why Mesos could not launch its latest task. */
+  startError: NonNullable<ServiceRecord['startError']> | null
+  /** What the latest declined offers lacked for it. */
+  lacks?: readonly PlatformResource[]
+}
+
+/** Whether a task counts as one of the requested instances. */
+export function isActive({ stopReason, stored }: Task): boolean {
+  return stopReason === undefined && !stored.isUnreachable
+}
+
+export function countActive({ tasks }: Service): number {
+  return [...tasks].filter(isActive).length
+}
+
+/** The services, and which of them wait for offers. */
+export class ServiceTable {
+  readonly #services = new Map<ServiceId, Service>()
+  /** Since when each has waited, the longest first. */
+  readonly #waiting = new Map<Service, Millis>()
+  readonly #alarms = new Map<Service, Timer>()
+  readonly #inventory: Inventory
+  readonly #timers: Timers
+  readonly #onChange: () => void
+
+  constructor(inventory: Inventory, timers: Timers, onChange: () => void) {
+    this.#inventory = inventory
+    this.#timers = timers
+    this.#onChange = onChange
+  }
+
+  get(id: ServiceId): Service | undefined {
+    return this.#services.get(id)
+  }
+
+  waiting(): Service[] {
+    return [...this.#waiting.keys()]
+  }
+
+  add({ definition, requested }: StoredService): Service {
+    const service: Service = { definition, requested, tasks: new Set(), streak: 0, startsFromMs: 0, startError: null }
+    this.#services.set(definition.id, service)
+    this.refresh(service)
+    return service
+  }
+
+  remove(service: Service): void {
+    this.#forget(service)
+    this.#inventory.removeService(service.definition.id)
+  }
+
+  /** Must be called after each change of a service or its tasks. */
+  refresh(service: Service): void {
+    const { definition, requested, startsFromMs, startError } = service
+    if (this.#services.get(definition.id) !== service) return
+    const nowMs = this.#timers.nowMs()
+    const isShort = countActive(service) < requested
+    const isWaiting = isShort && nowMs >= startsFromMs
+    const sinceMs = this.#waiting.get(service) ?? nowMs
+    if (isWaiting) this.#waiting.set(service, sinceMs)
+    else this.#waiting.delete(service)
+
+    const dueInMs = (isWaiting ? sinceMs + OFFER_PATIENCE_MS : startsFromMs) - nowMs
+    this.#alarms.get(service)?.cancel()
+    if (isShort && dueInMs > 0)
+      this.#alarms.set(
+        service,
+        this.#timers.setTimer(dueInMs, () => this.refresh(service)),
+      )
+    const trouble =
+      isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: startError?.message ?? null }
+    this.#inventory.setService({ definition, requested, placed: countActive(service), ...trouble, startError })
+    this.#onChange()
+  }
+
+  close(): void {
+    for (const service of this.#services.values()) this.#forget(service)
+  }
+
+  #forget(service: Service): void {
+    this.#alarms.get(service)?.cancel()
+    this.#alarms.delete(service)
+    this.#waiting.delete(service)
+    this.#services.delete(service.definition.id)
+  }
+}
+
+/** A full agent is not offered at all. Without offers, it is unknown what has run out. */
+function describeShortage({ definition, lacks }: Service): Pick<ServiceRecord, 'startTrouble' | 'noRoom'> {
+  const { cpus, mem, gpus, ports } = definition.effective
+  const needs = `cpus ${cpus}, mem ${mem}, ${gpus ? `gpus ${gpus}, ` : ''}ports ${ports}`
+  return {
+    startTrouble: `Mesos offers no agent with enough free resources (${needs}).`,
+    noRoom: { place: 'agents', resources: lacks ?? (gpus ? ['gpus'] : ['cpus']) },
+  }
+}

@@ -1,0 +1,32 @@
+import type { Millis } from '@waiter/base'
+import type { Timers } from '@waiter/schedulers'
+import type { TaskStatus } from '../api/messages.ts'
+import type { Subscription } from '../api/subscription.ts'
+
+/** An agent repeats an update after 10 s if the acknowledgement was lost. An earlier copy is a duplicate. */
+const DUPLICATE_MS = 8_000
+
+/** Acknowledges each status update once. An agent holds the next update of the task back until then. */
+export class Acknowledger {
+  /** By uuid, the oldest first. */
+  readonly #sentAtMs = new Map<string, Millis>()
+  readonly #subscription: Pick<Subscription, 'send'>
+  readonly #clock: Pick<Timers, 'nowMs'>
+
+  constructor(subscription: Pick<Subscription, 'send'>, clock: Pick<Timers, 'nowMs'>) {
+    this.#subscription = subscription
+    this.#clock = clock
+  }
+
+  acknowledge({ uuid, task_id, agent_id }: TaskStatus): void {
+    if (!uuid || agent_id === undefined) return
+    const nowMs = this.#clock.nowMs()
+    for (const [oldest, sentAtMs] of this.#sentAtMs) {
+      if (nowMs - sentAtMs < DUPLICATE_MS) break
+      this.#sentAtMs.delete(oldest)
+    }
+    if (this.#sentAtMs.has(uuid)) return
+    this.#sentAtMs.set(uuid, nowMs)
+    void this.#subscription.send({ type: 'ACKNOWLEDGE', acknowledge: { agent_id, task_id, uuid } })
+  }
+}

@@ -1,0 +1,27 @@
+import { describeExit, type Ending } from '@waiter/schedulers/driver'
+import type { TaskStatus } from '../api/messages.ts'
+
+const MESSAGE_CHARS_MAX = 500
+/** Executors report the exit code only in their message. */
+const EXIT = /^(?:Command|Container) exited with status (\d+)/
+/** 128 + SIGKILL. */
+const KILLED_EXIT_CODE = 137
+
+/** The end of a task that Waiter did not stop. */
+export function describeEnd(
+  status: Pick<TaskStatus, 'state' | 'reason' | 'message' | 'healthy'>,
+  wasHealthy: boolean,
+): Ending {
+  const { state, reason, healthy } = status
+  const [message = ''] = (status.message ?? reason ?? '').slice(0, MESSAGE_CHARS_MAX).split('\n')
+  if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY' || message.startsWith('Memory limit exceeded'))
+    return describeExit({ exitCode: KILLED_EXIT_CODE, isOutOfMemory: true }, wasHealthy)
+  const report = `Mesos reports ${state}${message && `: ${message}`}`
+  // An operator has drained the agent, for example. Mesos also reports a failed health check as TASK_KILLED.
+  if (state === 'TASK_KILLED' || state === 'TASK_KILLING')
+    return { state: healthy === false ? 'failed' : 'killed', message: report }
+  const exitCode = state === 'TASK_FINISHED' ? '0' : EXIT.exec(message)?.[1]
+  return exitCode === undefined
+    ? { state: 'failed', message: report }
+    : describeExit({ exitCode: Number(exitCode) }, wasHealthy)
+}

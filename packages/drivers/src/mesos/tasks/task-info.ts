@@ -1,0 +1,94 @@
+import { schedulerError } from '@waiter/schedulers'
+import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import { type EffectiveDescription, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import type { Resource } from '../api/messages.ts'
+import type { Task } from '../state/service-table.ts'
+import { nameOf } from './task-records.ts'
+
+/** Only the agent knows the path of the sandbox, so a shell sets the variables that hold it. */
+const SET_SANDBOX = 'export WAITER_SANDBOX="$MESOS_SANDBOX";'
+const SET_HOME = 'export HOME="$MESOS_SANDBOX";'
+/** Waiter sets these in `env` itself, and no executor reads them. */
+const WAITER_VARIABLES = 'WAITER_*'
+
+export interface TaskSettings {
+  /** Which containerizer of the agents runs images. */
+  readonly containerizer: 'mesos' | 'docker'
+  /** The account of all tasks. Undefined: the `run-as-user` of each service. */
+  readonly user?: string | undefined
+  /** The variables that a service with an image may set. A name may end with `*`. Undefined: none. */
+  readonly imageEnv?: readonly string[] | undefined
+  environmentFor(definition: ServiceDefinition, ports: readonly number[]): Readonly<Record<string, string>>
+}
+
+/** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` */
+export function assertLaunchable({ effective }: ServiceDefinition, settings: TaskSettings): void {
+  const foreign = listPodParameters(effective).filter(name => name !== 'gpus')
+  if (foreign.length > 0)
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      `Mesos does not support ${foreign.join(', ')}. Remove that, or use Kubernetes.`,
+    )
+  if (effective.image === undefined && (effective['cmd-type'] ?? 'shell') !== 'shell')
+    throw schedulerError('WTR_UNSUPPORTED_SERVICE', 'To run a container on Mesos, set image and remove cmd-type.')
+  if (settings.user === undefined && effective['run-as-user'] === 'root')
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      'Waiter does not run Mesos tasks as root. Choose another run-as-user, or ask an administrator to set mesos.user.',
+    )
+  if (effective.image !== undefined) assertImageEnv(effective, settings)
+}
+
+/**
+ * Mesos passes the variables of a task to its executor, which can run as root on the agent if the task has an image. Too many
+ * variables load code or write files (LD_PRELOAD, GCONV_PATH, GLOG_log_dir) for a deny-list.
+ */
+function assertImageEnv({ env }: EffectiveDescription, { imageEnv = [] }: TaskSettings): void {
+  const allowed = [WAITER_VARIABLES, ...imageEnv]
+  const denied = Object.keys(env).find(
+    name => !allowed.some(one => (one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : name === one)),
+  )
+  if (denied === undefined) return
+  throw schedulerError(
+    'WTR_UNSUPPORTED_SERVICE',
+    `On Mesos, a service with an image may not set ${denied} in env. An administrator can allow it in mesos.image-env.`,
+  )
+}
+
+/** The task has no Mesos health check: Waiter's own checks decide. */
+export function createTaskInfo(
+  { stored, service: { definition } }: Task,
+  resources: readonly Resource[],
+  settings: TaskSettings,
+): object {
+  const { effective, id } = definition
+  const variables = Object.entries(settings.environmentFor(definition, stored.ports)).map(([name, value]) => ({
+    name,
+    value,
+  }))
+  return {
+    ...nameOf(stored),
+    name: id,
+    resources,
+    command: { ...commandOf(effective), user: settings.user ?? effective['run-as-user'], environment: { variables } },
+    container: containerOf(effective, settings),
+    // The command executor ignores a kill policy in the KILL call.
+    kill_policy: { grace_period: { nanoseconds: Math.round(computeStopGraceMs(effective) * 1e6) } },
+    labels: { labels: [{ key: 'waiter/user', value: effective['run-as-user'] }] },
+  }
+}
+
+function commandOf({ cmd, image, env }: EffectiveDescription): object {
+  // Without a shell and a value, Mesos runs the entry point of the image.
+  if (image !== undefined) return cmd ? { shell: true, value: `${SET_SANDBOX} ${cmd}` } : { shell: false }
+  // Bash runs the command, as it does for a local process.
+  const script = `${SET_SANDBOX}${'HOME' in env ? '' : SET_HOME} exec /bin/bash -c "$1"`
+  return { shell: false, value: '/bin/sh', arguments: ['sh', '-c', script, 'sh', cmd] }
+}
+
+/** Containers use the network of their agent, and listen on the offered ports. */
+function containerOf({ image }: EffectiveDescription, { containerizer }: TaskSettings): object | undefined {
+  if (image === undefined) return undefined
+  if (containerizer === 'docker') return { type: 'DOCKER', docker: { image, network: 'HOST' } }
+  return { type: 'MESOS', mesos: { image: { type: 'DOCKER', docker: { name: image } } } }
+}

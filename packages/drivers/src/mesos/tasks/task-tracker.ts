@@ -1,0 +1,233 @@
+import type { Logger } from '@waiter/base'
+import type { Timers } from '@waiter/schedulers'
+import { computeBackoffMs, computeStopGraceMs, type Ending, type Inventory, SUCCESS_HEALTHY_MS, waitAtMost } from '@waiter/schedulers/driver'
+import type { TaskName, TaskStatus } from '../api/messages.ts'
+import type { SandboxFiles } from '../sandbox-files.ts'
+import type { FrameworkStore, StoredTask } from '../state/framework-store.ts'
+import { countActive, type Service, type ServiceTable, type Task } from '../state/service-table.ts'
+import { describeEnd } from './describe-end.ts'
+import { isKillable, phaseOf } from './task-phase.ts'
+import { factsOf, nameOf, sandboxOf } from './task-records.ts'
+
+/** Long enough to pull a large image. */
+export const LAUNCH_MINS_MAX = 15
+/** Keeps an agent that drops every task from causing a busy loop. */
+const RELAUNCH_MS = 500
+/** If a kill is not confirmed this long after its grace period, the agent or the master is down. */
+const CONFIRMATION_MS_MAX = 10_000
+/** Routers use an instance until its end is reported, so the report of one that served hardly waits for its output. */
+const SERVING_TAIL_MS_MAX = 250
+const LAUNCH_ADVICE = 'Check the image and the run-as-user of the service.'
+
+export interface TaskTrackerOptions {
+  readonly inventory: Inventory
+  readonly services: ServiceTable
+  readonly store: FrameworkStore
+  readonly files: SandboxFiles
+  readonly timers: Timers
+  readonly signal: AbortSignal
+  readonly log: Logger
+  /** Does nothing while the framework is not subscribed. */
+  sendKill(name: TaskName): void
+}
+
+/**
+ * Follows tasks from their launch to their end.
+ *
+ * A task is stored before it is launched, and removed from the store before it is killed. Any other task that Mesos reports
+ * as alive is killed. This rule repairs a crash at any point, and makes an end final even if the state moves backwards.
+ */
+export class TaskTracker {
+  readonly tasks: Map<string, Task> = new Map()
+  /** Kills that Mesos has not confirmed, by task id. */
+  readonly pendingKills: Map<string, TaskName> = new Map()
+  readonly #options: TaskTrackerOptions
+
+  constructor(options: TaskTrackerOptions) {
+    this.#options = options
+  }
+
+  /** Takes over the tasks of an earlier leader. Those that were healthy keep serving, even while the master is down. */
+  async adopt(records: readonly StoredTask[]): Promise<void> {
+    const { services, store } = this.#options
+    for (const [serviceId, group] of Map.groupBy(records, record => record.serviceId)) {
+      const service = services.get(serviceId)
+      if (service === undefined) {
+        await Promise.all(group.map(({ id }) => store.removeTask(id)))
+        continue
+      }
+      for (const task of group.map(stored => this.#track(service, stored)))
+        if (task.stored.startedAtMs !== undefined) this.#startChecks(task)
+      this.#coverActive(service)
+    }
+  }
+
+  /** The task counts at once. It may be launched when the promise resolves. */
+  async add(service: Service, stored: StoredTask): Promise<Task> {
+    const task = this.#track(service, stored)
+    this.#options.services.refresh(service)
+    await this.#options.store.saveTask(stored)
+    return task
+  }
+
+  /** Kills a task that has a `stopReason`. If Mesos does not confirm it in time, the kill stays pending. */
+  async stop(task: Task): Promise<void> {
+    const { store, inventory } = this.#options
+    const { id } = task.stored
+    task.instance?.detach()
+    await store.removeTask(id)
+    if (this.tasks.has(id)) this.#kill(nameOf(task.stored))
+    await inventory.until(
+      () => !this.tasks.has(id),
+      computeStopGraceMs(task.service.definition.effective) + CONFIRMATION_MS_MAX,
+    )
+    this.#forget(task)
+  }
+
+  setDraining(agentId: string, isDraining: boolean): void {
+    for (const { stored, instance } of this.tasks.values())
+      if (stored.agentId === agentId) instance?.setHostDrains(isDraining)
+  }
+
+  apply(status: TaskStatus): void {
+    const { task_id, agent_id, state } = status
+    const task = this.tasks.get(task_id.value)
+    // This refuses a second launch of the id, for example one that a proxy repeated. The first task goes on.
+    if (task?.instance !== undefined && (state === 'TASK_ERROR' || status.reason === 'REASON_INVALID_OFFERS')) return
+    const isAlive = isKillable(phaseOf(state))
+    if (!isAlive) this.pendingKills.delete(task_id.value)
+    if (task === undefined) {
+      if (isAlive) this.#kill({ task_id, agent_id })
+    } else if (task.stopReason === undefined) this.#advance(task, status)
+    else if (!isAlive) this.#forget(task)
+  }
+
+  #advance(task: Task, status: TaskStatus): void {
+    const phase = phaseOf(status.state)
+    const hasStarted = task.instance !== undefined
+    if (phase === 'launching' || phase === 'running') {
+      if (hasStarted) this.#setUnreachable(task, false)
+      else if (phase === 'running') this.#onRunning(task)
+      else this.#limitLaunch(task)
+    } else if (!hasStarted && (phase === 'gone' || phase === 'unreachable')) this.#relaunch(task, status)
+    else if (phase === 'unreachable') this.#setUnreachable(task, true)
+    else this.#inBackground(this.#onEnded(task, status))
+  }
+
+  #track(service: Service, stored: StoredTask): Task {
+    const task = { stored, service, streak: service.streak }
+    this.tasks.set(stored.id, task)
+    service.tasks.add(task)
+    return task
+  }
+
+  /** TASK_RUNNING means only that the process was forked. */
+  #onRunning(task: Task): void {
+    task.stored = { ...task.stored, startedAtMs: this.#options.timers.wallMs() }
+    task.service.startError = null
+    this.#options.services.refresh(task.service)
+    this.#startChecks(task)
+  }
+
+  #startChecks(task: Task): void {
+    task.instance = this.#options.inventory.addRunning(factsOf(task.stored), {
+      onHealthy: ({ record }) => this.#amend(task, { healthyAtMs: record.healthyAtMs }),
+      onGivenUp: () => this.#giveUp(task),
+    })
+    if (task.stored.isUnreachable) task.instance.setHostContact('given-up')
+  }
+
+  /** An unreachable task is replaced, but it serves for as long as it passes its health checks. */
+  #setUnreachable(task: Task, isUnreachable: boolean): void {
+    if (isUnreachable === (task.stored.isUnreachable ?? false)) return
+    this.#amend(task, { isUnreachable })
+    task.instance?.setHostContact(isUnreachable ? 'given-up' : undefined)
+    this.#coverActive(task.service)
+  }
+
+  /** Surplus tasks may be serving requests. They count as requested, so that the leader drains and stops them. */
+  #coverActive(service: Service): void {
+    const active = countActive(service)
+    if (active > service.requested) {
+      service.requested = active
+      this.#inBackground(this.#options.store.saveService(service))
+    }
+    this.#options.services.refresh(service)
+  }
+
+  #limitLaunch(task: Task): void {
+    const { inventory, timers } = this.#options
+    if (timers.wallMs() - task.stored.launchedAtMs < LAUNCH_MINS_MAX * 60_000) return
+    const message = `Mesos did not start the task within ${LAUNCH_MINS_MAX} minutes`
+    inventory.addEnded(factsOf(task.stored), { state: 'failed', message })
+    this.#giveUp(task)
+  }
+
+  #giveUp(task: Task): void {
+    this.#backOff(task)
+    this.#forget(task)
+    this.#kill(nameOf(task.stored))
+  }
+
+  /** The launch was lost, for example because its offer was rescinded. That is no failure of the service. */
+  #relaunch(task: Task, { state, message }: TaskStatus): void {
+    const { log, timers } = this.#options
+    log.info({ instanceId: task.stored.id, state, reason: message }, 'Mesos did not launch a task; launching another')
+    task.service.startsFromMs = Math.max(task.service.startsFromMs, timers.nowMs() + RELAUNCH_MS)
+    this.#forget(task)
+  }
+
+  async #onEnded(task: Task, status: TaskStatus): Promise<void> {
+    const { inventory, services } = this.#options
+    const { service, stored, instance } = task
+    const ending = describeEnd(status, Boolean(stored.healthyAtMs))
+    if (status.state === 'TASK_ERROR' || status.reason === 'REASON_CONTAINER_LAUNCH_FAILED')
+      service.startError = { code: 'launch-failed', message: ending.message, advice: LAUNCH_ADVICE }
+    instance?.detach()
+    this.#backOff(task)
+    this.#forget(task)
+    const stderrTail = await this.#readTail(stored, ending)
+    if (services.get(stored.serviceId) === service) inventory.addEnded(factsOf(stored), { ...ending, stderrTail })
+  }
+
+  async #readTail(stored: StoredTask, { state }: Ending): Promise<string> {
+    if (state !== 'failed') return ''
+    const tail = this.#options.files.readStderrTail(sandboxOf(factsOf(stored)))
+    if (!stored.healthyAtMs) return await tail
+    return await Promise.race([tail, waitAtMost(this.#options.timers, SERVING_TAIL_MS_MAX, tail).then(() => '')])
+  }
+
+  #backOff({ service, streak, stored: { healthyAtMs } }: Task): void {
+    const { timers } = this.#options
+    const healthyMs = healthyAtMs ? timers.wallMs() - healthyAtMs : 0
+    service.streak = healthyMs >= SUCCESS_HEALTHY_MS ? 1 : Math.max(service.streak, streak + 1)
+    const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
+    service.startsFromMs = Math.max(service.startsFromMs, timers.nowMs() + delayMs)
+  }
+
+  #forget(task: Task): void {
+    const { store, services, inventory } = this.#options
+    if (!this.tasks.delete(task.stored.id)) return
+    task.service.tasks.delete(task)
+    if (task.stopReason === undefined) this.#inBackground(store.removeTask(task.stored.id))
+    else task.instance?.stop(task.stopReason)
+    services.refresh(task.service)
+    inventory.wake()
+  }
+
+  #kill(name: TaskName): void {
+    if (this.pendingKills.has(name.task_id.value)) return
+    this.pendingKills.set(name.task_id.value, name)
+    this.#options.sendKill(name)
+  }
+
+  #amend(task: Task, changes: Partial<StoredTask>): void {
+    task.stored = { ...task.stored, ...changes }
+    this.#inBackground(this.#options.store.saveTask(task.stored))
+  }
+
+  #inBackground(work: Promise<void>): void {
+    const { signal, log } = this.#options
+    work.catch(error => signal.aborted || log.warn({ err: error }, 'cannot record the state of a Mesos task'))
+  }
+}

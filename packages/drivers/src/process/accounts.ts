@@ -1,0 +1,76 @@
+import { execFile } from 'node:child_process'
+import { schedulerError } from '@waiter/schedulers'
+
+/** The numbers that a process of a user has. */
+export interface UserIdentity {
+  readonly uid: number
+  /** The user's first group. */
+  readonly gid: number
+  /** Absent: the user has one group, or the machine has no program that can set more. */
+  readonly groups?: GroupList
+}
+
+/** All groups of a user, and the program that gives them to a process (setpriv of util-linux). */
+export interface GroupList {
+  readonly ids: readonly number[]
+  readonly setpriv: string
+}
+
+/** The exit code of getent for an unknown name. */
+const EXIT_UNKNOWN = 2
+/** The exit code of `timeout`. An unreachable directory service (LDAP) can block a look-up for minutes. */
+const EXIT_LATE = 124
+const OUTPUT_BYTES_MAX = 1024 * 1024
+/** The system would take a number for the id of another user. */
+const ACCOUNT_NAME = /^(?![+-]?\d+$)[^-:\s][^:\s]*$/
+
+/**
+ * Asks the system, so that users of LDAP, SSSD and systemd-homed are found as well as those of /etc/passwd. The last line
+ * is there only if setpriv can set groups: that of BusyBox cannot.
+ */
+const LOOKUP = `
+timeout 5 getent passwd "$1" || exit
+timeout 5 id -G "$1" || exit
+if setpriv --reuid 0 --regid 0 --groups 0 true 2>/dev/null; then command -v setpriv; fi
+`
+
+/**
+ * Finds the account of a user; null when the machine knows none.
+ *
+ * @throws WaiterError `WTR_START_FAILED` when the system gives no answer
+ */
+export async function findAccount(user: string): Promise<UserIdentity | null> {
+  if (!ACCOUNT_NAME.test(user)) return null
+  const answer = await new Promise<string | null>((resolve, reject) => {
+    execFile('/bin/sh', ['-c', LOOKUP, 'sh', user], { maxBuffer: OUTPUT_BYTES_MAX }, (error, stdout, stderr) => {
+      if (error === null) resolve(stdout)
+      else if (error.code === EXIT_UNKNOWN) resolve(null)
+      else reject(lookupFailed(user, error.code === EXIT_LATE ? 'no answer in 5 s' : stderr.trim(), error))
+    })
+  })
+  return answer === null ? null : parseAccount(answer)
+}
+
+/** Reads a line of passwd, a line with the numbers of groups and, if it is there, the path of setpriv. */
+export function parseAccount(answer: string): UserIdentity | null {
+  const [entry = '', groups = '', setpriv = ''] = answer.split('\n')
+  const [, , uid, gid] = entry.split(':')
+  const identity = { uid: parseId(uid), gid: parseId(gid) }
+  if (Number.isNaN(identity.uid) || Number.isNaN(identity.gid)) return null
+  const ids = groups.split(' ').map(parseId)
+  const hasMore = ids.some(id => id !== identity.gid)
+  if (!hasMore || ids.some(Number.isNaN) || !setpriv.startsWith('/')) return identity
+  return { ...identity, groups: { ids, setpriv } }
+}
+
+function parseId(text = ''): number {
+  return /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN
+}
+
+function lookupFailed(user: string, why: string, cause: unknown): Error {
+  return schedulerError(
+    'WTR_START_FAILED',
+    `The system does not say who the user ${JSON.stringify(user)} is (getent passwd, id -G): ${why || 'it failed'}.`,
+    cause,
+  )
+}

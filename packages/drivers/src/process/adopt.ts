@@ -1,0 +1,134 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { momentOf, type ServiceId } from '@waiter/base'
+import type { InstanceRecord } from '@waiter/schedulers'
+import { Cgroup } from './cgroup.ts'
+import { endOrphans } from './end-orphans.ts'
+import { Instance, type InstanceContext } from './instance.ts'
+import { readLastWords } from './log-files.ts'
+import { isAlive } from './process-table.ts'
+import { applyEnded, createServiceState, type ServiceState } from './service-state.ts'
+import { readChangeMs, type StoredInstance } from './state-files.ts'
+
+/** Looked through before the event loop gets a turn: about 2 ms of work. */
+const SERVICES_PER_TURN_MAX = 25
+
+/** The state adopted from an earlier Waiter. */
+export interface Adoption {
+  readonly services: Map<ServiceId, ServiceState>
+  readonly adopted: readonly Instance[]
+  /** Instances that ended while no scheduler watched them. */
+  readonly lost: readonly InstanceRecord[]
+}
+
+/**
+ * Adopts the state that an earlier Waiter left in the data directory. Running instances keep running, ended ones are
+ * recorded, and processes without a file are killed. Unreadable files do not stop it.
+ */
+export async function adoptServices(context: InstanceContext): Promise<Adoption> {
+  const services = new Map<ServiceId, ServiceState>()
+  const adopted: Instance[] = []
+  const others: StoredInstance[] = []
+  for (const id of context.files.listServiceIds()) {
+    const stored = context.files.readService(id)
+    const isKnown = stored !== null && stored.definition.id === id
+    const service = isKnown ? createServiceState(stored.definition, stored.requested, context.timers.nowMs()) : null
+    if (service !== null) services.set(id, service)
+    for (const instance of context.files.readInstances(id)) {
+      const taken = service === null ? null : adoptInstance(context, service, instance)
+      if (taken !== null) adopted.push(taken)
+      else others.push(instance)
+    }
+  }
+  await endOrphans(context, adopted, others)
+  const unended = new Set(others.filter(({ hasEnded }) => !hasEnded).map(({ record }) => record.instanceId))
+  const lost = [...services.values()].flatMap(({ ended }) => ended.filter(({ instanceId }) => unended.has(instanceId)))
+  return { services, adopted, lost }
+}
+
+function adoptInstance(context: InstanceContext, service: ServiceState, stored: StoredInstance): Instance | null {
+  const { pid, startTicks, record } = stored
+  const ports = [record.port, ...record.extraPorts]
+  if (stored.hasEnded) {
+    recordEnded(context, service, record)
+    return null
+  }
+  const isRunning = pid !== null && startTicks !== null && stored.bootId === context.bootId && isAlive(pid, startTicks)
+  if (!isRunning) {
+    const ended = describeLost(context, stored)
+    context.files.writeInstance({ ...stored, hasEnded: true, record: ended })
+    recordEnded(context, service, ended)
+    return null
+  }
+  context.ports.adopt(ports)
+  const sandbox = context.files.sandboxes.find(record.serviceId, record.instanceId)
+  const { definition } = service
+  const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
+  const instance = new Instance(context, {
+    definition,
+    record,
+    sandbox,
+    pid,
+    startTicks,
+    child: null,
+    cgroup,
+    streak: 0,
+  })
+  service.running.set(record.instanceId, instance)
+  return instance
+}
+
+function recordEnded(context: InstanceContext, service: ServiceState, record: InstanceRecord): void {
+  if (record.healthyAtMs !== null) {
+    const endedAtMs = momentOf(record.endedAtMs ?? 0, context.timers)
+    context.ports.release([record.port, ...record.extraPorts], endedAtMs)
+  }
+  for (const dropped of applyEnded(service, record)) {
+    context.files.removeInstance(dropped.serviceId, dropped.instanceId)
+  }
+}
+
+/** Describes an instance whose exit was not observed. */
+function describeLost(context: InstanceContext, stored: StoredInstance): InstanceRecord {
+  const sandbox = context.files.sandboxes.find(stored.record.serviceId, stored.record.instanceId)
+  const isIntent = stored.pid === null
+  const { stderrTail, ...findings } = isIntent ? { stderrTail: '' } : readLastWords(sandbox)
+  return {
+    ...stored.record,
+    state: isIntent ? 'killed' : 'failed',
+    endedAtMs: context.timers.wallMs(),
+    message: isIntent
+      ? 'Waiter stopped while starting it'
+      : stored.bootId === context.bootId
+        ? 'Ended while Waiter was not running'
+        : 'Ended when the machine was restarted',
+    stderrTail,
+    findings: { ...stored.record.findings, ...findings },
+  }
+}
+
+/** Removes files and working directories of forgotten instances that were last touched before `beforeMs`. */
+export async function removeForgottenDirectories(
+  { files, isClosed }: InstanceContext,
+  services: ReadonlyMap<ServiceId, ServiceState>,
+  beforeMs: number,
+): Promise<void> {
+  const kept = new Set<string>()
+  const former: string[] = []
+  for (const [count, serviceId] of files.listServiceIds().entries()) {
+    if (count > 0 && count % SERVICES_PER_TURN_MAX === 0) await nextTurn()
+    if (isClosed()) return
+    const service = services.get(serviceId)
+    const known = new Set([...(service?.running.keys() ?? []), ...(service?.ended ?? []).map(r => r.instanceId)])
+    for (const { instanceId, writtenAtMs } of files.listInstances(serviceId)) {
+      const isKept = known.has(instanceId) || (service?.pending ?? 0) > 0 || writtenAtMs >= beforeMs
+      if (isKept) kept.add(files.sandboxes.find(serviceId, instanceId))
+      else files.removeInstance(serviceId, instanceId)
+    }
+    former.push(...files.sandboxes.listFormer(serviceId))
+    if (service === undefined) files.removeServiceDirIfEmpty(serviceId)
+  }
+  // No file names them, for example because it was unreadable.
+  for (const sandbox of [...files.sandboxes.list(), ...former]) {
+    if (!kept.has(sandbox) && readChangeMs(sandbox) < beforeMs) files.removeSandbox(sandbox)
+  }
+}

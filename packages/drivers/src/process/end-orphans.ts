@@ -1,0 +1,85 @@
+import { STOP_GRACE_MS_MIN } from '@waiter/schedulers'
+import { Cgroup } from './cgroup.ts'
+import { removeWhenEmpty } from './cgroups.ts'
+import type { Instance, InstanceContext } from './instance.ts'
+import { processKey, type ProcessTree } from './process-tree.ts'
+import type { StoredInstance } from './state-files.ts'
+import { stopTree } from './stop-tree.ts'
+
+/** Orphans get this long to end, finally by SIGKILL. Then the start continues anyway. */
+const ORPHANS_MS_MAX = 5000
+
+/**
+ * Ends what an earlier Waiter left running beside the instances that are adopted: the rest of instances that have ended
+ * meanwhile, and every process whose environment, or cgroup, says that it is one of ours. Removes their cgroups.
+ */
+export async function endOrphans(
+  context: InstanceContext,
+  adopted: readonly Instance[],
+  others: readonly StoredInstance[],
+): Promise<void> {
+  const snapshot = await context.members.scan()
+  const kept = adopted.map(({ tree }) => tree)
+  const lost = others.filter(stored => !stored.hasEnded && stored.bootId === context.bootId).map(describeTree(context))
+  const members = context.members.sort(snapshot, [...kept, ...lost])
+  const owned = new Set(kept.flatMap(tree => (members.get(tree) ?? []).map(processKey)))
+  const accounted = new Set(kept.map(({ sandbox }) => sandbox))
+  const trees = new Map<string, ProcessTree>()
+  for (const tree of lost) if ((members.get(tree) ?? []).length > 0) trees.set(tree.sandbox, tree)
+  for (const entry of snapshot.values()) {
+    const { sandbox } = entry
+    if (sandbox === null || context.files.sandboxes.of(sandbox) === null) continue
+    if (accounted.has(sandbox) || trees.has(sandbox) || owned.has(processKey(entry))) continue
+    if (!entry.isZombie && entry.pid !== process.pid) trees.set(sandbox, describeStrays(sandbox))
+  }
+  const cgroups = findCgroups(context, adopted, others)
+  for (const cgroup of cgroups) {
+    if (cgroup.listPids().length > 0) trees.set(cgroup.path, { ...describeStrays(cgroup.path), cgroup })
+  }
+  if (trees.size > 0) await endTrees(context, [...trees.values()])
+  await Promise.all(cgroups.map(cgroup => removeWhenEmpty(cgroup, context.log)))
+}
+
+/** Ends the processes of a launch that did not become an instance, and removes its cgroup. */
+export async function endLaunch(context: InstanceContext, tree: ProcessTree): Promise<void> {
+  if ((await context.members.of(tree)).length > 0) await endTrees(context, [tree])
+  if (tree.cgroup != null) await removeWhenEmpty(tree.cgroup, context.log)
+}
+
+function describeTree(context: InstanceContext): (stored: StoredInstance) => ProcessTree {
+  return ({ pid, startTicks, record }) => {
+    const sandbox = context.files.sandboxes.find(record.serviceId, record.instanceId)
+    return { pid, startTicks, sandbox, known: new Set() }
+  }
+}
+
+/** Processes of which no file tells when they began. */
+function describeStrays(sandbox: string): ProcessTree {
+  return { pid: null, startTicks: null, sandbox, known: new Set() }
+}
+
+/** Cgroups that no adopted instance has, wherever this or an earlier Waiter was started. */
+function findCgroups(
+  context: InstanceContext,
+  adopted: readonly Instance[],
+  others: readonly StoredInstance[],
+): readonly Cgroup[] {
+  const paths = new Set([...(context.cgroups?.list() ?? []), ...others.flatMap(({ cgroup }) => cgroup ?? [])])
+  for (const { setup } of adopted) if (setup.cgroup !== null) paths.delete(setup.cgroup.path)
+  return [...paths].flatMap(path => Cgroup.find(path) ?? [])
+}
+
+async function endTrees(context: InstanceContext, trees: readonly ProcessTree[]): Promise<void> {
+  const { members, timers, log } = context
+  log.warn({ places: trees.map(({ sandbox }) => sandbox) }, 'ending processes that belong to no running instance')
+  const giveUpAtMs = performance.now() + ORPHANS_MS_MAX
+  const deps = {
+    findMembers: members.of,
+    timers,
+    log,
+    exited: new Promise(() => undefined),
+    isClosed: () => performance.now() > giveUpAtMs,
+  }
+  const results = await Promise.all(trees.map(tree => stopTree(tree, STOP_GRACE_MS_MIN, deps)))
+  if (results.includes(false)) log.error({}, 'some of them survive SIGKILL')
+}

@@ -1,0 +1,6 @@
+/** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
+export { findAccount } from './accounts.ts'
+export { readMachineSize } from './machine-size.ts'
+export type { InstanceNetwork } from './process-options.ts'
+export { createProcessScheduler } from './process-scheduler.ts'
+export { createRunAsUser } from './run-as-user.ts'

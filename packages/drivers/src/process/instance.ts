@@ -1,0 +1,464 @@
+import { isDeepStrictEqual } from 'node:util'
+import { type Logger, type Millis, momentOf } from '@waiter/base'
+import type { InstanceFlag, InstanceRecord, Timer, Timers } from '@waiter/schedulers'
+import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
+import type { ServiceDefinition, StartFindings } from '@waiter/services'
+import type { Cgroup } from './cgroup.ts'
+import { type Cgroups, removeWhenEmpty } from './cgroups.ts'
+import { chooseInspectionDelayMs, inspectStart } from './inspect-start.ts'
+import type { InstanceShell } from './instance-shell.ts'
+import { type LastWords, readLastWords } from './log-files.ts'
+import type { Members } from './members.ts'
+import { MemoryUse } from './memory-use.ts'
+import type { PortPool } from './port-pool.ts'
+import { hasProcess, type ProcessEntry } from './process-table.ts'
+import type { ProcessTree } from './process-tree.ts'
+import type { Child, Exit } from './spawn/spawn-shell.ts'
+import type { StateFiles } from './state-files.ts'
+import { stopTree } from './stop-tree.ts'
+import type { Turns } from './turns.ts'
+
+/** The context that all instances of a scheduler share. */
+export interface InstanceContext {
+  readonly timers: Timers
+  readonly log: Logger
+  readonly members: Members
+  readonly shell: InstanceShell
+  /** Null: instances have none. */
+  readonly cgroups: Cgroups | null
+  readonly ports: PortPool
+  readonly launchTurns: Turns
+  readonly files: StateFiles
+  readonly bootId: string
+  /** Other hosts reach instances there, and only there; undefined: none needs to. */
+  readonly advertise: string | undefined
+  password(id: string): string
+  startingCount(): number
+  /** The running instances of all services. */
+  runningCount(): number
+  /** Chance from 0 up to 1. */
+  chance(): number
+  /** Whether its service has been unused for a while. */
+  isResting(instance: Instance): boolean
+  /**
+   * True if the scheduler is closed or another one owns the directory. Then no signal may be sent and no file written.
+   */
+  isClosed(): boolean
+  /** The record changed. */
+  onChange(instance: Instance): void
+  /** It ends without having been asked to: a replacement may start. */
+  onFailure(instance: Instance): void
+  /** Nothing of it runs any more. */
+  onFinish(instance: Instance): void
+}
+
+/** Facts about one run. */
+export interface InstanceSetup {
+  readonly definition: ServiceDefinition
+  readonly record: InstanceRecord
+  readonly sandbox: string
+  readonly pid: number
+  readonly startTicks: number
+  /** Null when nothing reports the exit: the process was adopted, or its fork server has gone. */
+  readonly child: Child | null
+  readonly cgroup: Cgroup | null
+  /** How many failures in a row had happened when it was started. */
+  readonly streak: number
+}
+
+interface Ending {
+  readonly state: 'failed' | 'killed'
+  readonly message: string
+  readonly flag: InstanceFlag | null
+  /** The known causes. */
+  readonly findings?: StartFindings
+}
+
+const BYTES_PER_MIB = 1024 * 1024
+const NO_WORDS: LastWords = { stderrTail: '' }
+
+/** One running instance: its process, its health, its end. */
+export class Instance {
+  setup: InstanceSetup
+  readonly tree: ProcessTree
+  readonly memory: MemoryUse
+  record: InstanceRecord
+  readonly #context: InstanceContext
+  readonly #health: HealthMonitor
+  readonly #exited = Promise.withResolvers<void>()
+  readonly #finished = Promise.withResolvers<void>()
+  /** Measured by the monotonic clock. */
+  #healthySinceMs: Millis | undefined
+  #exit: Exit | null = null
+  #ending: Ending | null = null
+  #inspectionTimer: Timer | undefined
+
+  constructor(context: InstanceContext, setup: InstanceSetup) {
+    this.#context = context
+    this.setup = setup
+    this.record = setup.record
+    const { pid, startTicks, sandbox, cgroup } = setup
+    this.tree = { pid, startTicks, sandbox, cgroup, known: new Set() }
+    this.memory = new MemoryUse(cgroup)
+    const { healthyAtMs } = this.record
+    if (healthyAtMs !== null) this.#healthySinceMs = momentOf(healthyAtMs, context.timers)
+    this.#health = this.#createMonitor()
+  }
+
+  /** Whether it runs and should keep running. */
+  get isActive(): boolean {
+    return this.#ending === null
+  }
+
+  /** It has failed and is being stopped: it still takes up its place. */
+  get isFailing(): boolean {
+    return this.#ending?.state === 'failed' && this.record.endedAtMs === null
+  }
+
+  /** For how long it has been in service. */
+  get healthyMs(): number {
+    return this.#healthySinceMs === undefined ? 0 : this.#context.timers.nowMs() - this.#healthySinceMs
+  }
+
+  /** Resolves when nothing of it runs any more. */
+  get finished(): Promise<void> {
+    return this.#finished.promise
+  }
+
+  /** From SIGTERM to SIGKILL. */
+  get #stopGraceMs(): number {
+    return computeStopGraceMs(this.setup.definition.effective)
+  }
+
+  /** Begins to watch the process; `place` is that of an adopted one among those that are adopted with it. */
+  start(place = 0): void {
+    void this.setup.child?.exited.then(exit => {
+      if (exit === null) this.setup = { ...this.setup, child: null }
+      else this.#onExit(exit)
+    })
+    if (this.setup.child === null) this.#health.resume(place)
+    else this.#health.start()
+    if (this.record.healthyAtMs === null) this.#scheduleInspection(0)
+  }
+
+  /** Other overrides are in force: health checks follow from now on. */
+  redefine(definition: ServiceDefinition): void {
+    this.setup = { ...this.setup, definition }
+  }
+
+  /** Releases the process without stopping it. Another scheduler object may adopt it. */
+  detach(): void {
+    this.#stopWatching()
+    this.setup.child?.unref()
+    this.#finished.resolve()
+  }
+
+  /** Stops it on request. Repeated calls wait for the first. */
+  kill(reason: string, graceMs: number): Promise<void> {
+    if (this.#ending === null) this.#stop({ state: 'killed', message: reason, flag: null }, graceMs)
+    return this.finished
+  }
+
+  /** Stops it because it broke a rule; `findings` say more about that. */
+  violate(
+    flag: InstanceFlag | null,
+    message: string,
+    graceMs: number = this.#stopGraceMs,
+    findings: StartFindings = {},
+  ): void {
+    if (this.#ending !== null || this.#context.isClosed()) return
+    this.#stop({ state: 'failed', message, flag, findings }, graceMs)
+    this.#context.onFailure(this)
+  }
+
+  /** Kills it at once: it would only take more. */
+  endForMemory(usedBytes: number): void {
+    if (this.#ending !== null || this.#context.isClosed()) return
+    this.#stop(describeOveruse(usedBytes, this.setup.definition.effective.mem), 0)
+    this.#context.onFailure(this)
+  }
+
+  /** Checks whether the pid is free. An adopted process has no exit event. */
+  checkGone(): void {
+    if (this.setup.child !== null || this.#exit !== null) return
+    if (!hasProcess(this.setup.pid)) this.#onExit({ code: null, signal: null })
+  }
+
+  /** The same, for those of which a zombie is left, or whose number another process has got: `entry` has it now. */
+  checkAlive(entry: ProcessEntry | undefined): void {
+    if (this.setup.child !== null || this.#exit !== null) return
+    const isAlive = entry !== undefined && entry.startTicks === this.setup.startTicks && !entry.isZombie
+    if (!isAlive) this.#onExit({ code: null, signal: null })
+  }
+
+  /** Its service is used again: health checks at the usual distance from now on. */
+  noteUse(place: number): void {
+    this.#health.wake(place)
+  }
+
+  /** Requests run there: for so long, a health check that is not answered says nothing. */
+  noteBusy(forMs: number): void {
+    this.#health.noteBusy(forMs)
+  }
+
+  #createMonitor(): HealthMonitor {
+    const { effective, id } = this.setup.definition
+    const { record } = this
+    const pagePort = [record.port, ...record.extraPorts][effective['health-check-port-index']] ?? record.port
+    // Only this machine needs to reach a health page on a separate port.
+    const pageHosts = [...new Set([this.#context.advertise ?? record.host, '127.0.0.1', '::1'])]
+    return new HealthMonitor(
+      {
+        rules: () => this.setup.definition,
+        hosts: this.#probedHosts(),
+        port: record.port,
+        page: pagePort === record.port ? undefined : { hosts: pageHosts, port: pagePort },
+        password: this.#context.password(id),
+        startedAtMs: momentOf(record.startedAtMs, this.#context.timers),
+        timers: this.#context.timers,
+        chance: () => this.#context.chance(),
+        startingCount: () => this.#context.startingCount(),
+        runningCount: () => this.#context.runningCount(),
+        isResting: () => this.#context.isResting(this),
+        onReport: report => this.#onHealth(report),
+      },
+      { state: record.state, flags: record.flags },
+    )
+  }
+
+  /** The addresses to probe. An address that only this machine can reach would be useless to routers on other hosts. */
+  #probedHosts(): readonly string[] {
+    const { advertise } = this.#context
+    if (advertise !== undefined) return [advertise]
+    return this.record.healthyAtMs === null ? [...new Set([this.record.host, '127.0.0.1', '::1'])] : [this.record.host]
+  }
+
+  #giveUp(): void {
+    const { effective } = this.setup.definition
+    if (this.record.healthyAtMs !== null) {
+      const count = effective['health-check-max-consecutive-failures']
+      this.violate(null, `Failed ${count} health check${count === 1 ? '' : 's'} in a row`)
+      return
+    }
+    const { advertise } = this.#context
+    const isUnheard = advertise !== undefined && !this.record.flags.includes('has-connected')
+    const hint = isUnheard ? `; nothing accepts connections at ${advertise}: does it listen on $HOST?` : ''
+    const message = `Exceeded grace period of ${effective['grace-period-secs']} seconds${hint}`
+    const { serviceId, instanceId } = this.record
+    const advice = 'if it needs longer to start, raise grace-period-secs'
+    this.#context.log.warn({ serviceId, instanceId, reason: message }, `an instance did not start in time; ${advice}`)
+    this.violate('never-passed-health-checks', message)
+  }
+
+  /** Looks now and then why it is not healthy yet. */
+  #scheduleInspection(inspections: number): void {
+    this.#inspectionTimer = this.#context.timers.setTimer(chooseInspectionDelayMs(inspections), () => {
+      this.#inspect()
+        .catch(cause => this.#context.log.warn({ cause: String(cause) }, 'cannot look into a slow start'))
+        .finally(() => {
+          if (this.#isStarting) this.#scheduleInspection(inspections + 1)
+        })
+    })
+  }
+
+  get #isStarting(): boolean {
+    return this.#ending === null && this.record.healthyAtMs === null && !this.#context.isClosed()
+  }
+
+  async #inspect(): Promise<void> {
+    if (!this.#isStarting) return
+    const pids = (await this.#context.members.of(this.tree)).map(({ pid }) => pid)
+    if (!this.#isStarting) return
+    const { port, extraPorts, findings: { check } = {} } = this.record
+    const seen = inspectStart({ pids, sandbox: this.setup.sandbox, ports: [port, ...extraPorts] })
+    const findings = check === undefined ? seen : { ...seen, check }
+    if (isDeepStrictEqual(findings, this.record.findings ?? {})) return
+    this.record = { ...this.record, findings }
+    this.#context.onChange(this)
+  }
+
+  #onHealth(report: HealthReport): void {
+    if (this.#ending !== null) return
+    const isFirstPass = report.state === 'healthy' && this.record.healthyAtMs === null
+    if (isFirstPass) {
+      this.#inspectionTimer?.cancel()
+      this.#healthySinceMs = this.#context.timers.nowMs()
+    }
+    const next: InstanceRecord = {
+      ...this.record,
+      state: report.state,
+      host: report.host ?? this.record.host,
+      healthCheckStatus: report.status,
+      flags: report.flags,
+      findings: isFirstPass ? { check: report.check } : { ...this.record.findings, check: report.check },
+      healthyAtMs: isFirstPass ? this.#context.timers.wallMs() : this.record.healthyAtMs,
+    }
+    if (!isSameHealth(this.record, next)) {
+      const isWorthWriting = next.state !== this.record.state
+      this.record = next
+      // Requests wait for the news; the file only serves a start after a crash, which probes anew anyway.
+      this.#context.onChange(this)
+      if (isWorthWriting) this.#write(false)
+    }
+    if (report.isGivenUp) this.#giveUp()
+  }
+
+  #onExit(exit: Exit): void {
+    if (this.#exit !== null || this.#context.isClosed()) return
+    this.#exit = exit
+    this.#exited.resolve()
+    if (this.#ending !== null) return // on request: the stop in progress reports it
+    const wasHealthy = this.record.healthyAtMs !== null
+    const { mem } = this.setup.definition.effective
+    const overuseBytes = this.memory.findKill(mem * BYTES_PER_MIB)
+    this.#ending = overuseBytes === null ? describeExit(exit, wasHealthy) : describeOveruse(overuseBytes, mem)
+    this.#stopWatching()
+    if (exit.code !== 0 || wasHealthy) this.#fail()
+    else void this.#lookBehind().then(() => this.#fail())
+  }
+
+  /** Its command ended well before anything served: did it leave its server in the background? */
+  async #lookBehind(): Promise<void> {
+    const members = await this.#context.members.of(this.tree).catch(() => [])
+    if (members.length > 0 && this.#ending !== null)
+      this.#ending = { ...this.#ending, findings: { isInBackground: true } }
+  }
+
+  /** Handles an unexpected exit: reports it, has the instance replaced, and stops its remaining processes. */
+  #fail(): void {
+    if (this.#ending === null || this.#context.isClosed()) return
+    this.#settle(this.#ending)
+    this.#context.onFailure(this)
+    this.#reap(this.#stopGraceMs)
+  }
+
+  #stop(ending: Ending, graceMs: number): void {
+    this.#ending = ending
+    this.#stopWatching()
+    this.#reap(graceMs)
+  }
+
+  #stopWatching(): void {
+    this.#health.stop()
+    this.#inspectionTimer?.cancel()
+  }
+
+  /** Ends everything that still runs of it, then gives its ports back. */
+  #reap(graceMs: number): void {
+    const { members, timers, log } = this.#context
+    const exited = this.#exited.promise
+    stopTree(this.tree, graceMs, {
+      findMembers: members.of,
+      timers,
+      log,
+      exited,
+      isClosed: () => this.#context.isClosed(),
+      onForce: () => this.#reportForce(graceMs),
+    })
+      .then(isStopped => {
+        if (!isStopped) return this.#finished.resolve() // closed: the next scheduler continues
+        // Dead already, but the exit code of a child comes with its event.
+        return this.setup.child === null ? this.#finish() : exited.then(() => this.#finish())
+      })
+      .catch(cause => {
+        log.error({ instanceId: this.record.instanceId, cause: String(cause) }, 'stopping an instance failed')
+        this.#finish()
+      })
+  }
+
+  /** Tells operators that SIGKILL cut a clean-up short. A stop without a grace period asked for that. */
+  #reportForce(graceMs: number): void {
+    if (graceMs === 0) return
+    const { serviceId, instanceId } = this.record
+    const text = `It was still running ${graceMs / 1_000} s after SIGTERM and got SIGKILL; if it needs longer to stop, raise termination-grace-period-secs.`
+    this.#context.log.warn({ serviceId, instanceId, reason: text }, 'an instance did not stop in time')
+    if (this.#ending?.state !== 'killed') return
+    this.#ending = { ...this.#ending, message: `${this.#ending.message.replace(/\.$/, '')}. ${text}` }
+  }
+
+  #finish(): void {
+    if (this.record.endedAtMs === null && this.#ending !== null) this.#settle(this.#ending)
+    const ports = [this.record.port, ...this.record.extraPorts]
+    // An instance that was never healthy got no requests, so its ports can be reused at once.
+    if (this.record.healthyAtMs === null) this.#context.ports.releaseUnused(ports)
+    else this.#context.ports.release(ports)
+    const removal = this.setup.cgroup === null ? undefined : removeWhenEmpty(this.setup.cgroup, this.#context.log)
+    this.#context.onFinish(this)
+    // Waiter exits after its last instance, so the cgroup must be removed before then.
+    this.#finished.resolve(removal)
+  }
+
+  /** Writes and reports the end. */
+  #settle(ending: Ending): void {
+    this.#stopWatching()
+    const { stdoutTail: _, ...findings } = this.record.findings ?? {}
+    const { stderrTail, ...lastWords } = ending.state === 'failed' ? readLastWords(this.setup.sandbox) : NO_WORDS
+    this.record = {
+      ...this.record,
+      state: ending.state,
+      endedAtMs: this.#context.timers.wallMs(),
+      exitCode: this.#exit?.code ?? null,
+      message: ending.message,
+      flags: ending.flag === null ? this.record.flags : [...new Set([...this.record.flags, ending.flag])],
+      stderrTail,
+      findings: { ...findings, ...ending.findings, ...lastWords },
+    }
+    this.#write(true)
+    this.#context.onChange(this)
+  }
+
+  #write(hasEnded: boolean): void {
+    // Another scheduler owns the instance now, and its state is newer.
+    if (this.#context.isClosed()) return
+    const { setup, record } = this
+    try {
+      this.#context.files.writeInstance({
+        format: 1,
+        bootId: this.#context.bootId,
+        pid: setup.pid,
+        startTicks: setup.startTicks,
+        hasEnded,
+        ...(setup.cgroup === null ? {} : { cgroup: setup.cgroup.path }),
+        definition: setup.definition,
+        record,
+      })
+    } catch (cause) {
+      // The instance keeps running. After a crash, the next start would find slightly older state.
+      this.#context.log.error({ instanceId: record.instanceId, cause: String(cause) }, 'cannot write instance file')
+    }
+  }
+}
+
+function describeOveruse(usedBytes: number, limitMb: number): Ending {
+  const memory = { usedMb: Math.ceil(usedBytes / BYTES_PER_MIB), limitMb }
+  return {
+    state: 'failed',
+    message: 'Exceeded allocated memory usage',
+    flag: 'memory-limit-exceeded',
+    findings: { memory },
+  }
+}
+
+function describeExit(exit: Exit, wasHealthy: boolean): Ending {
+  if (exit.signal !== null) return { state: 'failed', message: `Killed by signal ${exit.signal}`, flag: null }
+  if (exit.code === null)
+    return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter', flag: null }
+  // An orderly end of what had served is no error: not counted among the failed ones.
+  // One that never served is: waiting clients must learn that its command ends instead of listening.
+  return {
+    state: exit.code === 0 && wasHealthy ? 'killed' : 'failed',
+    message: `Exited with code ${exit.code}`,
+    flag: null,
+  }
+}
+
+function isSameHealth(a: InstanceRecord, b: InstanceRecord): boolean {
+  return (
+    a.state === b.state &&
+    a.host === b.host &&
+    a.healthCheckStatus === b.healthCheckStatus &&
+    a.findings?.check?.problem === b.findings?.check?.problem &&
+    a.findings?.check?.port === b.findings?.check?.port &&
+    a.flags.length === b.flags.length
+  )
+}

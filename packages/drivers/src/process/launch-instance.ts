@@ -1,0 +1,178 @@
+import { chownSync, existsSync, mkdirSync } from 'node:fs'
+import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { UserIdentity } from './accounts.ts'
+import type { Cgroup } from './cgroup.ts'
+import { endLaunch } from './end-orphans.ts'
+import { Instance, type InstanceContext } from './instance.ts'
+import { computeEnvironment, type InstanceSeat, type ResolvedProcessOptions } from './process-options.ts'
+import type { Child } from './spawn/spawn-shell.ts'
+
+/** Instances pretend to run on ten hosts, so that "fails on distinct hosts" rules can be met on one machine. */
+const LOOPBACK_HOSTS = 10
+/** Enough that two instances of one millisecond never share an id. */
+const ID_CHANCE = 36 ** 6
+
+/** The inputs of a launch. */
+export interface Launch {
+  readonly context: InstanceContext
+  readonly options: ResolvedProcessOptions
+  readonly definition: ServiceDefinition
+  readonly streak: number
+  /** Asked before and after the spawn: the service may be scaled down or the scheduler replaced at any time. */
+  isStillWanted(): boolean
+}
+
+/**
+ * Starts one process: ports, private directory, intent on disk, spawn, facts on disk, in this order, so that a crash
+ * at any point leaves nothing running that cannot be found again. Null when it was not wanted any more.
+ *
+ * @throws WaiterError `WTR_NO_FREE_PORT`, `WTR_NO_ACCOUNT` or `WTR_START_FAILED`; nothing runs then
+ */
+export async function launchInstance(launch: Launch): Promise<Instance | null> {
+  const { context, options, definition } = launch
+  const identity = await options.findIdentity(definition.effective['run-as-user'])
+  const ports = await context.ports.reserve(definition.effective.ports)
+  // Spawning blocks this thread for milliseconds. In a burst of starts, probes and signals run between the spawns, so
+  // that the earliest requests are answered first.
+  await context.launchTurns.next()
+  if (!launch.isStillWanted()) {
+    context.ports.releaseUnused(ports)
+    return null
+  }
+  const seat = chooseSeat(launch, ports)
+  let instance: Instance | null = null
+  try {
+    instance = await spawnInstance(launch, seat, identity)
+    return instance
+  } catch (cause) {
+    throw schedulerError(
+      'WTR_START_FAILED',
+      `Could not start an instance of ${definition.id}: ${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. ` +
+        (existsSync(options.shell)
+          ? 'Look at free space, rights and process limits of this machine.'
+          : `Install Bash: ${options.shell} is missing.`),
+      cause,
+    )
+  } finally {
+    if (instance === null) {
+      context.ports.releaseUnused(ports)
+      context.files.removeInstance(definition.id, seat.instanceId)
+    }
+  }
+}
+
+function chooseSeat(launch: Launch, ports: readonly number[]): InstanceSeat {
+  const { context, options, definition } = launch
+  const { prng, timers } = options
+  const unique = `${Math.floor(timers.nowMs()).toString(36)}-${prng.below(ID_CHANCE).toString(36).padStart(6, '0')}`
+  const instanceId = `${definition.id}.${unique}`
+  const directory = context.files.sandboxes.find(definition.id, instanceId)
+  if (existsSync(directory)) return chooseSeat(launch, ports) // an instance of another service, by chance
+  return {
+    instanceId,
+    host: options.network?.advertise ?? `127.0.0.${1 + prng.below(LOOPBACK_HOSTS)}`,
+    ports,
+    directory,
+    password: options.passwordFor(definition.id),
+  }
+}
+
+async function spawnInstance(
+  launch: Launch,
+  seat: InstanceSeat,
+  identity: UserIdentity | null,
+): Promise<Instance | null> {
+  const { context, definition, streak } = launch
+  mkdirSync(seat.directory, { mode: 0o700 }) // fails if it exists: an id is never used twice
+  if (identity !== null) chownSync(seat.directory, identity.uid, identity.gid)
+  const before = createRecord(launch, seat)
+  const cgroup = createCgroup(launch, seat, identity)
+  const place = cgroup === null ? {} : { cgroup: cgroup.path }
+  const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
+  context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
+  const spawnedAtMs = launch.options.timers.wallMs()
+  const child = await startShell(launch, seat, identity, cgroup)
+  if (child === null) return null
+  const { pid, startTicks } = child
+  const record: InstanceRecord = {
+    ...before,
+    extra: { ...before.extra, 'shell-scheduler/pid': pid, 'spawned-at-ms': spawnedAtMs },
+  }
+  const instance = new Instance(context, {
+    definition,
+    record,
+    sandbox: seat.directory,
+    pid,
+    startTicks,
+    child,
+    cgroup,
+    streak,
+  })
+  try {
+    context.files.writeInstance({ ...stored, pid, startTicks, record })
+  } catch (cause) {
+    // Continue: the intent is on disk, so the next start finds the process by its environment.
+    context.log.error({ instanceId: seat.instanceId, cause: String(cause) }, 'cannot write instance file')
+  }
+  return instance
+}
+
+/** Nothing runs when it throws, or when it returns null because the instance is not wanted any more. */
+async function startShell(
+  launch: Launch,
+  seat: InstanceSeat,
+  identity: UserIdentity | null,
+  cgroup: Cgroup | null,
+): Promise<Child | null> {
+  const { context, options, definition } = launch
+  const { directory } = seat
+  const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
+  const environment = computeEnvironment(options, definition, seat)
+  const child = await context.shell
+    .start({ command: definition.effective.cmd, directory, environment, identity, cgroup })
+    .catch(async cause => {
+      await endLaunch(context, tree)
+      throw cause
+    })
+  if (launch.isStillWanted()) return child
+  await endLaunch(context, { ...tree, pid: child.pid, startTicks: child.startTicks })
+  return null
+}
+
+/** Null where Waiter cannot make any: the instance is then held by what is seen of its processes. */
+function createCgroup(
+  { context, definition }: Launch,
+  seat: InstanceSeat,
+  identity: UserIdentity | null,
+): Cgroup | null {
+  const name = seat.instanceId.slice(definition.id.length + 1)
+  try {
+    return context.cgroups?.create(name, definition.effective.mem, identity) ?? null
+  } catch (cause) {
+    context.log.warn({ instanceId: seat.instanceId, cause: String(cause) }, 'cannot make a cgroup for an instance')
+    return null
+  }
+}
+
+function createRecord(launch: Launch, seat: InstanceSeat): InstanceRecord {
+  const [port = 0, ...extraPorts] = seat.ports
+  return {
+    serviceId: launch.definition.id,
+    instanceId: seat.instanceId,
+    state: 'starting',
+    host: seat.host,
+    port,
+    extraPorts,
+    startedAtMs: launch.options.timers.wallMs(),
+    healthyAtMs: null,
+    endedAtMs: null,
+    flags: [],
+    exitCode: null,
+    healthCheckStatus: null,
+    message: null,
+    stderrTail: '',
+    logDirectory: seat.directory,
+    extra: { 'shell-scheduler/working-directory': seat.directory },
+  }
+}

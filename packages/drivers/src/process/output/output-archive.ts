@@ -1,0 +1,159 @@
+import { appendFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { rm, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Millis, ServiceId } from '@waiter/base'
+import type { OutputChunk } from '@waiter/schedulers'
+
+/** A reader parses a whole segment at once. */
+const SEGMENT_BYTES_MAX = 256 * 1024
+/** Retention removes whole segments, so each one covers at most this share of a service's limits. */
+const SEGMENT_SHARE = 1 / 4
+/** Each segment has an entry in memory. */
+export const SEGMENTS_MAX = 50_000
+const SEGMENT_NAME = /^(.+)\.([0-9a-z]{1,11})\.jsonl$/
+/** Positions begin at the time in microseconds. If the clock was set back, they begin this far after the newest segment. */
+const POSITION_GAP = 1_000_000
+
+export interface OutputRetention {
+  readonly ageMsMax: number
+  readonly serviceBytesMax: number
+  readonly hostBytesMax: number
+}
+
+/** One file of the archive: chunks of one service, as lines of JSON. */
+export interface Segment {
+  readonly serviceId: ServiceId
+  readonly first: number
+  /** No chunk in it has a higher position. */
+  last: number
+  bytes: number
+  /** Infinite until the file of an earlier process has been measured. */
+  writtenAtMs: Millis
+  /** Zero: it takes no more chunks, because its last line may be torn. */
+  openUntilMs: Millis
+}
+
+/** Keeps the output of a host's instances in files, within limits of age and size. */
+export class OutputArchive {
+  readonly #directory: string
+  readonly #retention: OutputRetention
+  readonly #wallMs: () => Millis
+  /** Oldest first. */
+  readonly #segments = new Map<ServiceId, Segment[]>()
+  #position: number
+  #bytesSincePrune = 0
+
+  constructor(directory: string, retention: OutputRetention, wallMs: () => Millis) {
+    this.#directory = directory
+    this.#retention = retention
+    this.#wallMs = wallMs
+    const found = (existsSync(directory) ? readdirSync(directory) : [])
+      .flatMap(name => {
+        const [, serviceId, first = ''] = SEGMENT_NAME.exec(name) ?? []
+        return serviceId === undefined ? [] : [{ serviceId, first: Number.parseInt(first, 36) }]
+      })
+      .sort((a, b) => a.first - b.first)
+    this.#position = Math.max(Math.floor(wallMs() * 1000), (found.at(-1)?.first ?? 0) + POSITION_GAP)
+    for (const { serviceId, first } of found) this.#addSegment(serviceId, first)
+  }
+
+  /** So much was written that the size limits need a check. */
+  get hasGrown(): boolean {
+    return (
+      this.#bytesSincePrune >= Math.min(this.#retention.serviceBytesMax, this.#retention.hostBytesMax) * SEGMENT_SHARE
+    )
+  }
+
+  segmentsOf(serviceId: ServiceId): readonly Segment[] {
+    return this.#segments.get(serviceId) ?? []
+  }
+
+  pathOf({ serviceId, first }: Segment): string {
+    return join(this.#directory, `${serviceId}.${first.toString(36)}.jsonl`)
+  }
+
+  append({ serviceId, ...chunk }: Omit<OutputChunk, 'position'>): void {
+    const position = ++this.#position
+    const line = Buffer.from(`${JSON.stringify({ position, ...chunk })}\n`)
+    const segment = this.#openSegment(serviceId)
+    segment.last = position
+    segment.writtenAtMs = this.#wallMs()
+    try {
+      appendFileSync(this.pathOf(segment), line, { mode: 0o600 })
+    } catch (error) {
+      segment.openUntilMs = 0
+      throw error
+    }
+    segment.bytes += line.length
+    this.#bytesSincePrune += line.length
+  }
+
+  /** Removes the oldest segments until all limits hold. */
+  async prune(isStopped: () => boolean): Promise<void> {
+    this.#bytesSincePrune = 0
+    for (const segment of [...this.#segments.values()].flat()) {
+      if (Number.isFinite(segment.writtenAtMs)) continue
+      const stats = await stat(this.pathOf(segment)).catch(() => undefined)
+      if (isStopped()) return
+      segment.bytes = stats?.size ?? 0
+      segment.writtenAtMs = stats?.mtimeMs ?? 0
+    }
+    const surplus = this.#findSurplus()
+    for (const serviceId of new Set(Array.from(surplus, segment => segment.serviceId))) {
+      const kept = this.segmentsOf(serviceId).filter(segment => !surplus.has(segment))
+      if (kept.length === 0) this.#segments.delete(serviceId)
+      else this.#segments.set(serviceId, kept)
+    }
+    for (const segment of surplus) await rm(this.pathOf(segment), { force: true })
+  }
+
+  #findSurplus(): ReadonlySet<Segment> {
+    const { ageMsMax, serviceBytesMax, hostBytesMax } = this.#retention
+    const oldestMs = this.#wallMs() - ageMsMax
+    const services = [...this.#segments.values()]
+    const candidates = services
+      .flatMap(segments => keepNewest(segments, serviceBytesMax))
+      .filter(segment => segment.writtenAtMs >= oldestMs && segment.bytes > 0)
+      .sort((a, b) => a.writtenAtMs - b.writtenAtMs)
+    const kept = new Set(keepNewest(candidates, hostBytesMax).slice(-SEGMENTS_MAX))
+    return new Set(services.flat().filter(segment => !kept.has(segment)))
+  }
+
+  #openSegment(serviceId: ServiceId): Segment {
+    const { ageMsMax, serviceBytesMax, hostBytesMax } = this.#retention
+    const bytesMax = Math.min(SEGMENT_BYTES_MAX, Math.min(serviceBytesMax, hostBytesMax) * SEGMENT_SHARE)
+    const newest = this.segmentsOf(serviceId).at(-1)
+    if (newest !== undefined && newest.bytes < bytesMax && this.#wallMs() < newest.openUntilMs) return newest
+    // Not in the constructor: a full disk must not keep the scheduler from opening.
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 })
+    const segment = this.#addSegment(serviceId, this.#position)
+    segment.openUntilMs = this.#wallMs() + ageMsMax * SEGMENT_SHARE
+    return segment
+  }
+
+  #addSegment(serviceId: ServiceId, first: number): Segment {
+    const segments = this.#segments.get(serviceId) ?? []
+    const previous = segments.at(-1)
+    if (previous !== undefined) previous.last = Math.min(previous.last, first - 1)
+    const segment = {
+      serviceId,
+      first,
+      last: this.#position,
+      bytes: 0,
+      writtenAtMs: Number.POSITIVE_INFINITY,
+      openUntilMs: 0,
+    }
+    segments.push(segment)
+    this.#segments.set(serviceId, segments)
+    return segment
+  }
+}
+
+function keepNewest(segments: readonly Segment[], bytesMax: number): readonly Segment[] {
+  let bytes = 0
+  const newestDropped = segments.findLastIndex(segment => {
+    bytes += segment.bytes
+    return bytes > bytesMax
+  })
+  return segments.slice(newestDropped + 1)
+}

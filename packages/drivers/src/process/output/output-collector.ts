@@ -1,0 +1,213 @@
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { InstanceId, Logger, ServiceId } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
+import type { InstanceRecord, OutputChunk, OutputPage, OutputQuery, Timer, Timers } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import { OUTPUT_NAMES } from '../spawn/spawn-shell.ts'
+import { STATE_FILE } from '../state-files.ts'
+import { OutputArchive, type OutputRetention } from './output-archive.ts'
+import { OutputTail, PIECE_BYTES_MAX } from './output-tail.ts'
+import { readArchive } from './read-archive.ts'
+
+const ROUND_MS = 1_000
+/** The pause after a round that left output unread. */
+const CATCH_UP_MS = 100
+/** More instances take turns, so a round costs the same on any host. */
+const INSTANCES_PER_ROUND = 50
+const PRUNE_EVERY_MS = 600_000
+/** A full disk fails every write. */
+const WARN_EVERY_MS = 60_000
+
+export interface OutputSettings extends OutputRetention {
+  /** Also gets everything that is archived. It must not block. */
+  readonly forward?: (chunk: Omit<OutputChunk, 'position'>, definition: ServiceDefinition) => void
+}
+
+export interface OutputCollectorOptions extends OutputSettings {
+  readonly directory: string
+  readonly timers: Timers
+  readonly log: Logger
+  /** False once another process has taken over the directory. */
+  isOwner(): boolean
+}
+
+interface Followed {
+  readonly serviceId: ServiceId
+  readonly instanceId: InstanceId
+  readonly definition: ServiceDefinition
+  readonly tails: readonly { readonly stream: OutputChunk['stream']; readonly tail: OutputTail }[]
+}
+
+/** Lets the next process continue where this one stopped. It is written after the chunks, so a crash may repeat lines. */
+interface Progress {
+  readonly source: string
+  readonly offsets: Readonly<Record<InstanceId, readonly number[]>>
+}
+
+/**
+ * Copies the output files of instances into the archive, and adds the time. Instances write to files, not to pipes, because
+ * they keep running while Waiter restarts.
+ */
+export class OutputCollector {
+  readonly #options: OutputCollectorOptions
+  readonly #archive: OutputArchive
+  readonly #progressPath: string
+  readonly #progress: Progress
+  /** The instance whose turn is next comes first. */
+  readonly #followed = new Map<InstanceId, Followed>()
+  /** Instances with a backlog. Their turn must come soon, however many others there are. */
+  readonly #behind = new Set<Followed>()
+  #timer: Timer
+  #isRoundCut = false
+  #isUnsaved = false
+  #isStopped = false
+  #pruneAtMs = 0
+  #warnAtMs = 0
+
+  constructor(options: OutputCollectorOptions) {
+    const { directory, timers } = options
+    this.#options = options
+    this.#archive = new OutputArchive(directory, options, () => timers.wallMs())
+    this.#progressPath = join(directory, 'progress.json')
+    this.#progress = readProgress(this.#progressPath)
+    this.#timer = this.#scheduleRound()
+  }
+
+  follow(definition: ServiceDefinition, instanceId: InstanceId, sandbox: string): void {
+    const offsets = this.#progress.offsets[instanceId]
+    const tails = OUTPUT_NAMES.map((stream, index) => ({
+      stream,
+      tail: new OutputTail(join(sandbox, stream), offsets?.[index] ?? 0),
+    }))
+    this.#followed.set(instanceId, { serviceId: definition.id, instanceId, definition, tails })
+  }
+
+  /** Archives the last lines of an instance, and why it ended. */
+  finish({ instanceId, state, message }: InstanceRecord): void {
+    const followed = this.#followed.get(instanceId)
+    if (followed === undefined || !this.#options.isOwner()) return
+    this.#followed.delete(instanceId)
+    this.#collect(followed, true)
+    const text = `Instance ${state === 'failed' ? 'failed' : 'stopped'}: ${message ?? 'no reason is known'}`
+    this.#emit(followed, 'waiter', text, Math.floor(this.#options.timers.wallMs()))
+  }
+
+  /** Archives the rest of a file that rotation is about to empty. */
+  beforeTruncation(instanceId: InstanceId, name: string): void {
+    const followed = this.#followed.get(instanceId)
+    if (followed === undefined || !this.#options.isOwner()) return
+    this.#collect(followed, true)
+    for (const { stream, tail } of followed.tails) if (stream === name) tail.offset = 0
+    this.#isUnsaved = true
+  }
+
+  async read(query: OutputQuery): Promise<OutputPage> {
+    const ids = new Set(query.serviceIds)
+    this.#collectAll([...this.#followed.values()].filter(({ serviceId }) => ids.has(serviceId)))
+    return await readArchive(this.#archive, this.#progress.source, query)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer.cancel()
+  }
+
+  #scheduleRound(): Timer {
+    return this.#options.timers.setTimer(
+      this.#isRoundCut || this.#behind.size > 0 ? CATCH_UP_MS : ROUND_MS,
+      () => void this.#runRound(),
+    )
+  }
+
+  async #runRound(): Promise<void> {
+    this.#isRoundCut = false
+    this.#collectAll(
+      [...this.#followed.values()].filter((one, place) => place < INSTANCES_PER_ROUND || this.#behind.has(one)),
+    )
+    const nowMs = this.#options.timers.nowMs()
+    if ((this.#archive.hasGrown || nowMs >= this.#pruneAtMs) && this.#options.isOwner()) {
+      this.#pruneAtMs = nowMs + PRUNE_EVERY_MS
+      await this.#archive.prune(() => this.#isStopped).catch(error => this.#warn(error))
+    }
+    if (!this.#isStopped) this.#timer = this.#scheduleRound()
+  }
+
+  #collectAll(instances: readonly Followed[]): void {
+    if (instances.length === 0 || !this.#options.isOwner()) return
+    let chars = 0
+    for (const followed of instances) {
+      if (chars >= PIECE_BYTES_MAX) {
+        this.#isRoundCut = true
+        break
+      }
+      chars += this.#collect(followed, false)
+      this.#followed.delete(followed.instanceId)
+      this.#followed.set(followed.instanceId, followed)
+    }
+    if (this.#isUnsaved) this.#attempt(() => this.#saveProgress())
+  }
+
+  /** Returns how many characters it has copied. */
+  #collect(followed: Followed, isLast: boolean): number {
+    const news = followed.tails.flatMap(({ stream, tail }) => {
+      const output = this.#attempt(() => tail.read(this.#options.timers.wallMs(), isLast))
+      return output === undefined ? [] : [{ ...output, stream }]
+    })
+    let chars = 0
+    if (news.some(({ hasMore }) => hasMore)) this.#behind.add(followed)
+    else this.#behind.delete(followed)
+    for (const { stream, texts, timeMs, skippedBytes } of news.sort((a, b) => a.timeMs - b.timeMs)) {
+      if (skippedBytes > 0)
+        this.#emit(followed, 'waiter', `Skipped ${skippedBytes} bytes of ${stream}: too much output at once`, timeMs)
+      for (const text of texts) {
+        this.#emit(followed, stream, text, timeMs)
+        chars += text.length
+      }
+    }
+    return chars
+  }
+
+  #emit({ definition, instanceId }: Followed, stream: OutputChunk['stream'], text: string, timeMs: number): void {
+    const chunk = { timeMs, serviceId: definition.id, instanceId, stream, text }
+    this.#isUnsaved = true
+    this.#attempt(() => this.#archive.append(chunk))
+    this.#attempt(() => this.#options.forward?.(chunk, definition))
+  }
+
+  #saveProgress(): void {
+    const offsets = Array.from(this.#followed, ([id, { tails }]) => [id, tails.map(({ tail }) => tail.offset)])
+    const progress: Progress = { source: this.#progress.source, offsets: Object.fromEntries(offsets) }
+    replaceFile(this.#progressPath, JSON.stringify(progress), STATE_FILE)
+    this.#isUnsaved = false
+  }
+
+  /** A problem with logs must not keep instances from starting or stopping. */
+  #attempt<Value>(work: () => Value): Value | undefined {
+    try {
+      return work()
+    } catch (error) {
+      this.#warn(error)
+      return undefined
+    }
+  }
+
+  #warn(error: unknown): void {
+    const { timers, log, directory } = this.#options
+    if (timers.nowMs() < this.#warnAtMs) return
+    this.#warnAtMs = timers.nowMs() + WARN_EVERY_MS
+    log.warn({ err: error, directory }, 'cannot archive the output of instances; check free space and permissions')
+  }
+}
+
+function readProgress(path: string): Progress {
+  try {
+    const { source, offsets } = JSON.parse(readFileSync(path, 'utf8')) as Progress
+    if (typeof source === 'string' && Object.values(offsets).flat().every(Number.isSafeInteger))
+      return { source, offsets }
+  } catch {
+    // The file is missing or torn. Running instances are read from their beginning.
+  }
+  return { source: randomBytes(4).toString('hex'), offsets: {} }
+}

@@ -1,0 +1,61 @@
+import { closeSync, constants, lstatSync, readSync } from 'node:fs'
+import type { Millis } from '@waiter/base'
+import { findLineStart, splitLines } from '@waiter/schedulers/driver'
+import { openOwnFile } from '../log-files.ts'
+
+/** Of more unread output than this, only the newest piece is kept. */
+export const BACKLOG_BYTES_MAX: number = 4 * 1024 * 1024
+/** Copying blocks the process, which may be the leader. So a backlog is copied in pieces of this size. */
+export const PIECE_BYTES_MAX: number = 256 * 1024
+/** A line without a line feed counts as complete after this time. */
+const UNFINISHED_MS_MAX = 2_000
+
+export interface NewOutput {
+  readonly texts: readonly string[]
+  /** The time of the last write. */
+  readonly timeMs: Millis
+  readonly skippedBytes: number
+  readonly hasMore: boolean
+}
+
+/** Reads what was added to one output file, as `tail -f` does. */
+export class OutputTail {
+  readonly #path: string
+  offset: number
+
+  constructor(path: string, offset: number) {
+    this.#path = path
+    this.offset = offset
+  }
+
+  /** Returns undefined if nothing is new, or if the instance has put something else in the file's place. */
+  read(wallMs: Millis, isLast: boolean): NewOutput | undefined {
+    const stats = lstatSync(this.#path, { throwIfNoEntry: false })
+    if (stats === undefined || !stats.isFile() || stats.nlink > 1) return undefined
+    if (stats.size < this.offset) this.offset = 0
+    if (stats.size === this.offset) return undefined
+    const from = stats.size - this.offset > BACKLOG_BYTES_MAX ? stats.size - PIECE_BYTES_MAX : this.offset
+    const hasMore = !isLast && stats.size - from > PIECE_BYTES_MAX
+    const bytes = this.#readBytes(from, hasMore ? PIECE_BYTES_MAX : stats.size - from)
+    const start = from > this.offset ? findLineStart(bytes) : 0
+    const skippedBytes = from + start - this.offset
+    const lines = [...splitLines(bytes, start, isLast || (!hasMore && wallMs - stats.mtimeMs > UNFINISHED_MS_MAX))]
+    this.offset = from + (lines.at(-1)?.end ?? start)
+    return {
+      texts: lines.map(({ text }) => text),
+      timeMs: Math.floor(Math.min(stats.mtimeMs, wallMs)),
+      skippedBytes,
+      hasMore,
+    }
+  }
+
+  #readBytes(from: number, length: number): Buffer {
+    const file = openOwnFile(this.#path, constants.O_RDONLY)
+    try {
+      const buffer = Buffer.allocUnsafe(length)
+      return buffer.subarray(0, readSync(file, buffer, 0, length, from))
+    } finally {
+      closeSync(file)
+    }
+  }
+}

@@ -1,0 +1,139 @@
+import { randomInt } from 'node:crypto'
+import { createPrng, type InstanceId, type Logger, type Prng, type ServiceId, silentLogger } from '@waiter/base'
+import { type Fence, systemTimers, type Timers } from '@waiter/schedulers'
+import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
+import type { OutputSettings } from './output/output-collector.ts'
+import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
+import { findShell } from './machine-needs.ts'
+import type { PortRange } from './port-pool.ts'
+import type { FindIdentity } from './run-as-user.ts'
+import { selectStarterEnvironment } from './starter-environment.ts'
+import { findOpenFilesLimit } from './starter-limits.ts'
+
+/** The values assigned to an instance, from which its environment is computed. */
+export interface InstanceSeat {
+  readonly instanceId: InstanceId
+  /** Address that other programs will be sent to. */
+  readonly host: string
+  readonly ports: readonly number[]
+  /** Its private working directory. */
+  readonly directory: string
+  /** Password of the user `waiter`, which Waiter shows to the instance (`WAITER_PASSWORD`). */
+  readonly password: string
+}
+
+/** How other hosts reach instances of this one. */
+export interface InstanceNetwork {
+  /** The address that other hosts connect to. Instances must accept connections there. */
+  readonly advertise: string
+  /** The address that an instance should listen on (`$HOST`). It differs behind NAT, or if a name is advertised. */
+  readonly listen: string
+}
+
+/** The options of the process scheduler. All but `dataDir` have defaults. */
+export interface ProcessSchedulerOptions {
+  /** Where working directories and the scheduler's own files lie. One scheduler per directory at a time. */
+  readonly dataDir: string
+  /** Name of this scheduler in records and messages. Default `process`. */
+  readonly name?: string
+  /** The leadership that it is opened for: a directory of a higher one is refused (`WTR_FENCED`). Default: none. */
+  readonly fence?: Fence
+  /** Default: none can, and instances listen on the loopback interface. */
+  readonly network?: InstanceNetwork
+  readonly timers?: Timers
+  /** Chance for ports, addresses and ids. Default: seeded from the operating system. */
+  readonly prng?: Prng
+  readonly log?: Logger
+  /**
+   * Environment of an instance; default: `computeInstanceEnvironment` for a cluster called `waiter` and the
+   * working directory as HOME. `PORT0`…, `WAITER_SANDBOX`, `MESOS_SANDBOX` and `MESOS_DIRECTORY` are added
+   * by the scheduler, and HOST (where to listen) and `starterEnvironment` unless given here.
+   */
+  readonly environmentFor?: (definition: ServiceDefinition, seat: InstanceSeat) => Readonly<Record<string, string>>
+  /** Default: PATH, locale and time zone of the shell that started Waiter. */
+  readonly starterEnvironment?: Readonly<Record<string, string>>
+  /** Soft limit of open files for instances; null: that of this process. Default: of the shell that started Waiter. */
+  readonly openFiles?: number | null
+  /**
+   * The parent of the instances' cgroups, or null for no cgroups. Default: a place where this process may create them.
+   */
+  readonly cgroupPlace?: CgroupPlace | null
+  /** Password of the user `waiter` towards a service. Default: empty. */
+  readonly passwordFor?: (id: ServiceId) => string
+  /**
+   * Maps a service's user to an identity. Null means the identity of this process, which is the default for all users.
+   */
+  readonly findIdentity?: FindIdentity
+  /** Default 10000–10999. */
+  readonly portRange?: PortRange
+  /** Rest of a port after use. Default 120 s. */
+  readonly portQuarantineMs?: number
+  /** Distance of memory checks. Default 1 s. */
+  readonly memoryCheckIntervalMs?: number
+  /** How soon the end of an adopted process is noticed. Default 200 ms. */
+  readonly adoptedPollIntervalMs?: number
+  /** Size at which stdout and stderr are rotated. Default 16 MiB. */
+  readonly outputBytesMax?: number
+  /** How output is archived. Default: it stays in the working directories only. */
+  readonly output?: OutputSettings | null
+  /** Starts in progress at once. Default 64. */
+  readonly startsMax?: number
+  /** Working directories that no record names any more (deleted services) are removed after this. Default 1 h. */
+  readonly deletedDirectoryKeepMs?: number
+  /** Default: `/bin/bash`, or the first `bash` of the PATH. */
+  readonly shell?: string
+}
+
+/** Options with all defaults filled in. */
+export type ResolvedProcessOptions = Required<Omit<ProcessSchedulerOptions, 'fence' | 'network'>> &
+  Pick<ProcessSchedulerOptions, 'fence' | 'network'>
+
+/** Fills in the defaults. */
+export function resolveProcessOptions(options: ProcessSchedulerOptions): ResolvedProcessOptions {
+  return {
+    name: 'process',
+    timers: systemTimers,
+    prng: createPrng(randomInt(2 ** 32)),
+    log: silentLogger,
+    environmentFor: computePlainEnvironment,
+    starterEnvironment: selectStarterEnvironment(process.env),
+    openFiles: options.openFiles === undefined ? findOpenFilesLimit() : options.openFiles,
+    cgroupPlace: findCgroupPlace(readCgroupFacts()),
+    passwordFor: () => '',
+    findIdentity: async () => null,
+    portRange: { first: 10_000, last: 10_999 },
+    portQuarantineMs: 120_000,
+    memoryCheckIntervalMs: 1000,
+    adoptedPollIntervalMs: 200,
+    outputBytesMax: 16 * 1024 * 1024,
+    output: null,
+    startsMax: 64,
+    deletedDirectoryKeepMs: 3_600_000,
+    shell: findShell() ?? '/bin/bash',
+    ...options,
+  }
+}
+
+/** The environment of an instance in an unnamed cluster. */
+function computePlainEnvironment(definition: ServiceDefinition, seat: InstanceSeat): Readonly<Record<string, string>> {
+  const { ports, directory: home, password } = seat
+  return computeInstanceEnvironment({ definition, clusterName: 'waiter', password, home, ports })
+}
+
+/** The whole environment of one instance, in the order of increasing right: the starter's, the service's, the seat's. */
+export function computeEnvironment(
+  options: ResolvedProcessOptions,
+  definition: ServiceDefinition,
+  seat: InstanceSeat,
+): Record<string, string> {
+  const ports = Object.fromEntries(seat.ports.map((port, index) => [`PORT${index}`, String(port)]))
+  return {
+    ...options.starterEnvironment,
+    HOST: options.network?.listen ?? seat.host,
+    ...options.environmentFor(definition, seat),
+    ...ports,
+    WAITER_SANDBOX: seat.directory,
+    MESOS_SANDBOX: seat.directory,
+    MESOS_DIRECTORY: seat.directory,
+  }
+}

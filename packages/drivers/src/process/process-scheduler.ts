@@ -1,0 +1,535 @@
+import { join, resolve } from 'node:path'
+import { type InstanceId, type Logger, type ServiceId, WaiterError } from '@waiter/base'
+import { EventHub, type Fence, type HostScheduler, type InstanceRecord, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type OutputAnswer, type OutputQuery, schedulerError, type SchedulerEvent, type ServiceRecord, type Timer } from '@waiter/schedulers'
+import { computeStopGraceMs, isResting } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import type { OutputCollector } from './output/output-collector.ts'
+import { adoptServices } from './adopt.ts'
+import { assertRunnable } from './assert-runnable.ts'
+import { openCgroups } from './cgroups.ts'
+import type { Instance, InstanceContext } from './instance.ts'
+import { InstanceShell } from './instance-shell.ts'
+import { launchInstance } from './launch-instance.ts'
+import { listLogs, readLogPiece } from './log-files.ts'
+import { Members } from './members.ts'
+import { startPatrol } from './patrol.ts'
+import { PortPool } from './port-pool.ts'
+import { type ProcessSchedulerOptions, type ResolvedProcessOptions, resolveProcessOptions } from './process-options.ts'
+import { readBootId } from './process-table.ts'
+import { applyEnded, applyFailure, countActive, countMissing, countRunning, countStarting, createServiceState, describeRequest, describeService, type ServiceState, staysDown } from './service-state.ts'
+import { Spawner } from './spawn/spawner.ts'
+import { StateFiles } from './state-files.ts'
+import { Tenancy } from './tenancy.ts'
+import { Turns } from './turns.ts'
+
+/** Wait before a launch that this machine could not do (no port, no space) is tried again. */
+const LAUNCH_RETRY_MS = 1000
+
+/**
+ * Opens a data directory and runs services as processes of this machine.
+ *
+ * Resolves when everything that an earlier Waiter left there is adopted, recorded or killed: the first listing is
+ * complete. The directory belongs to the newest scheduler that opened it; an older one goes quiet by itself.
+ */
+export async function createProcessScheduler(options: ProcessSchedulerOptions): Promise<ProcessScheduler> {
+  const scheduler = new ProcessScheduler(resolveProcessOptions(options))
+  await scheduler.open()
+  return scheduler
+}
+
+/** Fewer let the first services answer sooner in a burst of starts, more the last ones: each takes some milliseconds. */
+const LAUNCHES_PER_TURN = 4
+
+/** The scheduler that runs services as processes of this machine; made by {@link createProcessScheduler}. */
+export class ProcessScheduler implements HostScheduler, AsyncDisposable {
+  readonly name: string
+  readonly #options: ResolvedProcessOptions
+  readonly #log: Logger
+  readonly #hub: EventHub
+  readonly #files: StateFiles
+  readonly #tenancy: Tenancy
+  readonly #spawner: Spawner
+  readonly #context: InstanceContext
+  readonly #launches = new Set<Promise<void>>()
+  readonly #waitingForLaunch = new Set<ServiceState>()
+  readonly #adoptedIds = new Set<InstanceId>()
+  #services = new Map<ServiceId, ServiceState>()
+  #patrol: Timer = { cancel: () => undefined }
+  #output: OutputCollector | undefined
+  #isClosed = false
+
+  constructor(options: ResolvedProcessOptions) {
+    this.name = options.name
+    this.#options = options
+    this.#log = options.log
+    this.#hub = new EventHub(() => this.#list())
+    this.#files = new StateFiles(resolve(options.dataDir), options.log)
+    this.#tenancy = new Tenancy(this.#files.dataDir, options.fence)
+    this.#spawner = new Spawner(options.log, () => options.timers.nowMs())
+    this.#context = this.#createContext()
+  }
+
+  /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
+  async open(): Promise<void> {
+    const { services, adopted, lost } = await adoptServices(this.#context)
+    this.#services = services
+    await this.#openOutput(adopted, lost)
+    for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
+    for (const [place, instance] of adopted.entries()) instance.start(place)
+    this.#patrol = startPatrol({
+      context: this.#context,
+      options: this.#options,
+      output: this.#output,
+      services: () => this.#services,
+      isOwner: () => this.#checkOwner(),
+    })
+    for (const service of services.values()) this.#reconcile(service)
+  }
+
+  async #openOutput(adopted: readonly Instance[], lost: readonly InstanceRecord[]): Promise<void> {
+    const { output, timers, log } = this.#options
+    if (output === null) return
+    const { OutputCollector } = await import('./output/output-collector.ts')
+    const directory = join(this.#files.dataDir, 'output')
+    this.#output = new OutputCollector({ ...output, directory, timers, log, isOwner: () => this.#checkOwner() })
+    for (const { serviceId, instanceId } of [...adopted.map(({ record }) => record), ...lost])
+      this.#output.follow(
+        this.#find(serviceId).definition,
+        instanceId,
+        this.#files.sandboxes.find(serviceId, instanceId),
+      )
+    for (const record of lost) this.#output.finish(record)
+  }
+
+  admit(fence: Fence): void {
+    this.#begin(fence)
+  }
+
+  watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    return this.#hub.watch(signal)
+  }
+
+  async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    this.#begin(fence)
+    assertRunnable(definition)
+    await this.#options.findIdentity(definition.effective['run-as-user'])
+    this.#begin(fence)
+    const deletion = this.#services.get(definition.id)?.deletion
+    if (deletion !== undefined) {
+      await deletion // the old one must be gone before a new one of the same name starts
+      this.#begin(fence)
+    }
+    if (this.#services.has(definition.id)) return
+    const service = createServiceState(definition, count, this.#options.timers.nowMs())
+    this.#writeService(service, count)
+    this.#services.set(definition.id, service)
+    this.#publishService(service)
+    this.#reconcile(service)
+  }
+
+  async scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
+    this.#begin(fence)
+    const service = this.#find(id)
+    if (to <= service.requested) return
+    this.#writeService(service, to)
+    service.usedAtMs = this.#options.timers.nowMs()
+    this.#request(service, to)
+    this.#reconcile(service)
+  }
+
+  async lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
+    this.#begin(fence)
+    const service = this.#services.get(id)
+    if (service === undefined || service.deletion !== undefined) return false
+    const requested = Math.max(to, countActive(service))
+    if (requested >= service.requested) return false
+    this.#writeService(service, requested)
+    this.#request(service, requested)
+    return true
+  }
+
+  async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
+    this.#begin(fence)
+    const service = this.#services.get(request.serviceId)
+    const instance = service?.running.get(request.instanceId)
+    if (service === undefined || instance === undefined) return { kind: 'no-such-instance' }
+    if (instance.record.endedAtMs !== null) {
+      await instance.finished // it has exited; its remaining processes are being stopped
+      return { kind: 'no-such-instance' }
+    }
+    // Lowered first, so that no replacement starts; once, however often it is asked for.
+    if (instance.isActive) this.#lower(service)
+    await instance.kill(request.reason, request.graceMs)
+    this.#assertOpen()
+    return { kind: 'killed' }
+  }
+
+  async delete(id: ServiceId, fence: Fence, reason = 'Service deleted'): Promise<void> {
+    this.#begin(fence)
+    const service = this.#services.get(id)
+    if (service === undefined) return
+    await this.#delete(service, reason, computeStopGraceMs(service.definition.effective))
+    this.#assertOpen()
+  }
+
+  async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    this.#begin(fence)
+    const service = this.#services.get(definition.id)
+    if (service === undefined || service.deletion !== undefined) return
+    service.definition = definition
+    this.#writeService(service, service.requested)
+    for (const instance of service.running.values()) instance.redefine(definition)
+    this.#publishService(service)
+  }
+
+  /** The previous owner of the directory does not read it again: it knows what was adopted from it, and nothing newer. */
+  isUnheard({ instanceId }: InstanceRef): boolean {
+    return !this.#adoptedIds.has(instanceId)
+  }
+
+  noteUse(id: ServiceId): void {
+    const service = this.#services.get(id)
+    if (service === undefined) return
+    const nowMs = this.#options.timers.nowMs()
+    const wasResting = isResting(service, nowMs)
+    const wasDown = staysDown(service, nowMs)
+    service.usedAtMs = nowMs
+    if (wasDown) {
+      service.startsFromMs = nowMs
+      this.#reconcile(service)
+    }
+    if (!wasResting) return
+    let place = 0
+    for (const instance of service.running.values()) instance.noteUse(place++)
+  }
+
+  noteBusy({ serviceId, instanceId }: InstanceRef, forMs: number): void {
+    this.#services.get(serviceId)?.running.get(instanceId)?.noteBusy(forMs)
+  }
+
+  async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
+    return await listLogs(this.#sandboxOf(instance), path)
+  }
+
+  async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
+    return await readLogPiece(this.#sandboxOf(instance), path, range)
+  }
+
+  async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
+    return this.#output === undefined ? [] : [await this.#output.read(query)]
+  }
+
+  #sandboxOf(instance: InstanceRef): string {
+    const service = this.#services.get(instance.serviceId)
+    const isKnown =
+      service?.running.has(instance.instanceId) || service?.ended.some(r => r.instanceId === instance.instanceId)
+    if (!isKnown) {
+      throw schedulerError(
+        'WTR_NO_SUCH_INSTANCE',
+        `No instance ${instance.instanceId} of ${instance.serviceId} is known.`,
+      )
+    }
+    return this.#files.sandboxes.find(instance.serviceId, instance.instanceId)
+  }
+
+  /** Why the last start of this service did not come about (no port, no space); null when it did. */
+  startProblem(id: ServiceId): string | null {
+    return this.#services.get(id)?.problem?.message ?? null
+  }
+
+  async stop(): Promise<void> {
+    if (!this.#isClosed) {
+      this.#isClosed = true
+      this.#patrol.cancel()
+      this.#output?.stop()
+      for (const service of this.#services.values()) {
+        service.retryTimer?.cancel()
+        for (const instance of service.running.values()) instance.detach()
+      }
+      this.#hub.close()
+    }
+    await Promise.all(this.#launches)
+    this.#spawner.close()
+  }
+
+  async stopAll(graceMs: number, announce: (graceMsMax: number) => void = () => undefined): Promise<void> {
+    const removals: Promise<void>[] = []
+    let graceMsMax = graceMs
+    for (const service of this.#services.values()) {
+      const ownGraceMs = Math.max(graceMs, service.definition.effective['termination-grace-period-secs'] * 1000)
+      if (service.running.size > 0) graceMsMax = Math.max(graceMsMax, ownGraceMs)
+      removals.push(
+        this.#delete(service, 'Waiter was stopped.', ownGraceMs).catch(err =>
+          this.#log.error(
+            { err, serviceId: service.definition.id },
+            'cannot delete a service; the next start finds it',
+          ),
+        ),
+      )
+    }
+    announce(graceMsMax)
+    await Promise.all(removals)
+    await this.stop()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop()
+  }
+
+  #createContext(): InstanceContext {
+    const { timers, log, prng, portRange, portQuarantineMs, passwordFor, shell, openFiles, cgroupPlace } = this.#options
+    return {
+      timers,
+      log,
+      members: new Members(this.#files.sandboxes.of),
+      shell: new InstanceShell({ shell, dataDir: this.#files.dataDir, openFiles, spawner: this.#spawner, log }),
+      cgroups: openCgroups(cgroupPlace, this.#files.dataDir, log),
+      launchTurns: new Turns(LAUNCHES_PER_TURN),
+      ports: new PortPool({ range: portRange, quarantineMs: portQuarantineMs, prng, nowMs: () => timers.nowMs() }),
+      files: this.#files,
+      bootId: readBootId(),
+      advertise: this.#options.network?.advertise,
+      password: passwordFor,
+      startingCount: () => countStarting(this.#services.values()),
+      runningCount: () => countRunning(this.#services.values()),
+      chance: () => prng.next(),
+      isResting: ({ record }) => {
+        const service = this.#services.get(record.serviceId)
+        return service !== undefined && isResting(service, timers.nowMs())
+      },
+      isClosed: () => !this.#checkOwner(),
+      onChange: instance => this.#onChange(instance),
+      onFailure: instance => this.#onFailure(instance),
+      onFinish: instance => this.#onFinish(instance),
+    }
+  }
+
+  #begin(fence: Fence): void {
+    this.#assertOpen()
+    if (!this.#checkOwner()) this.#assertOpen()
+    this.#tenancy.checkFence(fence)
+  }
+
+  #assertOpen(): void {
+    if (!this.#isClosed) return
+    throw schedulerError('WTR_SCHEDULER_STOPPED', `The scheduler ${this.name} of this node has been stopped.`)
+  }
+
+  /** Goes quiet when another scheduler object has opened the directory. */
+  #checkOwner(): boolean {
+    if (this.#isClosed) return false
+    if (this.#tenancy.isOwner()) return true
+    this.#log.warn(
+      { dataDir: this.#files.dataDir },
+      'another scheduler has taken the directory over; this one goes quiet',
+    )
+    this.stop().catch(cause => this.#log.error({ cause: String(cause) }, 'going quiet failed'))
+    return false
+  }
+
+  #find(id: ServiceId): ServiceState {
+    const service = this.#services.get(id)
+    if (service !== undefined && service.deletion === undefined) return service
+    throw schedulerError('WTR_NO_SUCH_SERVICE', `The scheduler ${this.name} does not know the service ${id}.`)
+  }
+
+  #request(service: ServiceState, requested: number): void {
+    service.requested = requested
+    this.#publishService(service)
+  }
+
+  #lower(service: ServiceState): void {
+    const requested = Math.max(0, service.requested - 1)
+    try {
+      this.#writeService(service, requested)
+    } catch (cause) {
+      // A full disk must not keep anything running; at worst the next Waiter starts one more than wanted.
+      this.#log.error({ serviceId: service.definition.id, cause: String(cause) }, 'cannot write the lowered count')
+    }
+    this.#request(service, requested)
+  }
+
+  #writeService(service: ServiceState, requested: number): void {
+    const { definition } = service
+    try {
+      this.#files.writeService({ format: 1, definition, requested })
+    } catch (cause) {
+      throw this.#describeDiskFailure('write', definition.id, cause)
+    }
+  }
+
+  #describeDiskFailure(verb: 'write' | 'remove', id: ServiceId, cause: unknown): WaiterError {
+    return schedulerError(
+      'WTR_STATE_NOT_WRITTEN',
+      `Cannot ${verb} the state of ${id} below ${this.#files.dataDir}: ` +
+        `${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. Look at free space and rights.`,
+      cause,
+    )
+  }
+
+  #publishService(service: ServiceState): void {
+    this.#hub.publish({ kind: 'service', ...describeRequest(service) })
+  }
+
+  /** Concurrent calls share one attempt. After a failure, the next call makes a new one. */
+  #delete(service: ServiceState, reason: string, graceMs: number): Promise<void> {
+    service.deletion ??= this.#remove(service, reason, graceMs).catch(error => {
+      service.deletion = undefined
+      throw error
+    })
+    return service.deletion
+  }
+
+  /** If the service's file cannot be removed, its instances stop anyway, and the service stays without instances. */
+  async #remove(service: ServiceState, reason: string, graceMs: number): Promise<void> {
+    const { id } = service.definition
+    let failure: WaiterError | undefined
+    try {
+      // First on disk: after a crash in the middle, the next start kills what is left.
+      this.#files.removeService(id)
+    } catch (cause) {
+      failure = this.#describeDiskFailure('remove', id, cause)
+    }
+    service.requested = 0
+    service.retryTimer?.cancel()
+    this.#publishService(service)
+    const killAll = () => [...service.running.values()].map(instance => instance.kill(reason, graceMs))
+    const kills = killAll()
+    await Promise.all(this.#launches) // one of them may have spawned a moment ago
+    await Promise.all([...kills, ...killAll()])
+    if (failure !== undefined) throw failure
+    if (this.#isClosed) return
+    this.#services.delete(id)
+    this.#hub.publish({ kind: 'service-removed', serviceId: id })
+  }
+
+  /** Starts the missing instances, now or after the back-off. */
+  #reconcile(service: ServiceState): void {
+    if (this.#isClosed || service.deletion !== undefined) return
+    const missing = countMissing(service, this.#options.network === undefined)
+    if (missing === 0) return
+    const waitMs = service.startsFromMs - this.#options.timers.nowMs()
+    if (waitMs > 0) {
+      service.retryTimer?.cancel()
+      service.retryTimer = this.#options.timers.setTimer(waitMs, () => this.#reconcile(service))
+      return
+    }
+    if (staysDown(service, this.#options.timers.nowMs())) return
+    const free = this.#options.startsMax - this.#launches.size
+    if (free < missing) this.#waitingForLaunch.add(service)
+    for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service)
+  }
+
+  #launch(service: ServiceState): void {
+    service.pending += 1
+    const launch = this.#tryLaunch(service).finally(() => {
+      this.#launches.delete(launch)
+      this.#launchWaiting()
+    })
+    this.#launches.add(launch)
+  }
+
+  #launchWaiting(): void {
+    for (const service of this.#waitingForLaunch) {
+      if (this.#launches.size >= this.#options.startsMax) return
+      this.#waitingForLaunch.delete(service)
+      this.#reconcile(service)
+    }
+  }
+
+  async #tryLaunch(service: ServiceState): Promise<void> {
+    let isPending = true
+    const settle = (): void => {
+      if (isPending) service.pending -= 1
+      isPending = false
+    }
+    try {
+      const instance = await launchInstance({
+        context: this.#context,
+        options: this.#options,
+        definition: service.definition,
+        streak: service.streak,
+        isStillWanted: () => {
+          // At once: the next launch must not count this one, or it is dropped as well.
+          if (!this.#isStillWanted(service)) settle()
+          return isPending
+        },
+      })
+      settle()
+      if (instance === null) return
+      const wasInTrouble = service.problem !== null
+      service.problem = null
+      if (wasInTrouble && !this.#isClosed) this.#publishService(service)
+      this.#onLaunched(service, instance)
+    } catch (cause) {
+      settle()
+      this.#onLaunchFailed(service, cause)
+    }
+  }
+
+  /** The launch itself is among the pending ones. */
+  #isStillWanted(service: ServiceState): boolean {
+    if (!this.#checkOwner() || service.deletion !== undefined) return false
+    let active = service.pending
+    for (const instance of service.running.values()) if (instance.isActive) active += 1
+    return active <= service.requested
+  }
+
+  #onLaunched(service: ServiceState, instance: Instance): void {
+    if (this.#isClosed) {
+      instance.detach() // its file is written: the next scheduler object adopts it
+      return
+    }
+    service.running.set(instance.record.instanceId, instance)
+    this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
+    this.#hub.publish({ kind: 'instance', instance: instance.record })
+    instance.start()
+  }
+
+  #onLaunchFailed(service: ServiceState, cause: unknown): void {
+    const error = cause instanceof WaiterError ? cause : schedulerError('WTR_START_FAILED', String(cause), cause)
+    const isNews = service.problem?.code !== error.code
+    service.problem = error
+    if (this.#isClosed) return
+    // Once per service and trouble: a thousand services without a port would fill the log every second.
+    if (isNews) {
+      this.#publishService(service)
+      this.#log.warn(
+        { serviceId: service.definition.id, code: error.code, cause: String(error.cause ?? '') },
+        `${error.message} Trying again every ${LAUNCH_RETRY_MS} ms.`,
+      )
+    }
+    service.startsFromMs = Math.max(service.startsFromMs, this.#options.timers.nowMs() + LAUNCH_RETRY_MS)
+    this.#reconcile(service)
+  }
+
+  #onChange(instance: Instance): void {
+    if (this.#isClosed) return
+    const { record } = instance
+    const service = this.#services.get(record.serviceId)
+    if (service === undefined) return
+    if (record.endedAtMs !== null) {
+      for (const { serviceId, instanceId } of applyEnded(service, record))
+        this.#files.removeInstance(serviceId, instanceId)
+    }
+    this.#hub.publish({ kind: 'instance', instance: record })
+  }
+
+  #onFailure(instance: Instance): void {
+    const service = this.#services.get(instance.record.serviceId)
+    if (service === undefined || this.#isClosed) return
+    applyFailure(service, instance, this.#options.timers.nowMs())
+    this.#reconcile(service)
+  }
+
+  /** Its place is free. */
+  #onFinish({ record }: Instance): void {
+    this.#output?.finish(record)
+    const service = this.#services.get(record.serviceId)
+    if (service?.running.delete(record.instanceId)) this.#reconcile(service)
+  }
+
+  #list(): readonly ServiceRecord[] {
+    return [...this.#services.values()].map(describeService)
+  }
+}

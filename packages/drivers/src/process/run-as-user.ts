@@ -1,0 +1,95 @@
+import type { Millis } from '@waiter/base'
+import { schedulerError } from '@waiter/schedulers'
+import type { UserIdentity } from './accounts.ts'
+
+/** New groups of a user, and new accounts, are seen after this. */
+const KNOWN_MS_MAX = 60_000
+const UNKNOWN_MS_MAX = 5_000
+const ANSWERS_MAX = 1_000
+/** The system is asked about so many users at a time. */
+const LANES = 8
+
+/** Returns the identity that a service runs as. Null means Waiter's own identity. */
+export type FindIdentity = (user: string) => Promise<UserIdentity | null>
+
+export interface RunAsUserOptions {
+  /** Only root can become another user. */
+  readonly isRoot: boolean
+  /** The account for users who have none on this machine. If undefined, their services are refused. */
+  readonly guestAccount: string | undefined
+  /** Asks the system; null: there is no such user. */
+  findAccount(user: string): Promise<UserIdentity | null>
+  nowMs(): Millis
+}
+
+interface Answer {
+  readonly account: Promise<UserIdentity | null>
+  untilMs: Millis
+}
+
+/**
+ * Decides which account a service runs as.
+ *
+ * Without root, all services run as Waiter's user: on a laptop `run-as-user` is only a label. With root, each runs as
+ * its own user. A missing account never falls back to root.
+ */
+export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: RunAsUserOptions): FindIdentity {
+  if (!isRoot) return async () => null
+  const answers = new Map<string, Answer>()
+  const lanes: Promise<unknown>[] = Array.from({ length: LANES }, () => Promise.resolve())
+  let asked = 0
+
+  const ask = (user: string): Promise<UserIdentity | null> => {
+    const lane = asked++ % LANES
+    const account = (lanes[lane] as Promise<unknown>).then(() => findAccount(user))
+    lanes[lane] = account.catch(() => undefined)
+    return account
+  }
+
+  const look = (user: string): Promise<UserIdentity | null> => {
+    const known = answers.get(user)
+    if (known !== undefined && nowMs() < known.untilMs) return known.account
+    const account = ask(user)
+    const answer = { account, untilMs: Number.POSITIVE_INFINITY }
+    answers.delete(user)
+    answers.set(user, answer)
+    account.then(
+      found => {
+        answer.untilMs = nowMs() + (found === null ? UNKNOWN_MS_MAX : KNOWN_MS_MAX)
+      },
+      () => {
+        answer.untilMs = 0
+      },
+    )
+    for (const oldest of answers.keys()) {
+      if (answers.size <= ANSWERS_MAX) break
+      answers.delete(oldest)
+    }
+    return account
+  }
+
+  return async user => {
+    if (user === 'root') return null
+    const account = await look(user)
+    if (account !== null) return account
+    if (guestAccount === undefined) throw noAccount(`${describe(user)}. ${ADVICE}`)
+    const guest = await look(guestAccount)
+    if (guest === null) throw noAccount(`${describe(user)}, nor has ${SETTING} (${guestAccount}). Create one of them.`)
+    if (guest.uid === 0)
+      throw noAccount(`${describe(user)}, and ${SETTING} (${guestAccount}) is root. Name another one.`)
+    return guest
+  }
+}
+
+const SETTING = 'scheduler-config.process.guest-account'
+const ADVICE =
+  `Create it there (useradd), set run-as-user to a user who has one, or let an administrator name an account for all such ` +
+  `users in ${SETTING}.`
+
+function describe(user: string): string {
+  return `The user ${JSON.stringify(user)} (run-as-user) has no account on the machine where Waiter runs as root`
+}
+
+function noAccount(message: string): Error {
+  return schedulerError('WTR_NO_ACCOUNT', message)
+}

@@ -1,0 +1,284 @@
+import {
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rm,
+  rmdirSync,
+  rmSync,
+  statSync,
+} from 'node:fs'
+import { basename, join } from 'node:path'
+import type { InstanceId, Logger, ServiceId } from '@waiter/base'
+import { replaceFile, type ReplaceOptions } from '@waiter/base/node'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import { Sandboxes } from './sandboxes.ts'
+
+/** Unreadable files kept for people to look at; the oldest goes first. */
+const CORRUPT_FILES_MAX = 20
+/** A state file larger than this is not one of ours. */
+const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
+
+/** Processes do not survive a power loss, so their state need not survive it either. */
+export const STATE_FILE: ReplaceOptions = { mode: 0o600, isDurable: false }
+
+/** The stored state of one instance. It is written before the spawn (`pid` is null) and after every lasting change. */
+export interface StoredInstance {
+  readonly format: 1
+  /** This boot of the machine: pid and start time mean nothing in another. */
+  readonly bootId: string
+  readonly pid: number | null
+  readonly startTicks: number | null
+  readonly hasEnded: boolean
+  /** Path of its cgroup; absent: it has none. */
+  readonly cgroup?: string
+  readonly definition: ServiceDefinition
+  readonly record: InstanceRecord
+}
+
+/** The stored state of one service. */
+export interface StoredService {
+  readonly format: 1
+  readonly definition: ServiceDefinition
+  readonly requested: number
+}
+
+/**
+ * The scheduler's own files.
+ *
+ * ```
+ * <dataDir>/owner.json  fence.json
+ * <dataDir>/instances/<service-id>/service.json
+ * <dataDir>/instances/<service-id>/<instance-id>.json      what is known about the instance
+ * <dataDir>/work/…/                                        its working directory (`Sandboxes`)
+ * <dataDir>/corrupt/                                       what could not be read, newest 20
+ * ```
+ * An instance's file does not lie in its working directory: that belongs to the user that the service
+ * runs as, who must not be able to write which processes Waiter signals. Files are replaced by rename, so they are
+ * never half-written after a crash of Waiter.
+ */
+export class StateFiles {
+  readonly dataDir: string
+  readonly sandboxes: Sandboxes
+  readonly #instancesDir: string
+  readonly #log: Logger
+
+  constructor(dataDir: string, log: Logger) {
+    this.#log = log
+    makePassable(join(dataDir, 'instances'))
+    makePassable(join(dataDir, 'work'))
+    // Use the canonical path: working directories are recognised by their path in the environment of processes.
+    this.dataDir = realpathSync(dataDir)
+    this.#instancesDir = join(this.dataDir, 'instances')
+    this.sandboxes = new Sandboxes(join(this.dataDir, 'work'), this.#instancesDir)
+  }
+
+  serviceDir(id: ServiceId): string {
+    return join(this.#instancesDir, id)
+  }
+
+  writeService(service: StoredService): void {
+    makePassable(this.serviceDir(service.definition.id))
+    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(service), STATE_FILE)
+  }
+
+  removeService(id: ServiceId): void {
+    rmSync(join(this.serviceDir(id), 'service.json'), { force: true })
+  }
+
+  writeInstance(stored: StoredInstance): void {
+    replaceFile(this.#fileOf(stored.record.serviceId, stored.record.instanceId), JSON.stringify(stored), STATE_FILE)
+  }
+
+  /** Removes an ended instance's working directory and file. After a failure, `removeForgottenDirectories` retries. */
+  removeInstance(serviceId: ServiceId, instanceId: InstanceId): void {
+    try {
+      rmSync(this.#fileOf(serviceId, instanceId), { force: true })
+    } catch (cause) {
+      this.#log.warn({ instanceId, cause: String(cause) }, 'cannot remove the state file of an instance')
+      return
+    }
+    this.removeSandbox(this.sandboxes.find(serviceId, instanceId))
+    this.sandboxes.forget(instanceId)
+  }
+
+  removeSandbox(sandbox: string): void {
+    // Not synchronous: it may hold a million files.
+    rm(sandbox, { recursive: true, force: true }, cause => {
+      if (cause !== null) this.#log.warn({ sandbox, cause: String(cause) }, 'cannot remove a working directory')
+    })
+  }
+
+  /** Forgets the directory of a deleted service once its instances' directories are gone. */
+  removeServiceDirIfEmpty(id: ServiceId): void {
+    try {
+      rmdirSync(this.serviceDir(id))
+    } catch {
+      // Not empty yet.
+    }
+  }
+
+  listServiceIds(): ServiceId[] {
+    return readdirSync(this.#instancesDir, { withFileTypes: true })
+      .filter(entry => entry.isDirectory())
+      .map(entry => entry.name)
+  }
+
+  readService(id: ServiceId): StoredService | null {
+    return this.#read(join(this.serviceDir(id), 'service.json'), parseStoredService)
+  }
+
+  readInstances(id: ServiceId): StoredInstance[] {
+    const found: StoredInstance[] = []
+    for (const name of readdirSync(this.serviceDir(id))) {
+      if (!name.endsWith('.json') || name === 'service.json') continue
+      const stored = this.#read(join(this.serviceDir(id), name), parseStoredInstance)
+      if (stored === null) continue
+      if (stored.record.serviceId === id && `${stored.record.instanceId}.json` === name) {
+        this.sandboxes.recall(id, stored.record.instanceId)
+        found.push(stored)
+      } else this.#moveAside(join(this.serviceDir(id), name), 'it names another instance')
+    }
+    return found
+  }
+
+  /** The instances of which there is a file, and when it was written. */
+  listInstances(id: ServiceId): { readonly instanceId: InstanceId; readonly writtenAtMs: number }[] {
+    return readdirSync(this.serviceDir(id))
+      .filter(name => name.endsWith('.json') && name !== 'service.json')
+      .map(name => ({
+        instanceId: name.slice(0, -'.json'.length),
+        writtenAtMs: readChangeMs(join(this.serviceDir(id), name)),
+      }))
+  }
+
+  #fileOf(serviceId: ServiceId, instanceId: InstanceId): string {
+    return join(this.serviceDir(serviceId), `${instanceId}.json`)
+  }
+
+  #read<T>(path: string, parse: (value: unknown) => T | null): T | null {
+    let text: string
+    try {
+      text = readFileSync(path, 'utf8')
+    } catch (cause) {
+      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') this.#moveAside(path, String(cause))
+      return null
+    }
+    const parsed = text.length > STATE_FILE_BYTES_MAX ? null : parse(parseJson(text))
+    if (parsed === null) this.#moveAside(path, 'its content is not what Waiter writes')
+    return parsed
+  }
+
+  #moveAside(path: string, why: string): void {
+    const corruptDir = join(this.dataDir, 'corrupt')
+    this.#log.error({ path, why, movedTo: corruptDir }, 'unreadable state file moved aside; its processes are stopped')
+    try {
+      mkdirSync(corruptDir, { recursive: true, mode: 0o700 })
+      const kept = readdirSync(corruptDir).sort()
+      for (const name of kept.slice(0, Math.max(0, kept.length - CORRUPT_FILES_MAX + 1))) {
+        rmSync(join(corruptDir, name), { recursive: true, force: true })
+      }
+      renameSync(path, join(corruptDir, `${Date.now()}-${basename(path)}`))
+    } catch (cause) {
+      this.#log.error({ path, cause: String(cause) }, 'could not move the unreadable state file aside')
+    }
+  }
+}
+
+/** When a file was changed last; never, if it has gone. */
+export function readChangeMs(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY
+}
+
+/** Others may pass through, whatever the umask says (services may run as other users), but not list. */
+function makePassable(path: string): void {
+  mkdirSync(path, { recursive: true, mode: 0o700 })
+  chmodSync(path, 0o711)
+}
+
+/** The value, or undefined when the text is not JSON. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+/** An object of unknown content. The named fields are checked individually. */
+interface Fields {
+  readonly [name: string]: unknown
+  readonly bootId?: unknown
+  readonly cgroup?: unknown
+  readonly core?: unknown
+  readonly definition?: unknown
+  readonly effective?: unknown
+  readonly extra?: unknown
+  readonly extraPorts?: unknown
+  readonly flags?: unknown
+  readonly format?: unknown
+  readonly hasEnded?: unknown
+  readonly id?: unknown
+  readonly pid?: unknown
+  readonly record?: unknown
+  readonly requested?: unknown
+  readonly startTicks?: unknown
+}
+
+function isFields(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+function parseStoredService(value: unknown): StoredService | null {
+  if (!isFields(value) || value.format !== 1 || !isDefinition(value.definition)) return null
+  const requested = value.requested
+  if (typeof requested !== 'number' || !Number.isSafeInteger(requested) || requested < 0) return null
+  return { format: 1, definition: value.definition, requested }
+}
+
+function parseStoredInstance(value: unknown): StoredInstance | null {
+  if (!isFields(value) || value.format !== 1) return null
+  const { bootId, pid, startTicks, hasEnded, cgroup, definition, record } = value
+  const isShaped =
+    typeof bootId === 'string' &&
+    isPidOrNull(pid) &&
+    isPidOrNull(startTicks) &&
+    typeof hasEnded === 'boolean' &&
+    isDefinition(definition) &&
+    isRecord(record)
+  if (!isShaped) return null
+  const stored = { format: 1, bootId, pid, startTicks, hasEnded, definition, record } as const
+  return typeof cgroup === 'string' ? { ...stored, cgroup } : stored
+}
+
+function isPidOrNull(value: unknown): value is number | null {
+  return value === null || (typeof value === 'number' && Number.isSafeInteger(value) && value > 1)
+}
+
+/** Only what the scheduler itself reads: the file was written by Waiter from a validated description. */
+function isDefinition(value: unknown): value is ServiceDefinition {
+  if (!isFields(value) || typeof value.id !== 'string' || !isFields(value.core)) return false
+  const effective = value.effective
+  if (!isFields(effective)) return false
+  return (
+    ['cmd', 'run-as-user', 'health-check-url'].every(key => typeof effective[key] === 'string') &&
+    ['mem', 'ports', 'grace-period-secs', 'health-check-interval-secs'].every(key => typeof effective[key] === 'number')
+  )
+}
+
+function isRecord(value: unknown): value is InstanceRecord {
+  if (!isFields(value)) return false
+  const { extraPorts, flags } = value
+  return (
+    ['serviceId', 'instanceId', 'state', 'host', 'stderrTail'].every(key => typeof value[key] === 'string') &&
+    ['port', 'startedAtMs'].every(key => typeof value[key] === 'number') &&
+    ['healthyAtMs', 'endedAtMs'].every(key => value[key] === null || typeof value[key] === 'number') &&
+    Array.isArray(extraPorts) &&
+    extraPorts.every(port => typeof port === 'number') &&
+    Array.isArray(flags) &&
+    isFields(value.extra)
+  )
+}

@@ -1,0 +1,198 @@
+import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, utimesSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { silentLogger } from '@waiter/base'
+import t, { type Test } from 'tap'
+import { createExampleDefinition } from '../../testkit/src/schedulers/example-definition.ts'
+import type { OutputPage, OutputQuery } from '../../schedulers/src/output/output.ts'
+import { OutputArchive } from '../src/process/output/output-archive.ts'
+import { OutputCollector } from '../src/process/output/output-collector.ts'
+import { BACKLOG_BYTES_MAX, PIECE_BYTES_MAX } from '../src/process/output/output-tail.ts'
+import { readPlatformOutput } from '../../schedulers/src/output/platform-output.ts'
+import { readArchive } from '../src/process/output/read-archive.ts'
+import { splitLines } from '../../schedulers/src/output/split-lines.ts'
+import { rotateOutput } from '../src/process/log-files.ts'
+import type { InstanceRecord, Scheduler } from '../../schedulers/src/scheduler.ts'
+
+const NOW_MS = 1_700_000_000_000
+const RETENTION = { ageMsMax: 86_400_000, serviceBytesMax: 1e8, hostBytesMax: 1e9 }
+const ALL: OutputQuery = {
+  serviceIds: ['a', 'b'],
+  instance: '',
+  sinceMs: 0,
+  untilMs: 2 * NOW_MS,
+  after: {},
+  linesMax: 1e6,
+  charsMax: 1e8,
+}
+const FAILED = {
+  serviceId: 'a',
+  instanceId: 'a.1',
+  state: 'failed',
+  message: 'Exited with code 1',
+  startedAtMs: 1,
+  endedAtMs: 2,
+} as InstanceRecord
+
+const linesOf = ({ chunks }: OutputPage): string[] => chunks.flatMap(({ text }) => text.split('\n'))
+
+function makeDirectory(t: Test): string {
+  const directory = mkdtempSync(join(tmpdir(), 'waiter-output-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  return directory
+}
+
+/** An instance's directory, and collectors whose clock stands still. */
+function setUp(t: Test) {
+  const sandbox = makeDirectory(t)
+  const directory = makeDirectory(t)
+  const timers = { nowMs: () => 0, wallMs: () => NOW_MS, setTimer: () => ({ cancel: () => undefined }) }
+  const open = (isOwner = true): OutputCollector => {
+    const collector = new OutputCollector({
+      ...RETENTION,
+      directory,
+      timers,
+      log: silentLogger,
+      isOwner: () => isOwner,
+    })
+    collector.follow(createExampleDefinition('a', 'serve'), 'a.1', sandbox)
+    return collector
+  }
+  const write = (text: string, atMs = NOW_MS): void => {
+    appendFileSync(join(sandbox, 'stdout'), text)
+    utimesSync(join(sandbox, 'stdout'), atMs / 1000, atMs / 1000)
+  }
+  return { sandbox, directory, open, write }
+}
+
+function append(archive: OutputArchive, serviceId: string, text: string): void {
+  archive.append({ serviceId, instanceId: `${serviceId}.1`, stream: 'stdout', timeMs: NOW_MS, text })
+}
+
+t.test('output outlives the working directory, with its times and the cause of the end', async t => {
+  const { sandbox, open, write } = setUp(t)
+  const collector = open()
+  write('early\nhalf', NOW_MS - 1000)
+  t.same(linesOf(await collector.read(ALL)), ['early'])
+  write(' a line')
+  collector.finish(FAILED)
+  rmSync(join(sandbox, 'stdout'))
+  t.same(linesOf(await open().read({ ...ALL, sinceMs: NOW_MS })), [
+    'half a line',
+    'Instance failed: Exited with code 1',
+  ])
+  t.same(linesOf(await collector.read({ ...ALL, untilMs: NOW_MS - 1 })), ['early'])
+  t.same(linesOf(await collector.read({ ...ALL, instance: '.2' })), [])
+})
+
+t.test('the next process continues after a torn write, and positions stay valid', async t => {
+  const { directory, open, write } = setUp(t)
+  write('one\n')
+  const { source, end } = await open().read(ALL)
+  appendFileSync(join(directory, readdirSync(directory).find(name => name.endsWith('.jsonl'))!), '{"posi')
+  write('two\n')
+  t.same(linesOf(await open(false).read(ALL)), ['one'], 'a replaced process writes nothing')
+  t.same(linesOf(await open().read({ ...ALL, after: { [source]: end } })), ['two'])
+  t.same(linesOf(await open().read(ALL)), ['one', 'two'])
+})
+
+t.test('rotation loses no line', async t => {
+  const { sandbox, open, write } = setUp(t)
+  const collector = open()
+  write('before\n')
+  await rotateOutput(sandbox, 'stdout', 1, () => collector.beforeTruncation('a.1', 'stdout'))
+  write('after the rotation\n')
+  t.same(linesOf(await collector.read(ALL)), ['before', 'after the rotation'])
+})
+
+t.test('a flood is cut, and the log says so', async t => {
+  const { open, write } = setUp(t)
+  write(`${`${'x'.repeat(1023)}\n`.repeat(BACKLOG_BYTES_MAX / 1024)}last\n`)
+  const lines = linesOf(await open().read(ALL))
+  t.same(
+    [lines[0], lines.at(-1)],
+    [`Skipped ${BACKLOG_BYTES_MAX - PIECE_BYTES_MAX + 1024} bytes of stdout: too much output at once`, 'last'],
+  )
+})
+
+t.test('a burst is copied in pieces, and no line is split or lost', async t => {
+  const { open, write } = setUp(t)
+  const lines = Array.from({ length: PIECE_BYTES_MAX / 256 }, (_, index) => String(index).padEnd(999))
+  write(`${lines.join('\n')}\n`, NOW_MS - 60_000)
+  const collector = open()
+  t.equal(linesOf(await collector.read(ALL)).length, Math.floor(PIECE_BYTES_MAX / 1000))
+  collector.finish(FAILED)
+  t.same(linesOf(await collector.read(ALL)).slice(0, -1), lines)
+})
+
+t.test('links and directories in the place of the output are not read', async t => {
+  const { sandbox, open } = setUp(t)
+  appendFileSync(join(sandbox, 'other'), 'private\n')
+  symlinkSync(join(sandbox, 'other'), join(sandbox, 'stdout'))
+  mkdirSync(join(sandbox, 'stderr'))
+  t.same(linesOf(await open().read(ALL)), [])
+})
+
+t.test('a long line is split between characters', async t => {
+  const line = '€'.repeat(12_000)
+  const pieces = Array.from(splitLines(Buffer.from(`${line}\n`), 0, false), ({ text }) => text)
+  t.equal(pieces.length, 3)
+  t.equal(pieces.join(''), line)
+})
+
+t.test('pages have each line once, across segments and services', async t => {
+  const archive = new OutputArchive(makeDirectory(t), { ...RETENTION, serviceBytesMax: 2_000 }, () => NOW_MS)
+  const written = Array.from({ length: 50 }, (_, index) => String(index))
+  for (const text of written) append(archive, Number(text) % 5 === 0 ? 'a' : 'b', text)
+  const read: string[] = []
+  for (let count = 1, position = 0; count <= 8; count++) {
+    const page = await readArchive(archive, 's', { ...ALL, after: { s: position }, linesMax: 7 })
+    t.equal(page.isCut, count < 8)
+    read.push(...linesOf(page))
+    position = page.chunks.at(-1)!.position
+  }
+  t.same(read, written)
+  t.same(linesOf(await readArchive(archive, 's', { ...ALL, after: null, linesMax: 12 })), written.slice(-12))
+})
+
+t.test('retention by the size of a service, the size of a host, and age', async t => {
+  const directory = makeDirectory(t)
+  let nowMs = NOW_MS
+  const retention = { ...RETENTION, serviceBytesMax: 4_000, hostBytesMax: 6_000 }
+  const archive = new OutputArchive(directory, retention, () => nowMs++)
+  const flood = async (serviceId: string): Promise<number> => {
+    for (let line = 0; line < 100; line++) append(archive, serviceId, `line ${line}`)
+    await archive.prune(() => false)
+    return readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0)
+  }
+  append(archive, 'a', 'quiet')
+  t.ok((await flood('b')) < 4_200)
+  const lines = linesOf(await readArchive(archive, 's', ALL))
+  t.same([lines[0], lines.at(-1)], ['quiet', 'line 99'], 'a noisy service displaces its own lines first')
+  t.ok((await flood('c')) <= 6_000)
+  t.same(archive.segmentsOf('a'), [])
+  await new OutputArchive(directory, retention, Date.now).prune(() => false)
+  t.not(readdirSync(directory).length, 0, 'the next process keeps recent files')
+  await new OutputArchive(directory, retention, () => Date.now() + 2 * RETENTION.ageMsMax).prune(() => false)
+  t.same(readdirSync(directory), [])
+})
+
+t.test('a platform is read by byte offsets, and a failure becomes a warning', async t => {
+  let file = 'one\ntwo\nthree\n'
+  const readLog: Scheduler['readLog'] = async ({ instanceId }, _path, { offset, length }) => {
+    if (instanceId !== 'a.1') throw new Error('it is gone')
+    return { content: Buffer.from(file.slice(offset, offset + length)), size: file.length }
+  }
+  const read = async (changes: Partial<OutputQuery>, record = FAILED): Promise<OutputPage> =>
+    (await readPlatformOutput({ readLog }, [record], { ...ALL, ...changes }))[0] as OutputPage
+  const tail = await read({ after: null, charsMax: 8 })
+  t.same(linesOf(tail), ['three'])
+  const after = { [tail.source]: tail.end }
+  file += 'four\n'
+  t.same(linesOf(await read({ after })), ['four'])
+  file = 'rotated\n'
+  t.same(linesOf(await read({ after })), ['rotated'])
+  t.same(await read({}, { ...FAILED, instanceId: 'a.2' }), {
+    warning: 'Cannot read the logs of instance a.2: it is gone',
+  })
+})

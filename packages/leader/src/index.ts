@@ -1,0 +1,18 @@
+/**
+ * The leader merges the routers' reports, decides how many instances run, and assigns their slots.
+ *
+ * - `leader/`: handles the reports of routers and the scheduler. Start with `leader.ts`.
+ * - `status/`: tells routers what runs, and why.
+ * - `routers/`: tracks the routers, and the services that each of them follows.
+ * - `versions/`: decides which version of a token serves.
+ * - `scaling/`: runs the scaling policies, and shares a full cluster.
+ * - `scheduler/`: sends commands about single instances to the scheduler.
+ * - `state/`: `LeaderState`, which these parts share: services, attached routers, and pending reviews.
+ * - `services/`: the instances, load and problems of one service.
+ *
+ * Folders import only folders further down in this list. The pure decisions are in `@waiter/scaling` and `@waiter/slots`.
+ */
+export { createCoordinatorHandlers } from './leader/coordinator-handlers.ts'
+export { Leader } from './leader/leader.ts'
+export type { SuccessionSettings } from './services/succession.ts'
+export type { LeaderSettings } from './state/leader-settings.ts'

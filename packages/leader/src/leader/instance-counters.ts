@@ -1,0 +1,69 @@
+import { createDurations, recordDuration, type ServiceId } from '@waiter/base'
+import type { FailureReason, InstanceCounts, StartReason } from '@waiter/protocol'
+import type { InstanceRecord } from '@waiter/schedulers'
+
+/** Counts outlive an idle service. Beyond this number, the least recently changed are dropped. */
+export const COUNTED_SERVICES_MAX = 10_000
+const START_SECONDS = [0.1, 0.3, 1, 3, 10, 30, 100, 300]
+
+type Known = ReadonlyMap<string, InstanceRecord>
+
+interface Counted extends InstanceCounts {
+  /** Failed instances for which no other one has started yet. */
+  unreplaced: number
+}
+
+/** Counts starts and failures of instances, for metrics. */
+export class InstanceCounters {
+  readonly #services = new Map<ServiceId, Counted>()
+
+  /** @param known the instances of the service before this change */
+  observe(record: InstanceRecord, known: Known): void {
+    const before = known.get(record.instanceId)
+    if (before?.state === record.state) return
+    const counted = this.#open(record.serviceId)
+    if (before === undefined) counted.starts[takeStartReason(counted, known)] += 1
+    if (record.healthyAtMs !== null && (before?.healthyAtMs ?? null) === null)
+      recordDuration(counted.startTimes, record.healthyAtMs - record.startedAtMs)
+    if (record.state !== 'failed') return
+    const reason = failureReasonOf(record)
+    counted.failures[reason] = (counted.failures[reason] ?? 0) + 1
+    counted.unreplaced += 1
+  }
+
+  list(): readonly InstanceCounts[] {
+    return [...this.#services.values()]
+  }
+
+  #open(serviceId: ServiceId): Counted {
+    const counted = this.#services.get(serviceId) ?? {
+      serviceId,
+      starts: { first: 0, 'scale-up': 0, replacement: 0 },
+      failures: {},
+      startTimes: createDurations(START_SECONDS),
+      unreplaced: 0,
+    }
+    this.#services.delete(serviceId)
+    this.#services.set(serviceId, counted)
+    if (this.#services.size > COUNTED_SERVICES_MAX) this.#services.delete(this.#services.keys().next().value ?? '')
+    return counted
+  }
+}
+
+function takeStartReason(counted: Counted, known: Known): StartReason {
+  // The service was deleted after its failures.
+  if (known.size === 0) counted.unreplaced = 0
+  if (counted.unreplaced > 0) {
+    counted.unreplaced -= 1
+    return 'replacement'
+  }
+  for (const { endedAtMs } of known.values()) if (endedAtMs === null) return 'scale-up'
+  return 'first'
+}
+
+function failureReasonOf({ flags, healthyAtMs, exitCode }: InstanceRecord): FailureReason {
+  if (flags.includes('memory-limit-exceeded')) return 'memory'
+  if (flags.includes('never-passed-health-checks')) return 'start-timeout'
+  if (healthyAtMs === null) return 'start-failed'
+  return exitCode === null ? 'other' : 'exited'
+}

@@ -1,0 +1,256 @@
+import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
+import { type ClusterView, type ExternalMetricsRow, type InstanceCounts, type InstanceSignal, type MergedOutput, notLeader, type RecordedDemand, type ReferenceRow, type RouterState, type ServiceLoadRow, type ServiceUseRow, type ServiceView, type SourceToken, type SuccessionRequest } from '@waiter/protocol'
+import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import { RouterLifecycle } from '../routers/router-lifecycle.ts'
+import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
+import type { RouterIntroduction } from '../routers/router-registry.ts'
+import { Subscriptions } from '../routers/subscriptions.ts'
+import { InstanceCommands } from '../scheduler/instance-commands.ts'
+import { applyExternalMetrics } from '../services/external-metrics.ts'
+import { viewOf } from '../services/service-view.ts'
+import type { InstanceWatcher } from '../state/instance-watchers.ts'
+import type { LeaderOptions } from '../state/leader-options.ts'
+import { LeaderState } from '../state/leader-state.ts'
+import type { RouterSession, SessionStream } from '../state/router-session.ts'
+import type { StatusReporter } from '../status/status-reporter.ts'
+import { RouterReports } from './router-reports.ts'
+import { SchedulerFeed } from './scheduler-feed.ts'
+import { ServiceLifecycle } from './service-lifecycle.ts'
+
+/** A service deleted on request gets this long to finish what runs. */
+const DELETE_DRAIN_MS = 5_000
+
+/**
+ * Decides for the whole cluster. It takes the reports of routers and scheduler, scales every service, and assigns the
+ * slots of instances to routers.
+ *
+ * News only mark services as touched; at the end of the turn each touched service is reviewed once
+ * (`ServiceReviewer`). Between news, a service is reviewed when something about it depends on time; an idle service
+ * costs nothing.
+ */
+export class Leader {
+  readonly #state: LeaderState
+  readonly #questions: RouterQuestions
+  readonly #subscriptions: Subscriptions
+  readonly #routers: RouterLifecycle
+  readonly #lifecycle: ServiceLifecycle
+  readonly #reports: RouterReports
+  readonly #instances: InstanceCommands
+  readonly #feed: SchedulerFeed
+  readonly #stopped = new AbortController()
+  /** Resolves with `stop`. */
+  readonly #deposed = new Promise<void>(resolve => this.#stopped.signal.addEventListener('abort', () => resolve()))
+  /** Resolves when the scheduler has listed what runs. */
+  readonly listed: Promise<void>
+
+  constructor(options: LeaderOptions) {
+    const state = new LeaderState(options, (service, nowMs) => this.#lifecycle.review(service, nowMs))
+    this.#state = state
+    this.#questions = new RouterQuestions(options.clock)
+    this.#subscriptions = new Subscriptions(state)
+    this.#routers = new RouterLifecycle(state, this.#subscriptions, this.#questions)
+    this.#lifecycle = new ServiceLifecycle(state, this.#subscriptions, this.#routers)
+    this.#reports = new RouterReports(this.#state, this.#subscriptions, this.#lifecycle.reviewer)
+    this.#instances = new InstanceCommands(state)
+    this.#feed = new SchedulerFeed(state, this.#lifecycle)
+    this.listed = this.#lifecycle.listed
+  }
+
+  /** Watches the store and the scheduler until `stop`. */
+  async run(): Promise<void> {
+    const watching = this.#lifecycle.run()
+    this.#state.options.scheduler.watchPlatforms?.(platforms => this.#routers.reportPlatforms(platforms))
+    await this.#routers.expectEarlier(this.#stopped.signal)
+    await this.#feed.run(this.#stopped.signal)
+    await watching
+  }
+
+  stop(): void {
+    this.#stopped.abort()
+    this.#state.stop()
+    this.#lifecycle.stop()
+    this.#questions.stop()
+    this.#routers.stop()
+  }
+
+  // -- routers ------------------------------------------------------------------------------------------------------
+
+  attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
+    return this.#routers.attach(router, stream)
+  }
+
+  detach(session: RouterSession): void {
+    this.#routers.detach(session)
+  }
+
+  /** A router is to be left out: its slots go to the others; or serves again. */
+  setDraining(session: RouterSession, isDraining: boolean): void {
+    if (isDraining) this.#routers.drain(session)
+    else this.#routers.serve(session)
+  }
+
+  /** Its host saw the process of a router end. */
+  routerEnded(routerId: RouterId): void {
+    this.#routers.ended(routerId)
+  }
+
+  /** @param isComplete the router has no requests for any other service */
+  report(session: RouterSession, rows: readonly ServiceLoadRow[], isComplete = false): void {
+    this.#reports.takeLoads(session, rows)
+    if (isComplete) this.#reports.clearOtherLoads(session, rows)
+  }
+
+  acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {
+    this.#reports.takeUse(session, streamVersion, rows)
+    // After its rows: they tell what the router still runs on slots that the dead one lent.
+    this.#routers.acknowledged(session, streamVersion)
+  }
+
+  need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {
+    this.#lifecycle.need(definition, sourceTokens, session)
+  }
+
+  /** The definition of a known service. It saves parsing the one that a router sends. */
+  definitionOf(serviceId: ServiceId): ServiceDefinition | undefined {
+    return this.#state.services.get(serviceId)?.definition
+  }
+
+  reference(rows: readonly ReferenceRow[]): void {
+    this.#lifecycle.reference(rows)
+  }
+
+  /** Subscribes a router to these services. Unknown ones are reported as removed. */
+  follow(session: RouterSession, serviceIds: readonly ServiceId[]): void {
+    for (const serviceId of serviceIds) {
+      const service = this.#state.services.get(serviceId)
+      if (service !== undefined) this.#subscriptions.followIfAttached(service, session)
+      session.markDirty(serviceId)
+    }
+  }
+
+  succeed(request: SuccessionRequest, session?: RouterSession): void {
+    this.#lifecycle.succeed(request, session)
+  }
+
+  // -- people -------------------------------------------------------------------------------------------------------
+
+  view(serviceId?: ServiceId): ClusterView {
+    const wanted = serviceId === undefined ? this.serviceIds : [serviceId]
+    const services = wanted.filter(id => this.#state.services.has(id)).map(id => this.viewService(id))
+    return { ...this.viewLeader(), services }
+  }
+
+  get status(): StatusReporter {
+    return this.#lifecycle.status
+  }
+
+  /** A new leader first reads which tokens its services have. Until then, every token would look idle. */
+  async completeStatus(): Promise<StatusReporter> {
+    await this.#lifecycle.restored
+    if (this.#stopped.signal.aborted) throw notLeader('')
+    return this.status
+  }
+
+  get serviceIds(): ServiceId[] {
+    return [...this.#state.services.keys()]
+  }
+
+  /** @param serviceId of one that is known */
+  viewService(serviceId: ServiceId): ServiceView {
+    const service = this.#state.services.get(serviceId)
+    if (service === undefined) throw new RangeError(`the leader does not know the service ${serviceId}`)
+    return viewOf(service, this.#state.clock)
+  }
+
+  /** Who leads, and whom. */
+  viewLeader(): Omit<ClusterView, 'services'> {
+    return {
+      term: this.#state.options.term,
+      leaderId: this.#state.options.leaderId,
+      routers: [...this.#state.sessions.values()].map(({ routerId, httpUrl }) => ({ routerId, httpUrl })),
+    }
+  }
+
+  describeRouters(): readonly RouterState[] {
+    return [...this.#state.sessions.values()].map(({ routerId, nodeId, httpUrl, isDraining: drains }) => ({
+      routerId,
+      nodeId,
+      httpUrl,
+      drains,
+    }))
+  }
+
+  /** Lets running requests finish for a moment, then stops every instance. Resolves when it is gone. */
+  async delete(serviceId: ServiceId): Promise<boolean> {
+    const service = this.#state.services.get(serviceId)
+    if (service === undefined) return false
+    // A user's deletion replaces that of an idle service, because a request could revoke the latter.
+    if (service.deletion === undefined || (service.deletion.isRevocable && !service.deletion.isStarted))
+      service.deletion = {
+        reason: 'A user stopped the service.',
+        drainUntilMs: this.#state.clock.nowMs() + DELETE_DRAIN_MS,
+        isRevocable: false,
+        isStarted: false,
+      }
+    this.#state.touch(service)
+    await Promise.race([service.gone, this.#deposed])
+    if (this.#stopped.signal.aborted) throw notLeader('')
+    return true
+  }
+
+  /** @returns false when no such instance runs */
+  signal(signal: InstanceSignal): boolean {
+    return this.#instances.signal(signal)
+  }
+
+  /** Asks every attached router. */
+  async askRouters(question: { topic: string; argumentJson: string }, timeoutMs: number): Promise<GatheredAnswers> {
+    return await this.#questions.ask(this.#state.sessions.values(), question, timeoutMs)
+  }
+
+  answered(session: RouterSession, questionId: number, answerJson: string): void {
+    this.#questions.answered(session, questionId, answerJson)
+  }
+
+  /** Takes what instances of bypass services say of their load. @returns true when any of it is news */
+  reportExternalMetrics(rows: readonly ExternalMetricsRow[]): boolean {
+    let isUsed = false
+    for (const row of rows) {
+      const service = this.#state.services.get(row.serviceId)
+      if (service === undefined || !applyExternalMetrics(service, row, this.#state.clock)) continue
+      this.#state.touch(service)
+      isUsed = true
+    }
+    return isUsed
+  }
+
+  readDemand(token: string, seconds: number): RecordedDemand {
+    return this.#lifecycle.autoscaler.demand.read(token, seconds)
+  }
+
+  /** Tells which instances are healthy: all at once, then what changes. @returns what ends the watch */
+  watchInstances(watcher: InstanceWatcher): () => void {
+    return this.#state.watchers.add(watcher)
+  }
+
+  async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
+    return await this.#instances.readLog(serviceId, instanceId, path, range)
+  }
+
+  countInstances(): readonly InstanceCounts[] {
+    return this.#feed.counters.list()
+  }
+
+  async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
+    return await this.#instances.probeOutput(queries)
+  }
+
+  async readOutput(query: OutputQuery): Promise<MergedOutput> {
+    return await this.#instances.readOutput(query)
+  }
+
+  async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
+    return await this.#instances.logs(serviceId, instanceId, path)
+  }
+}

@@ -1,0 +1,254 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { ReferenceRow, SourceToken, SuccessionRequest } from '@waiter/protocol'
+import type { InstanceRecord } from '@waiter/schedulers'
+import { chooseScaling, computeEffectiveDescription, type OverridesRecord, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
+import type { ExpectedRouters } from '@waiter/slots'
+import { StoreMirror } from '@waiter/store/port'
+import { Autoscaler } from '../scaling/autoscaler.ts'
+import { BusyInstances } from '../scheduler/busy-instances.ts'
+import type { Subscriptions } from '../routers/subscriptions.ts'
+import { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
+import type { RouterSession } from '../state/router-session.ts'
+import { StatusReporter } from '../status/status-reporter.ts'
+import { ServiceReviewer } from './service-reviewer.ts'
+import { ServiceVersions } from '../versions/service-versions.ts'
+
+/** Adds services to the leader's state, keeps their definitions up to date, has them reviewed, and removes them. */
+export class ServiceLifecycle implements ServiceCommands {
+  readonly reviewer: ServiceReviewer
+  readonly autoscaler: Autoscaler
+  readonly status: StatusReporter
+  readonly #state: LeaderState
+  readonly #subscriptions: Subscriptions
+  readonly #routers: RouterLifecycle
+  readonly #overrides: StoreMirror<OverridesRecord>
+  readonly #versions: ServiceVersions
+  readonly #busy: BusyInstances
+  /** Needs that came before the scheduler's first listing. */
+  readonly #early: {
+    readonly definition: ServiceDefinition
+    readonly sourceTokens: readonly SourceToken[]
+    readonly session: RouterSession | undefined
+  }[] = []
+  readonly #firstListing = Promise.withResolvers<void>()
+  #isListed = false
+  #restored = Promise.resolve()
+
+  constructor(state: LeaderState, subscriptions: Subscriptions, routers: RouterLifecycle) {
+    this.#state = state
+    this.#subscriptions = subscriptions
+    this.#routers = routers
+    this.status = new StatusReporter(state)
+    this.#overrides = new StoreMirror({
+      store: state.options.store,
+      prefix: STORE_PREFIXES.overrides,
+      parse: text => JSON.parse(text) as OverridesRecord,
+      onChange: serviceId => this.redefine(serviceId),
+      log: state.log,
+    })
+    this.#versions = new ServiceVersions(state, this)
+    this.autoscaler = new Autoscaler(state)
+    this.reviewer = new ServiceReviewer(state, this, subscriptions, {
+      successions: this.#versions.successions,
+      autoscaler: this.autoscaler,
+    })
+    this.#busy = new BusyInstances(state.scheduler)
+  }
+
+  /** Resolves when the scheduler has listed what runs. */
+  get listed(): Promise<void> {
+    return this.#firstListing.promise
+  }
+
+  /** Resolves when the services of the first listing have their tokens again. */
+  get restored(): Promise<void> {
+    return this.#restored
+  }
+
+  /** Watches overrides and tokens until `stop`. */
+  async run(): Promise<void> {
+    const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
+    // A running service may still have overrides that were dropped while there was no leader.
+    void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
+      for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
+    })
+    await watching
+  }
+
+  stop(): void {
+    this.#overrides.stop()
+    this.#versions.stop()
+    this.status.stop()
+  }
+
+  /** A request waits for this service. Makes sure that the service runs, and subscribes the request's router to it. */
+  need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {
+    if (!this.#isListed) {
+      this.#early.push({ definition, sourceTokens, session })
+      return
+    }
+    const known = this.#state.services.get(definition.id)
+    const service = known ?? this.#adopt(definition, { sourceTokens })
+    this.#subscriptions.followIfAttached(service, session)
+    if (session !== undefined) service.ledger.expectDemand(session.routerId)
+    this.autoscaler.expectRequest(service)
+    if (known === undefined) {
+      service.journal.begin('A request or a deployment asked for it.', this.#state.clock)
+      service.journal.coldStarts.begin(this.#state.clock.nowMs(), false)
+      this.reviewer.create(service)
+    } else if (!service.revokeDeletion()) service.isWantedAgain = true
+    this.#versions.addReference(service, sourceTokens, known === undefined)
+    this.#state.touch(service)
+  }
+
+  /** A newer version of a token is to take over from an older one (`SuccessionController`). */
+  succeed(request: SuccessionRequest, session?: RouterSession): void {
+    const predecessor = this.#state.services.get(request.predecessorId)
+    if (!this.#isListed || predecessor === undefined) {
+      this.need(request.definition, request.sourceTokens, session)
+      return
+    }
+    const known = this.#state.services.get(request.definition.id)
+    const successor = known ?? this.#adopt(request.definition, { sourceTokens: request.sourceTokens })
+    this.#subscriptions.followIfAttached(successor, session)
+    this.#subscriptions.followIfAttached(predecessor, session)
+    const wanted = this.#versions.want(request, successor, predecessor)
+    if (known === undefined) {
+      successor.journal.begin(
+        `It is to replace version ${predecessor.definition.effective.version}.`,
+        this.#state.clock,
+      )
+      this.reviewer.create(successor, wanted)
+    } else if (!successor.revokeDeletion()) successor.isWantedAgain = true
+    this.#versions.addReference(successor, request.sourceTokens, known === undefined)
+  }
+
+  /** Routers reached services in ways that they had not met before. */
+  reference(rows: readonly ReferenceRow[]): void {
+    for (const { serviceId, sourceTokens } of rows) {
+      const service = this.#state.services.get(serviceId)
+      if (service === undefined) this.#versions.history.add(serviceId, [sourceTokens])
+      else this.#versions.addReference(service, sourceTokens, false)
+    }
+  }
+
+  /** Takes the scheduler's latest record of an instance. */
+  observe(service: ManagedService, record: InstanceRecord): void {
+    this.#versions.observe(service, record)
+    this.#busy.observe(record)
+  }
+
+  /** The scheduler has listed what runs. After the first listing, new services may start. */
+  onListed(hasAdopted: boolean): void {
+    if (this.#isListed) {
+      if (hasAdopted) void this.#versions.restore()
+      return
+    }
+    this.#isListed = true
+    for (const { definition, sourceTokens, session } of this.#early.splice(0))
+      this.need(definition, sourceTokens, session)
+    this.#restored = this.#versions.restore()
+    this.#firstListing.resolve()
+  }
+
+  /**
+   * @param expected routers that may still use it; absent for a new service
+   * @param sourceTokens what leads to it, if that is known: its definition depends on them
+   */
+  #adopt(
+    definition: ServiceDefinition,
+    { expected, sourceTokens }: { expected?: ExpectedRouters; sourceTokens?: readonly SourceToken[] },
+  ): ManagedService {
+    const service = new ManagedService(definition, this.#state.clock.nowMs(), expected)
+    service.startingSinceMs = this.#state.clock.wallMs()
+    this.#state.services.set(service.id, service)
+    if (sourceTokens !== undefined) service.references.add(sourceTokens)
+    if (this.#overrides.isSynced) this.redefine(service.id)
+    this.#subscriptions.admit(service)
+    return service
+  }
+
+  /** Overrides, and what was learnt of its health checks, apply to what runs: neither the id nor any instance changes. */
+  redefine(serviceId: ServiceId): void {
+    const service = this.#state.services.get(serviceId)
+    if (service === undefined) return
+    const overrides = this.#overrides.find(serviceId)?.overrides
+    const { core, effective: known } = service.definition
+    const isComputed = service.appliedOverrides === overrides
+    const effective = isComputed ? known : computeEffectiveDescription(core, this.#state.options.services, overrides)
+    service.appliedOverrides = overrides
+    const isChanged = service.redefine(effective, this.#versions.statusPageOf(service))
+    this.chooseScaling(service)
+    if (!isChanged) return
+    this.#state.publish(service)
+    if (service.isCreated) this.update(service)
+    this.#state.touch(service)
+  }
+
+  chooseScaling(service: ManagedService): void {
+    const { definition, scaler } = service
+    const tokens = this.#versions.tokensOf(service)
+    // While its tokens are unknown or deleted, a service keeps the policy that it has.
+    if (!this.#overrides.isSynced || (tokens === undefined && definition.effective['scaling-policy'] === undefined))
+      return
+    const overrides = this.#overrides.find(service.id)?.overrides
+    const config = this.#state.options.services
+    const before = scaler.choice
+    scaler.choose(chooseScaling({ definition, overrides, tokens: tokens ?? [], config }), this.#state.clock.nowMs())
+    if (scaler.choice !== before || service.requested === 0) this.#state.touch(service)
+  }
+
+  /** Routers that are missing may use it from before. */
+  adoptRunning(definition: ServiceDefinition): ManagedService {
+    for (const routerId of this.#routers.lostIds) this.#subscriptions.expect(routerId)
+    return this.#adopt(definition, { expected: this.#subscriptions.expected })
+  }
+
+  /** Sends the current definition to the scheduler. */
+  update(service: ManagedService): void {
+    const { scheduler, log } = this.#state
+    scheduler
+      .update(service.definition, this.#state.fence)
+      .catch(error => log.error({ err: error, serviceId: service.id }, 'the scheduler did not take changed overrides'))
+  }
+
+  forget(service: ManagedService): void {
+    this.status.retire(service)
+    this.#state.services.delete(service.id)
+    this.#state.watchers.mark(service.id)
+    this.#state.reviews.forget(service)
+    this.autoscaler.forget(service)
+    this.#busy.forget(service.id)
+    this.#state.publish(service)
+    service.resolveGone()
+    this.#versions.forget(service)
+    if (service.isWantedAgain) this.#revive(service)
+  }
+
+  /** Starts it anew, with what is known of it: routers report a figure again only when it changes. */
+  #revive(former: ManagedService): void {
+    this.#versions.needAgain(former)
+    const service = this.#state.services.get(former.id)
+    if (service === undefined) return
+    for (const routerId of former.subscribers.ids()) this.#subscriptions.follow(service, routerId)
+    for (const [routerId, row] of former.loads.entries()) {
+      service.loads.set(
+        routerId,
+        { ...row, lastRequestMs: former.loads.lastRequestMs, instances: [] },
+        this.#state.clock,
+      )
+      service.ledger.setDemand(routerId, row.outstanding)
+    }
+  }
+
+  /** @returns when the next review is due */
+  review(service: ManagedService, nowMs: Millis): Millis {
+    service.reviewsLoadAbove = -1
+    this.#busy.review(service, nowMs)
+    const nextMs = Math.min(this.#versions.review(service, nowMs), this.reviewer.review(service, nowMs))
+    this.status.reviewed(service, nowMs)
+    return nextMs
+  }
+}

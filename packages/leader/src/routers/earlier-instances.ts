@@ -1,0 +1,30 @@
+import type { ServiceBeliefRow } from '@waiter/protocol'
+import type { InstanceRef } from '@waiter/schedulers'
+import type { LeaderState } from '../state/leader-state.ts'
+
+const CHECK_MS = 1_000
+/** A silent host is given up well within this many checks. */
+const CHECKS_MAX = 30
+
+/**
+ * Finds the unreachable instances among those that an attaching router has, and tells all routers of them. The router may
+ * have missed the news, or the host was lost before this leader could list its instances.
+ */
+export function checkEarlierInstances(state: LeaderState, beliefs: readonly ServiceBeliefRow[]): void {
+  const instances = beliefs.flatMap(({ serviceId, instances }) =>
+    instances.map(({ instanceId }) => ({ serviceId, instanceId })),
+  )
+  check(state, instances, CHECKS_MAX)
+}
+
+function check(state: LeaderState, instances: readonly InstanceRef[], checksLeft: number): void {
+  const isAnyGivenUp = state.scheduler.hasGivenUpHost?.() === true
+  const unknown: InstanceRef[] = []
+  for (const instance of instances) {
+    const service = state.services.get(instance.serviceId)
+    const record = service?.instances.get(instance.instanceId)
+    if (record === undefined ? isAnyGivenUp : service?.lost.isUnreachable(record)) state.publishUnreachable(instance)
+    else if (record === undefined) unknown.push(instance)
+  }
+  if (unknown.length > 0 && checksLeft > 1) state.later(CHECK_MS, () => check(state, unknown, checksLeft - 1))
+}

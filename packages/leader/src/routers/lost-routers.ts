@@ -1,0 +1,91 @@
+import type { RouterId } from '@waiter/base'
+import type { LeaderClock } from '@waiter/protocol'
+import { isSameSeat, type Seat } from './router-registry.ts'
+
+/** Of a router that we know from others only. */
+const NO_SEAT: Seat = { nodeId: '', worker: 0 }
+/** A router that others still reach counts as alive for at most this many times `deadAfterMs`. */
+const REACHABLE_FACTOR_MAX = 6
+/** A second opinion that takes longer comes too late. */
+export const OPINION_MS_MAX = 1_000
+
+export interface LostRoutersOptions {
+  readonly clock: LeaderClock
+  readonly deadAfterMs: number
+  /**
+   * Asks whether other routers reach a lost router, before it is declared dead. Only for routers that were attached to
+   * this leader. The answer can delay the declaration, but never speed it up.
+   */
+  readonly isReachable?: (routerId: RouterId) => Promise<boolean>
+  readonly onDead: (routerId: RouterId) => void
+}
+
+interface Lost {
+  readonly seat: Seat
+  readonly wasAttached: boolean
+  cancel: () => void
+}
+
+/** Routers that are not attached but may still be serving. Each is declared dead after a while. */
+export class LostRouters {
+  readonly #options: LostRoutersOptions
+  readonly #lost = new Map<RouterId, Lost>()
+
+  constructor(options: LostRoutersOptions) {
+    this.#options = options
+  }
+
+  get ids(): Iterable<RouterId> {
+    return this.#lost.keys()
+  }
+
+  has(routerId: RouterId): boolean {
+    return this.#lost.has(routerId)
+  }
+
+  /**
+   * @param wasAttached to this leader: no other router waits for it. One that a new leader expects holds back all
+   * slots.
+   */
+  add(routerId: RouterId, seat: Seat = NO_SEAT, wasAttached = false): void {
+    const lost: Lost = { seat, wasAttached, cancel: () => undefined }
+    this.#lost.set(routerId, lost)
+    this.#watch(routerId, lost, REACHABLE_FACTOR_MAX)
+  }
+
+  /** It is back, or its end is certain. */
+  remove(routerId: RouterId): void {
+    this.#lost.get(routerId)?.cancel()
+    this.#lost.delete(routerId)
+  }
+
+  /** Those that ran at this seat. */
+  at(seat: Seat): readonly RouterId[] {
+    return [...this.#lost].filter(([, lost]) => isSameSeat(lost.seat, seat)).map(([routerId]) => routerId)
+  }
+
+  stop(): void {
+    for (const { cancel } of this.#lost.values()) cancel()
+    this.#lost.clear()
+  }
+
+  /** Declares it dead after `deadAfterMs`. If others still reach it shortly before, the time starts again. */
+  #watch(routerId: RouterId, lost: Lost, roundsLeft: number): void {
+    const { clock, deadAfterMs, isReachable, onDead } = this.#options
+    if (isReachable === undefined || !lost.wasAttached || roundsLeft === 1) {
+      lost.cancel = clock.schedule(deadAfterMs, () => onDead(routerId))
+      return
+    }
+    const answerMs = Math.min(OPINION_MS_MAX, deadAfterMs)
+    let isAlive = false
+    lost.cancel = clock.schedule(deadAfterMs - answerMs, () => {
+      void isReachable(routerId).then(answer => {
+        isAlive = answer
+      })
+      lost.cancel = clock.schedule(answerMs, () => {
+        if (isAlive) this.#watch(routerId, lost, roundsLeft - 1)
+        else onDead(routerId)
+      })
+    })
+  }
+}

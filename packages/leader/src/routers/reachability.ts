@@ -1,0 +1,23 @@
+import type { RouterId } from '@waiter/base'
+import type { LeaderQuestions } from '@waiter/protocol'
+import { OPINION_MS_MAX } from './lost-routers.ts'
+import type { RouterQuestions } from './router-questions.ts'
+import type { RouterSession } from '../state/router-session.ts'
+
+/** Whether any attached router reaches this one by gossip. Never rejects: no answer means false. */
+export async function isReachableByOthers(
+  routerId: RouterId,
+  questions: RouterQuestions,
+  sessions: Iterable<RouterSession>,
+): Promise<boolean> {
+  try {
+    const question = {
+      topic: 'hears-router' satisfies keyof LeaderQuestions,
+      argumentJson: JSON.stringify({ routerId }),
+    }
+    const { answers } = await questions.ask(sessions, question, OPINION_MS_MAX)
+    return answers.some(({ answerJson }) => answerJson === 'true')
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,269 @@
+import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
+import { notLeader } from '@waiter/protocol'
+import type { PlatformStatus } from '@waiter/schedulers'
+import { leasesOf } from '../services/service-leases.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
+import { checkEarlierInstances } from './earlier-instances.ts'
+import { LostRouters } from './lost-routers.ts'
+import { PendingDeaths } from './pending-deaths.ts'
+import { isReachableByOthers } from './reachability.ts'
+import type { RouterQuestions } from './router-questions.ts'
+import { isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
+import type { Subscriptions } from './subscriptions.ts'
+
+/** Tracks routers as they attach, drain, get lost, return, and are declared dead. */
+export class RouterLifecycle implements SessionSource {
+  readonly #state: LeaderState
+  readonly #subscriptions: Subscriptions
+  readonly #questions: RouterQuestions
+  readonly #lost: LostRouters
+  readonly #deaths = new PendingDeaths()
+  readonly #registry: RouterRegistry
+  /** Lost routers that had drained. Their death causes no warning. */
+  readonly #departed = new Set<RouterId>()
+  #platforms: readonly PlatformStatus[] = []
+
+  constructor(state: LeaderState, subscriptions: Subscriptions, questions: RouterQuestions) {
+    this.#state = state
+    this.#subscriptions = subscriptions
+    this.#questions = questions
+    const { clock, settings, sessions, log, options } = state
+    const { host, term } = options
+    const store = options.ownStore ?? options.store
+    this.#lost = new LostRouters({
+      clock,
+      deadAfterMs: settings.routerDeadAfterMs,
+      isReachable: routerId => isReachableByOthers(routerId, questions, sessions.values()),
+      // Only the current leader may declare a death, and the write to the store proves that. Until then the router can
+      // return.
+      onDead: routerId => this.#registry.markDead(routerId, () => this.#declareDead(routerId)),
+    })
+    this.#registry = new RouterRegistry({ store, own: host ?? { hostId: '', startId: '' }, term, clock, log })
+  }
+
+  /** Routers that may be serving although they are not attached. */
+  get lostIds(): Iterable<RouterId> {
+    return this.#lost.ids
+  }
+
+  /** Routers that may have slots, and are not to be asked for any: lost ones, and those that are not introduced yet. */
+  get awaitedRouterIds(): readonly RouterId[] {
+    const newcomers = [...this.#state.sessions.values()].filter(({ isIntroduced }) => !isIntroduced)
+    const lostIds = [...this.#lost.ids].filter(routerId => this.#registry.has(routerId))
+    return [...lostIds, ...newcomers.map(({ routerId }) => routerId)]
+  }
+
+  peersOf(routerId: RouterId): ReturnType<SessionSource['peersOf']> {
+    const others = [...this.#state.sessions.values()].filter(
+      other => other.routerId !== routerId && other.peerAddress !== '' && other.isIntroduced,
+    )
+    return others.map(({ routerId: id, peerAddress: address, gossipAddress }) => ({
+      routerId: id,
+      address,
+      gossipAddress,
+    }))
+  }
+
+  leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
+    const service = this.#state.services.get(serviceId)
+    // The router has just joined. Without a review it would be told that it has no slots.
+    if (service?.subscribers.has(routerId) && service.ledger.assignmentOf(routerId) === undefined)
+      this.#state.reviews.reviewNow(service)
+    const subscriber = service?.subscribers.find(routerId)
+    if (service === undefined || subscriber === undefined) return undefined
+    const assignment = service.ledger.assignmentOf(routerId)
+    const leases = leasesOf(service, subscriber, assignment?.instances ?? [])
+    return { leases, version: assignment?.version ?? 0, subscriber }
+  }
+
+  get routerCount(): number {
+    return this.#state.sessions.size
+  }
+
+  get isStrained(): boolean {
+    return this.#state.reviews.isStrained
+  }
+
+  /** Routers of an earlier leader may still use its assignments. They must attach or be declared dead first. */
+  async expectEarlier(signal: AbortSignal): Promise<void> {
+    for (const router of await this.#registry.takeOver(signal)) {
+      const isHere = [...this.#state.sessions.values()].some(session => isSameSeat(session, router))
+      if (isHere || this.#lost.has(router.routerId) || signal.aborted) continue
+      this.#lost.add(router.routerId, router)
+    }
+  }
+
+  /** A router is to be left out: its slots go to the others. */
+  drain(session: RouterSession): void {
+    if (session.isDraining) return
+    session.isDraining = true
+    this.#state.log.info({ routerId: session.routerId }, 'a router drains: it gets no slots any more')
+    for (const service of this.#state.services.values()) {
+      service.ledger.routerDraining(session.routerId)
+      this.#state.touch(service)
+    }
+  }
+
+  /** It serves again. */
+  serve(session: RouterSession): void {
+    if (!session.isDraining) return
+    session.isDraining = false
+    this.#state.log.info({ routerId: session.routerId }, 'a router does not drain any more')
+    for (const service of this.#state.services.values()) {
+      service.ledger.routerServing(session.routerId)
+      this.#state.touch(service)
+    }
+  }
+
+  attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
+    // Deposed, and not replaced yet: nothing would ever close this session.
+    if (this.#state.isStopped) throw notLeader('')
+    const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
+    // Until all routers have acknowledged its death, they disagree about which of the slots lent to it are free. No
+    // assignment could be right for all of them, so the router keeps what it has and retries.
+    if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
+    const former = this.#state.sessions.get(routerId)
+    if (former !== undefined) this.#close(former)
+    this.#lost.remove(routerId)
+    this.#departed.delete(routerId)
+    this.#endPredecessors(router)
+    const { term, leaderId, clock } = this.#state.options
+    const isUnregistered = !this.#registry.has(routerId)
+    const session = new RouterSession({
+      ...router,
+      peerAddress,
+      gossipAddress,
+      stream,
+      source: this,
+      term,
+      isUnregistered,
+      turns: clock,
+    })
+    if (!isUnregistered) this.#introduceToOthers(session)
+    this.#state.sessions.set(routerId, session)
+    for (const deadId of this.#deaths.unacknowledgedBy(routerId)) session.markDead(deadId)
+    for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
+    this.#subscriptions.attached(session, beliefs)
+    checkEarlierInstances(this.#state, beliefs)
+    session.begin(leaderId)
+    session.reportPlatforms(this.#platforms)
+    // It may hold slots only when a later leader would know that.
+    this.#registry.register(router, () => session.allow())
+    this.#state.log.info({ routerId, httpUrl }, 'a router attached')
+    return session
+  }
+
+  detach(session: RouterSession): void {
+    session.abandon()
+    this.#questions.left(session)
+    const { routerId } = session
+    if (this.#state.sessions.get(routerId) !== session || this.#state.isStopped) return
+    this.#state.sessions.delete(routerId)
+    const { settings, log } = this.#state
+    if (session.isDraining) {
+      this.#departed.add(routerId)
+      log.info({ routerId }, 'a drained router has gone')
+    } else
+      log.warn(
+        { routerId, deadAfterMs: settings.routerDeadAfterMs },
+        'lost a router; its slots stay reserved for a while',
+      )
+    this.#lost.add(routerId, session, true)
+  }
+
+  /** Its host saw its process end. */
+  ended(routerId: RouterId): void {
+    const session = this.#state.sessions.get(routerId)
+    if (session === undefined && !this.#lost.has(routerId)) return
+    this.#state.log.info({ routerId }, 'a router has ended: its host says so')
+    this.#end(routerId, session)
+  }
+
+  /** A router works from this stream version: it may know by now that others are dead. */
+  acknowledged(session: RouterSession, streamVersion: number): void {
+    if (!session.isIntroduced) {
+      session.introduce()
+      this.#introduceToOthers(session)
+    }
+    for (const deadId of session.acknowledgedDeaths(streamVersion))
+      if (this.#deaths.acknowledge(deadId, session.routerId)) this.#freeSlots(deadId)
+  }
+
+  /** Sends the state of the platforms to all routers, including those that attach later. */
+  reportPlatforms(platforms: readonly PlatformStatus[]): void {
+    this.#platforms = platforms
+    for (const session of this.#state.sessions.values()) session.reportPlatforms(platforms)
+  }
+
+  stop(): void {
+    this.#lost.stop()
+    this.#registry.stop()
+    for (const session of this.#state.sessions.values()) session.close()
+  }
+
+  /** From now on they may ask it for slots, and lend it some. */
+  #introduceToOthers({ routerId }: RouterSession): void {
+    for (const other of this.#state.sessions.values()) if (other.routerId !== routerId) other.markPeer(routerId)
+  }
+
+  #close(session: RouterSession): void {
+    session.close()
+    this.#questions.left(session)
+  }
+
+  /** It is attached, lost, or already declared dead. */
+  #isKnown(routerId: RouterId): boolean {
+    return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#deaths.isPending(routerId)
+  }
+
+  /** The seat's new router is the proof that its former one has ended: no need to wait for that one's slots. */
+  #endPredecessors(router: RouterIntroduction): void {
+    for (const session of [...this.#state.sessions.values()]) {
+      if (!isSameSeat(session, router) || session.routerId === router.routerId) continue
+      this.#end(session.routerId, session)
+    }
+    for (const lostId of this.#lost.at(router)) this.#end(lostId, undefined)
+  }
+
+  /** Its process is gone: there is nothing to wait for. */
+  #end(routerId: RouterId, session: RouterSession | undefined): void {
+    if (session !== undefined) {
+      if (session.isDraining) this.#departed.add(routerId)
+      this.#state.sessions.delete(routerId)
+      this.#close(session)
+    }
+    this.#declareDead(routerId)
+  }
+
+  #declareDead(routerId: RouterId): void {
+    this.#lost.remove(routerId)
+    const isExpected = this.#departed.delete(routerId)
+    this.#state.log[isExpected ? 'info' : 'warn'](
+      { routerId, event: 'router-dead' },
+      'declared a router dead; its slots go to others',
+    )
+    for (const session of this.#state.sessions.values()) session.markDead(routerId)
+    this.#subscriptions.died(routerId)
+    for (const service of this.#state.services.values()) {
+      if (!service.subscribers.has(routerId)) continue
+      // Its clients come again through another router: the time without requests begins now, not with the last one.
+      if ((service.loads.of(routerId)?.outstanding ?? 0) > 0) service.lastModifiedMs = this.#state.clock.nowMs()
+      service.loads.drop(routerId)
+      this.#state.publishWaiting(service)
+      this.#state.touch(service)
+    }
+    const survivors = [...this.#state.sessions.keys(), ...this.#lost.ids].filter(id => id !== routerId)
+    for (const deadId of this.#deaths.begin(routerId, survivors)) this.#freeSlots(deadId)
+  }
+
+  /** All routers have acknowledged its death. If it is alive, no later leader may trust its report of slots. */
+  #freeSlots(deadId: RouterId): void {
+    this.#registry.remove(deadId, () => this.#subscriptions.slotsFree(deadId))
+  }
+}
+
+function deathIsPending(routerId: RouterId): WaiterError {
+  const message = `router ${routerId} was given up, and not all routers have acknowledge of it: it may attach when they have`
+  return new WaiterError(message, { code: 'WTR_ROUTER_GIVEN_UP', status: 503, retryable: true })
+}

@@ -1,0 +1,150 @@
+import type { Millis, RouterId } from '@waiter/base'
+import type { ServiceBeliefRow } from '@waiter/protocol'
+import { chooseHomes, EVERYBODY_MAX, ExpectedRouters, type HashedRouter, hashText, preferenceOf } from '@waiter/slots'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import type { RouterSession } from '../state/router-session.ts'
+
+/**
+ * Tracks which routers follow which services. A subscriber gets the service's state and a share of its slots (rules H1,
+ * H2 and L10 to L12). A few routers all follow everything. With many, the cost of a service must not grow with their
+ * number.
+ */
+export class Subscriptions {
+  /** Routers of an earlier leader that have not attached yet. */
+  readonly expected: ExpectedRouters = new ExpectedRouters()
+  readonly #state: LeaderState
+  /** Routers that have attached, or are expected to, and are not dead. */
+  readonly #routers: HashedRouter[] = []
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /** Notes a live router that may use running instances but has not attached. */
+  expect(routerId: RouterId): void {
+    this.expected.expect(routerId)
+    this.#join(routerId)
+  }
+
+  /** A service becomes known. */
+  admit(service: ManagedService): void {
+    this.#settle(service)
+  }
+
+  /**
+   * A router has attached, perhaps again, and reports all the slots that it has. After this it can get assignments.
+   */
+  attached(session: RouterSession, beliefs: readonly ServiceBeliefRow[]): void {
+    const { services } = this.#state
+    const { routerId } = session
+    const beliefByService = new Map(beliefs.map(row => [row.serviceId, row.instances]))
+    this.#join(routerId)
+    for (const service of services.values()) {
+      const belief = beliefByService.get(service.id)
+      const { subscribers } = service
+      if (belief === undefined && !subscribers.has(routerId) && !subscribers.homes.includes(routerId)) continue
+      subscribers.note(routerId, this.#state.clock.nowMs())
+      service.ledger.routerJoined(routerId, {
+        slotsByInstance: new Map(belief?.map(row => [row.instanceId, row.slots])),
+        inUseByInstance: new Map(belief?.map(row => [row.instanceId, row.inUse])),
+      })
+      this.#leaveOutIfDraining(service, routerId)
+      this.#state.touch(service)
+      session.markDirty(service.id)
+    }
+    this.#stopExpecting(routerId)
+  }
+
+  /** A router is dead, so its services get other homes. Its slots stay taken until `slotsFree`. */
+  died(routerId: RouterId): void {
+    const at = this.#routers.findIndex(router => router.routerId === routerId)
+    if (at < 0) return
+    this.#routers.splice(at, 1)
+    const isFew = this.#routers.length <= EVERYBODY_MAX
+    for (const service of this.#state.services.values())
+      if (isFew || service.subscribers.homes.includes(routerId)) this.#settle(service)
+  }
+
+  /** All routers have acknowledged the death of this one. */
+  slotsFree(routerId: RouterId): void {
+    for (const service of this.#state.services.values()) {
+      if (!service.ledger.has(routerId) && !service.subscribers.has(routerId)) continue
+      service.ledger.routerDead(routerId)
+      service.subscribers.remove(routerId)
+      this.#state.touch(service)
+    }
+    this.#stopExpecting(routerId)
+  }
+
+  /** A router is asked for a service, or wants to know of it. */
+  follow(service: ManagedService, routerId: RouterId): void {
+    if (!service.subscribers.note(routerId, this.#state.clock.nowMs())) {
+      service.ledger.routerStays(routerId)
+      return
+    }
+    this.#welcome(service, routerId)
+  }
+
+  /** Like `follow`, but ignores a session that has ended or was replaced. */
+  followIfAttached(service: ManagedService, session: RouterSession | undefined): void {
+    if (session === undefined || this.#state.sessions.get(session.routerId) !== session) return
+    this.follow(service, session.routerId)
+    session.catchUp(service.id)
+  }
+
+  /** Lets those go that have lost interest. @returns when to look again */
+  review(service: ManagedService, nowMs: Millis): Millis {
+    const { subscribers, ledger, loads } = service
+    const { sessions } = this.#state
+    // One that is lost for the moment can acknowledge nothing; it is let go when it is back, or dead.
+    for (const routerId of subscribers.lapsed(nowMs, id => (loads.of(id)?.outstanding ?? 0) > 0))
+      if (sessions.has(routerId)) ledger.routerLeaving(routerId)
+      else subscribers.note(routerId, nowMs)
+    for (const routerId of ledger.takeUnsubscribed()) {
+      subscribers.remove(routerId)
+      loads.drop(routerId)
+      sessions.get(routerId)?.markDirty(service.id)
+    }
+    return subscribers.dueAtMs
+  }
+
+  #stopExpecting(routerId: RouterId): void {
+    if (!this.expected.settle(routerId)) return
+    for (const service of this.#state.services.values()) this.#state.touch(service)
+  }
+
+  #join(routerId: RouterId): void {
+    if (this.#routers.some(router => router.routerId === routerId)) return
+    const router = { routerId, hash: hashText(routerId) }
+    this.#routers.push(router)
+    const isOften = this.#routers.length > EVERYBODY_MAX + 1
+    for (const service of this.#state.services.values())
+      if (!isOften || this.#isPreferred(service, router.hash)) this.#settle(service)
+  }
+
+  /** Might this router be a home of the service? */
+  #isPreferred(service: ManagedService, routerHash: number): boolean {
+    const preference = preferenceOf(service.hash, routerHash)
+    return service.subscribers.homes.some(home => preference >= preferenceOf(service.hash, hashText(home)))
+  }
+
+  #settle(service: ManagedService): void {
+    const { sessions, clock } = this.#state
+    const homes = chooseHomes(service.hash, this.#routers)
+    const isHere = (routerId: RouterId): boolean => sessions.has(routerId)
+    for (const routerId of service.subscribers.setHomes(homes, isHere, clock.nowMs())) this.#welcome(service, routerId)
+  }
+
+  #leaveOutIfDraining({ ledger }: ManagedService, routerId: RouterId): void {
+    if (this.#state.sessions.get(routerId)?.isDraining) ledger.routerDraining(routerId)
+  }
+
+  #welcome(service: ManagedService, routerId: RouterId): void {
+    // A router that joins gets its assignment from the review (rule L6).
+    if (service.ledger.has(routerId)) this.#state.sessions.get(routerId)?.markDirty(service.id)
+    else service.ledger.routerJoined(routerId)
+    this.#leaveOutIfDraining(service, routerId)
+    this.#state.touch(service)
+  }
+}

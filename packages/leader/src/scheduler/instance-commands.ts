@@ -1,0 +1,71 @@
+import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
+import type { InstanceSignal, MergedOutput } from '@waiter/protocol'
+import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
+import { isEnded } from '../services/tracked-instance.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { mergeOutput } from './merge-output.ts'
+
+/** Hosts answer within milliseconds. A slower log must not delay the others of a probe. */
+const PROBE_MS_MAX = 250
+
+/** What people want of single instances: that they go, and what they have written. */
+export class InstanceCommands {
+  readonly #state: LeaderState
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /** @returns false when no such instance runs */
+  signal({ serviceId, instanceId, kind, drainTimeoutMs }: InstanceSignal): boolean {
+    const { services, clock, log } = this.#state
+    const service = services.get(serviceId)
+    const record = service?.instances.get(instanceId)
+    if (service === undefined || record === undefined || isEnded(record)) return false
+    const sinceMs = clock.nowMs()
+    log.info({ serviceId, instanceId, kind, drainTimeoutMs }, 'somebody wants an instance gone')
+    if (kind === 'expire') service.requestExpiry(instanceId)
+    else if (!service.removals.get(instanceId)?.isStopping)
+      service.beginRemoval(instanceId, {
+        reason: kind === 'force-kill' ? 'Killed on request' : 'Stopped on request',
+        sinceMs,
+        isStopping: false,
+        isFinal: true,
+        isHard: kind === 'force-kill',
+        ...(kind === 'force-kill' ? { drainUntilMs: sinceMs } : {}),
+        ...(kind === 'soft-kill' && drainTimeoutMs > 0 ? { drainUntilMs: sinceMs + drainTimeoutMs } : {}),
+      })
+    this.#state.touch(service)
+    return true
+  }
+
+  async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
+    this.#requireInstance(serviceId, instanceId)
+    return await this.#state.scheduler.readLog({ serviceId, instanceId }, path, range)
+  }
+
+  async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
+    this.#requireInstance(serviceId, instanceId)
+    return await this.#state.scheduler.logs({ serviceId, instanceId }, path)
+  }
+
+  async readOutput(query: OutputQuery): Promise<MergedOutput> {
+    return mergeOutput((await this.#state.scheduler.readOutput?.(query)) ?? [], query)
+  }
+
+  /** Answers the queries that quickly find no line. The others get null, and have to be read one by one. */
+  async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
+    const late = Promise.withResolvers<null>()
+    const cancel = this.#state.clock.schedule(PROBE_MS_MAX, () => late.resolve(null))
+    const probe = (query: OutputQuery) => this.readOutput({ ...query, linesMax: 1 }).catch(() => null)
+    const outputs = await Promise.all(queries.map(query => Promise.race([probe(query), late.promise])))
+    cancel()
+    return outputs.map(output => (output?.chunks.length === 0 ? output : null))
+  }
+
+  /** Ended ones that are remembered count as well. */
+  #requireInstance(serviceId: ServiceId, instanceId: InstanceId): void {
+    if (this.#state.services.get(serviceId)?.instances.has(instanceId)) return
+    throw new WaiterError(`no such instance: ${instanceId}`, { code: 'WTR_NO_SUCH_INSTANCE', status: 404 })
+  }
+}

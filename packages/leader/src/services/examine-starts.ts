@@ -1,0 +1,107 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import type { ServiceProblem } from '@waiter/protocol'
+import { decideDeploymentError, type DeploymentErrorConfig, describeFailingStarts, describeProgress, describeRecentFailure, type StartNews } from '@waiter/scaling'
+import type { InstanceRecord, StartError } from '@waiter/schedulers'
+import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
+import { describeProblem } from './service-problem.ts'
+
+export interface ExamineStartsInput {
+  readonly definition: ServiceDefinition
+  readonly instances: ReadonlyMap<InstanceId, InstanceRecord>
+  /** Running ones that are not on their way out. */
+  readonly staying: readonly InstanceRecord[]
+  /** Of these. */
+  readonly healthy: number
+  /** When any was seen healthy last; 0: never. */
+  readonly hadHealthyAtMs: Millis
+  readonly refusal: ServiceProblem | null
+  readonly startError: StartError | null
+  readonly config: DeploymentErrorConfig
+  readonly nowMs: Millis
+}
+
+/** What is known of a service's starts. */
+export interface StartReview {
+  /** Nothing comes up, and will not. */
+  readonly problem: ServiceProblem | null
+  /** Nothing has come up yet: what is known meanwhile. */
+  readonly progress: string | null
+  /** Some instances run, and all further ones fail to start: why. */
+  readonly failing: string | null
+  /** What a failed instance wrote about it. */
+  readonly output: string | null
+  /** An instance that served has failed lately: how. */
+  readonly recentFailure: string | null
+  /** When time alone changes that. */
+  readonly nextMs: Millis
+}
+
+export const NOTHING_KNOWN: StartReview = {
+  problem: null,
+  progress: null,
+  failing: null,
+  output: null,
+  recentFailure: null,
+  nextMs: Number.POSITIVE_INFINITY,
+}
+
+/** Looks at a service's instances for a reason why it does not start, or not further. */
+export function examineStarts(input: ExamineStartsInput): StartReview {
+  if (isUneventful(input)) return NOTHING_KNOWN
+  const { definition, instances, nowMs } = input
+  const failed = [...instances.values()].filter(record => record.state === 'failed' && record.healthyAtMs !== null)
+  const { text: recentFailure, untilMs } = describeRecentFailure({ definition, failed, nowMs })
+  const starts = input.healthy > 0 ? examineFurtherStarts(input) : examineFirstStarts(input)
+  return { ...NOTHING_KNOWN, ...starts, recentFailure, nextMs: Math.min(starts.nextMs, untilMs) }
+}
+
+/** Nothing has failed, and no first instance is starting. */
+function isUneventful({ instances, staying, healthy, refusal, startError }: ExamineStartsInput): boolean {
+  if (refusal !== null || startError !== null || (healthy === 0 && staying.length > 0)) return false
+  for (const { state } of instances.values()) if (state === 'failed') return false
+  return true
+}
+
+type StartsReview = Partial<StartReview> & Pick<StartReview, 'nextMs'>
+
+function examineFurtherStarts(input: ExamineStartsInput): StartsReview {
+  const { text, output, untilMs } = lookForFailingStarts(input)
+  return { problem: describeProblem(undefined, input.refusal), failing: text, output, nextMs: untilMs }
+}
+
+function examineFirstStarts(input: ExamineStartsInput): StartsReview {
+  const { definition, healthy, staying, nowMs, refusal, hadHealthyAtMs, startError, config } = input
+  const failed = failedStartsSince(input, hadHealthyAtMs)
+  const unhealthy = staying.filter(record => record.state !== 'healthy' && !isSettling(record, definition))
+  const hasServed = hadHealthyAtMs > 0 || lastSuccessOf(input) > 0
+  const blocked = startError !== null && staying.length === 0 ? { schedulerError: startError } : {}
+  const found = decideDeploymentError({ definition, healthy, hasServed, failed, unhealthy, config, ...blocked })
+  const problem = describeProblem(found, refusal)
+  if (problem !== null) return { problem, nextMs: Number.POSITIVE_INFINITY }
+  const starting = unhealthy.filter(record => record.state === 'starting')
+  const { text, output, untilMs } = describeProgress({ definition, failed, starting, nowMs })
+  return { progress: text, output, nextMs: untilMs }
+}
+
+/** It answers in a way that makes it healthy in a moment. */
+function isSettling({ healthCheckStatus: status }: InstanceRecord, definition: ServiceDefinition): boolean {
+  return status !== null && judgeHealthStatus(status, definition) !== 'failed'
+}
+
+function lookForFailingStarts(input: ExamineStartsInput): StartNews {
+  const { definition, nowMs } = input
+  return describeFailingStarts({ definition, failed: failedStartsSince(input, lastSuccessOf(input)), nowMs })
+}
+
+function failedStartsSince({ instances }: ExamineStartsInput, sinceMs: Millis): readonly InstanceRecord[] {
+  const isFailedStart = (record: InstanceRecord): boolean =>
+    record.state === 'failed' && record.healthyAtMs === null && (record.endedAtMs ?? 0) >= sinceMs
+  return [...instances.values()].filter(isFailedStart)
+}
+
+/** When an instance became healthy last; 0: none ever did. */
+function lastSuccessOf({ instances }: ExamineStartsInput): Millis {
+  let lastMs = 0
+  for (const { healthyAtMs } of instances.values()) lastMs = Math.max(lastMs, healthyAtMs ?? 0)
+  return lastMs
+}

@@ -1,0 +1,31 @@
+import { type Clocks, withEntry } from '@waiter/base'
+import type { ExternalMetricsRow } from '@waiter/protocol'
+import { isEnded } from './tracked-instance.ts'
+import type { ManagedService } from './managed-service.ts'
+
+/** Reports that were overtaken on their way have arrived by then. */
+const FUTURE_REPORT_MS = 60_000
+
+/** Takes what an instance says of its load itself. @returns false when that is no news of an instance that runs */
+export function applyExternalMetrics(service: ManagedService, row: ExternalMetricsRow, clocks: Clocks): boolean {
+  const record = service.instances.get(row.instanceId)
+  if (record === undefined || isEnded(record)) return false
+  const before = service.externalMetrics.get(row.instanceId)
+  const wallMs = clocks.wallMs()
+  // The reporter's clock may be ahead, or a clock was set back since. Such a report is the newest only for a while.
+  const isMisdated =
+    before !== undefined &&
+    before.updatedAtMs > wallMs &&
+    (wallMs < before.receivedAtMs || wallMs > before.receivedAtMs + FUTURE_REPORT_MS)
+  const known = isMisdated ? undefined : before
+  if (known !== undefined && known.updatedAtMs >= row.updatedAtMs) return false
+  const lastRequestMs = Math.max(row.lastRequestMs, known?.lastRequestMs ?? 0)
+  service.externalMetrics = withEntry(service.externalMetrics, row.instanceId, {
+    ...row,
+    lastRequestMs,
+    receivedAtMs: wallMs,
+  })
+  const isNews = row.activeRequests !== (known?.activeRequests ?? 0) || lastRequestMs !== known?.lastRequestMs
+  if (isNews) service.noteUse(clocks.nowMs())
+  return true
+}

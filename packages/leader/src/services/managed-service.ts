@@ -1,0 +1,549 @@
+import { type Clocks, type InstanceId, type Millis, NO_ENTRIES, NO_MEMBERS, type ServiceId, withEntry, withMember, withoutEntry, withoutMember } from '@waiter/base'
+import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem, type ServiceSummary } from '@waiter/protocol'
+import { decideExpired, type DeploymentErrorConfig, statusLabel } from '@waiter/scaling'
+import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
+import { type EffectiveDescription, isBypassService, type ServiceDefinition, type ServiceOverrides, type Staleness, type StatusPage } from '@waiter/services'
+import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
+import { DecisionLog, type LoggedDecision } from './decision-log.ts'
+import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
+import { isSameDescription } from './is-same-description.ts'
+import { ledgerInstanceOf } from './ledger-instance-of.ts'
+import { LenderLists } from './lender-lists.ts'
+import { LostInstances } from './lost-instances.ts'
+import type { Deletion, Removal } from './service-ending.ts'
+import { ServiceLoads } from './service-loads.ts'
+import { ServiceReferences } from './service-references.ts'
+import { ServiceScaler } from './service-scaler.ts'
+import { findStaying, type Staying } from './staying-instances.ts'
+import { Subscribers } from './subscribers.ts'
+import type { Succession } from './succession.ts'
+import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
+import { isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
+import { TrafficTotals } from './traffic-totals.ts'
+
+/** Ended instances that are remembered for people. */
+const FAILED_MAX = 10
+const KILLED_MAX = 12
+
+const GETTING_ROOM = 'The platform is full. Other services make room when their running requests have ended.'
+
+const NO_HOLD = { untilMs: 0, size: 0 }
+
+/** Instances that are to be replaced, and when the next one will be. */
+export interface Expired {
+  readonly ids: ReadonlySet<InstanceId>
+  readonly nextMs: Millis
+}
+
+/** Usage of a service, summed over all routers. */
+export interface Usage {
+  readonly outstanding: number
+  readonly waiting: number
+  readonly total: number
+  readonly lastRequestMs: Millis
+}
+
+/**
+ * What the leader knows of one service. Holds state and derives views of it; decides nothing and acts on nothing.
+ */
+export class ManagedService {
+  readonly id: ServiceId
+  #definition: ServiceDefinition
+  #isBypass: boolean
+  #queueLengthMax: number
+  /** The overrides with which this leader computed its definition. Null if it has not yet. */
+  appliedOverrides: ServiceOverrides | undefined | null = null
+  /** A review for load reports is queued. Only more outstanding requests than these can move it forward. */
+  reviewsLoadAbove = -1
+  /** `hashText` of the id. */
+  readonly hash: number
+  readonly ledger: SlotLedger
+  readonly subscribers: Subscribers = new Subscribers()
+  readonly loads: ServiceLoads = new ServiceLoads()
+  readonly lost: LostInstances = new LostInstances()
+  /** The lenders that each router was given. */
+  readonly lenders: LenderLists
+  #instances = new Map<InstanceId, TrackedInstance>()
+  #removals: ReadonlyMap<InstanceId, Removal> = NO_ENTRIES
+  /** Started under this leader, and unknown to all before. */
+  #fresh: ReadonlySet<InstanceId> = NO_MEMBERS
+  #expireRequests: ReadonlySet<InstanceId> = NO_MEMBERS
+  /** What instances of a bypass service say of themselves. */
+  externalMetrics: ReadonlyMap<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = NO_ENTRIES
+  readonly references: ServiceReferences = new ServiceReferences()
+  readonly journal: ServiceJournal = new ServiceJournal()
+  /** Set by the leader: nothing leads to it any more. */
+  staleness: Staleness | undefined
+  isWithdrawn = false
+  /** When it began to start, or last lost a healthy instance, by the wall clock. 0 while it is scaled to zero. */
+  startingSinceMs: Millis = 0
+  /** The log says that it does not start, or not further. */
+  isFailureLogged = false
+  readonly traffic: TrafficTotals = new TrafficTotals()
+  /** Versions that it takes over from, by their id. */
+  successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
+  /** So many instances stay until then, in case that everything comes back. */
+  hold: { readonly untilMs: Millis; readonly size: number } = NO_HOLD
+  /** When its successor was looked for last. */
+  succeededAtMs: Millis = 0
+  #requested = 0
+  readonly scaler: ServiceScaler
+  readonly decisions: DecisionLog = new DecisionLog()
+  #shortage: string | null = null
+  lastModifiedMs: Millis
+  /** When this leader last learned that a request began or ended. 0 if none has. */
+  lastUsedMs: Millis = 0
+  /** What is known of its starts, as of the last review. */
+  #starts: StartReview = NOTHING_KNOWN
+  /** The scheduler knows the service: it listed it, or `create` succeeded. Until then it cannot be scaled. */
+  isCreated = false
+  /** Why the scheduler refuses to run it at all, for example because it asks for an image; and when it said so. */
+  #refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null = null
+  /** Why the scheduler cannot start instances at present, though it keeps trying. */
+  #startTrouble: string | null = null
+  #startError: StartError | null = null
+  /** What the platform lacks for the missing instances. */
+  noRoom: NoRoom | undefined
+  /** The instances that have room on the platform, if the scheduler knows of more than run. */
+  placed = 0
+  #isGettingRoom = false
+  /** A call to the scheduler that changes the requested count is under way: the next decision waits for it. */
+  isScaling = false
+  /** Set from the decision to delete until the scheduler has done it. */
+  #deletion: Deletion | undefined
+  /** A request came for it meanwhile: it is created anew as soon as it is gone. */
+  isWantedAgain = false
+  #hadHealthyAtMs: Millis = 0
+  /** For how long nothing but failures has been seen, and on how many hosts at most. */
+  #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
+  readonly #throttle = new SummaryThrottle()
+  #isQueueNearlyFull = false
+  /** These grow with each change of the instances, and of anything that routers get. Caches depend on them. */
+  #instancesRevision = 0
+  #revision = 0
+  #reviewedRevision = -1
+  #nextPublishMs: Millis = Number.POSITIVE_INFINITY
+  #stayingNow: Staying | undefined
+  #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
+  #ledgerKey: unknown
+  #gone: PromiseWithResolvers<void> | undefined
+
+  /** @param expected routers that may use it from before and have not attached; absent: it is new */
+  constructor(definition: ServiceDefinition, nowMs: Millis, expected?: ExpectedRouters) {
+    this.id = definition.id
+    this.hash = hashText(definition.id)
+    this.ledger = new SlotLedger(expected)
+    this.lenders = new LenderLists(this.ledger, this.subscribers)
+    this.scaler = new ServiceScaler(nowMs)
+    this.#definition = definition
+    this.#isBypass = isBypassService(definition.effective)
+    this.#queueLengthMax = definition.effective['max-queue-length']
+    this.lastModifiedMs = nowMs
+  }
+
+  get definition(): ServiceDefinition {
+    return this.#definition
+  }
+
+  /** Takes changed overrides, and what was learnt of its status page. @returns false when nothing follows from them */
+  redefine(effective: EffectiveDescription, statusPage: StatusPage | undefined): boolean {
+    const { id, core, ...known } = this.#definition
+    const isSame = isSameDescription(effective, known.effective)
+    if (isSame && statusPage === known.statusPage) return false
+    this.#definition = { id, core, effective, ...(statusPage && { statusPage }) }
+    this.#isBypass = isBypassService(effective)
+    this.#queueLengthMax = effective['max-queue-length']
+    this.#change()
+    return true
+  }
+
+  get instances(): ReadonlyMap<InstanceId, TrackedInstance> {
+    return this.#instances
+  }
+
+  get removals(): ReadonlyMap<InstanceId, Removal> {
+    return this.#removals
+  }
+
+  /** Instances that a user wants replaced. */
+  get expireRequests(): ReadonlySet<InstanceId> {
+    return this.#expireRequests
+  }
+
+  get requested(): number {
+    return this.#requested
+  }
+
+  set requested(requested: number) {
+    if (requested === this.#requested) return
+    this.#requested = requested
+    if (requested === 0) this.startingSinceMs = 0
+    this.#changeFigures()
+  }
+
+  get lastDecision(): LoggedDecision | undefined {
+    return this.decisions.last
+  }
+
+  /** Why a full cluster or a quota holds it back. */
+  get shortage(): string | null {
+    return this.#shortage
+  }
+
+  set shortage(shortage: string | null) {
+    if (shortage !== this.#shortage) this.#changeFigures()
+    this.#shortage = shortage
+  }
+
+  /** Other services are making room for it, so its requests should wait. */
+  get isGettingRoom(): boolean {
+    return this.#isGettingRoom
+  }
+
+  set isGettingRoom(isGettingRoom: boolean) {
+    this.#isGettingRoom = isGettingRoom
+    this.#changeFigures()
+  }
+
+  get refusal(): (ServiceProblem & { readonly sinceMs: Millis }) | null {
+    return this.#refusal
+  }
+
+  set refusal(refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null) {
+    this.#refusal = refusal
+    this.#changeFigures()
+  }
+
+  get deletion(): Deletion | undefined {
+    return this.#deletion
+  }
+
+  set deletion(deletion: Deletion | undefined) {
+    this.#deletion = deletion
+    this.#change()
+  }
+
+  /** Keeps a service that was about to be deleted as unused. @returns false if it is deleted nevertheless */
+  revokeDeletion(): boolean {
+    if (this.deletion?.isRevocable && !this.deletion.isStarted) this.deletion = undefined
+    return this.deletion === undefined
+  }
+
+  /** Has one instance taken away from the routers, then stopped. */
+  beginRemoval(instanceId: InstanceId, removal: Removal): void {
+    // Earlier failures of other instances must not count against a service that scales to zero.
+    if (this.#instances.get(instanceId)?.state === 'healthy') this.#hadHealthyAtMs = removal.sinceMs
+    this.#removals = withEntry(this.#removals, instanceId, removal)
+    this.#change()
+  }
+
+  /** It stays after all, or there is nothing to stop. */
+  endRemoval(instanceId: InstanceId): void {
+    this.#removals = withoutEntry(this.#removals, instanceId)
+    this.#change()
+  }
+
+  requestExpiry(instanceId: InstanceId): void {
+    this.#expireRequests = withMember(this.#expireRequests, instanceId)
+    this.#change()
+  }
+
+  /** A figure that routers get has changed. */
+  #changeFigures(): void {
+    this.#revision += 1
+  }
+
+  /** So did the instances, or what is to become of them. */
+  #change(): void {
+    this.#changeFigures()
+    this.#instancesRevision += 1
+    this.#stayingNow = undefined
+  }
+
+  /** Resolves when the service is deleted. */
+  get gone(): Promise<void> {
+    this.#gone ??= Promise.withResolvers()
+    return this.#gone.promise
+  }
+
+  resolveGone(): void {
+    this.#gone ??= Promise.withResolvers()
+    this.#gone.resolve()
+  }
+
+  /** Requests have come, or ended. */
+  noteUse(nowMs: Millis): void {
+    this.lastModifiedMs = nowMs
+    this.lastUsedMs = nowMs
+  }
+
+  /** Requests that have begun on an instance, and those that have ended, as reported to this leader. */
+  progress(): { readonly begun: number; readonly ended: number } {
+    const { total, outstanding, waiting } = this.usage()
+    return { begun: total - waiting, ended: total - outstanding }
+  }
+
+  failedSince(sinceMs: Millis): number {
+    let count = 0
+    for (const record of this.instances.values())
+      if (record.state === 'failed' && (record.endedAtMs ?? 0) >= sinceMs) count += 1
+    return count
+  }
+
+  /** The scheduler lists its instances anew. */
+  listInstances(records: readonly InstanceRecord[], clocks: Clocks): void {
+    const before = this.#instances
+    this.#instances = new Map()
+    this.#change()
+    for (const record of records) this.journal.observe(record, before.get(record.instanceId), this.definition)
+    for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
+    this.lost.keepOnly(this.#instances)
+  }
+
+  /** Takes an instance's latest record. `isFresh`: it started under this leader, and no other leader knows it. */
+  setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
+    if (isFresh) this.#fresh = withMember(this.#fresh, record.instanceId)
+    const before = this.#instances.get(record.instanceId)
+    const isReplaced = record.state === 'killed' && this.#expireRequests.has(record.instanceId)
+    this.journal.observe(
+      isReplaced ? { ...record, message: 'A user asked to replace it' } : record,
+      before,
+      this.definition,
+    )
+    this.journal.observeNow(record, before, clocks)
+    const tracked = trackInstance(record, clocks, before)
+    if (before?.healthyAtMs == null) this.scaler.noteStarted(tracked)
+    this.#follow(tracked, clocks)
+  }
+
+  #follow(record: TrackedInstance, clocks: Clocks): void {
+    this.#change()
+    const isLost = record.state !== 'healthy' && this.#instances.get(record.instanceId)?.state === 'healthy'
+    const isFirst = record.state === 'starting' && this.startingSinceMs === 0
+    if (isFirst || (isLost && this.#requested > 0)) this.startingSinceMs = clocks.wallMs()
+    this.#instances.set(record.instanceId, record)
+    if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
+    this.lost.observe(record)
+    if (isEnded(record)) {
+      this.#removals = withoutEntry(this.#removals, record.instanceId)
+      this.#fresh = withoutMember(this.#fresh, record.instanceId)
+      this.#expireRequests = withoutMember(this.#expireRequests, record.instanceId)
+      this.externalMetrics = withoutEntry(this.externalMetrics, record.instanceId)
+      this.#forgetEnded(record.state, record.state === 'failed' ? FAILED_MAX : KILLED_MAX)
+    }
+  }
+
+  get #staying(): Staying {
+    this.#stayingNow ??= findStaying(this.#instances, this.#removals)
+    return this.#stayingNow
+  }
+
+  staying(): readonly TrackedInstance[] {
+    return this.#staying.all
+  }
+
+  reachable(): readonly TrackedInstance[] {
+    return this.#staying.reachable
+  }
+
+  get isAnyEvacuating(): boolean {
+    return this.#staying.isAnyEvacuating
+  }
+
+  get healthyCount(): number {
+    return this.#staying.healthy
+  }
+
+  /** Removals that have not lowered the scheduler's requested count yet. */
+  get pendingRemovals(): number {
+    let count = 0
+    for (const [instanceId, removal] of this.removals)
+      if (!removal.isStopping && this.instances.get(instanceId)?.hostContact !== 'given-up') count += 1
+    return count
+  }
+
+  /** A removal leads nowhere when its instance is gone: nothing of it is left to stop. */
+  dropObsoleteRemovals(): void {
+    for (const instanceId of this.#removals.keys()) if (!this.#instances.has(instanceId)) this.endRemoval(instanceId)
+  }
+
+  /** Failed hosts since the service was healthy last, and since when that is so; undefined: it is not in trouble. */
+  observeBroken(nowMs: Millis): { readonly failedHosts: number; readonly sinceMs: Millis } | undefined {
+    if (this.healthyCount > 0) {
+      this.#broken = undefined
+      return undefined
+    }
+    const hosts = new Set<string>()
+    for (const { state, endedAtMs, host } of this.instances.values())
+      if (state === 'failed' && (endedAtMs ?? 0) >= this.#hadHealthyAtMs) hosts.add(host)
+    if (hosts.size > (this.#broken?.failedHosts ?? 0)) this.#broken = { failedHosts: hosts.size, sinceMs: nowMs }
+    return this.#broken
+  }
+
+  /**
+   * Routers need each other's queue lengths for `max-queue-length`. They get them while the queues together are at
+   * least half full, and once more afterwards. @returns whether to send them
+   */
+  observeWaiting(): boolean {
+    const wasNearlyFull = this.#isQueueNearlyFull
+    this.#isQueueNearlyFull = this.loads.waiting * 2 >= this.#queueLengthMax
+    return wasNearlyFull || this.#isQueueNearlyFull
+  }
+
+  get isQueueNearlyFull(): boolean {
+    return this.#isQueueNearlyFull
+  }
+
+  usage(): Usage {
+    const { waiting, total } = this.loads
+    let { outstanding, lastRequestMs } = this.loads
+    if (this.#isBypass) {
+      // Its requests do not come through routers; those that wait here for it to start count as well.
+      outstanding = waiting
+      for (const row of this.externalMetrics.values()) {
+        outstanding += row.activeRequests
+        lastRequestMs = Math.max(lastRequestMs, row.lastRequestMs)
+      }
+    }
+    return { outstanding, waiting, total, lastRequestMs }
+  }
+
+  /** Which instances are to be replaced, and when the next one will be. */
+  expired(nowMs: Millis, suspectAfterFailures: number): Expired {
+    const known = this.#expiredNow
+    const revision = this.#instancesRevision
+    const { failingRevision } = this.loads
+    const isKnown = known?.revision === revision && known.failingRevision === failingRevision
+    if (isKnown && nowMs < known.nextMs) return known
+    const { expired, nextExpiryMs } = decideExpired({
+      instances: this.reachable(),
+      nowMs,
+      instanceExpiryMins: this.definition.effective['instance-expiry-mins'],
+      suspects: this.loads.suspects(suspectAfterFailures),
+    })
+    const due = expired.map(entry => entry.instanceId)
+    for (const { instanceId, hostDrains } of this.reachable())
+      if (hostDrains || this.#expireRequests.has(instanceId)) due.push(instanceId)
+    const ids = due.length === 0 ? NO_MEMBERS : new Set(due)
+    this.#expiredNow = { ids, nextMs: nextExpiryMs, revision, failingRevision }
+    return this.#expiredNow
+  }
+
+  /** What the scheduler says of the number of instances. */
+  setRequested(state: Omit<ServiceRecord, 'definition' | 'instances'>): void {
+    const { requested, startTrouble, startError, noRoom, placed = 0 } = state
+    this.requested = requested
+    this.#startTrouble = startTrouble ?? null
+    this.#startError = startError ?? null
+    this.noRoom = noRoom
+    this.placed = placed
+    this.#changeFigures()
+  }
+
+  /** Gives the ledger the healthy instances to share out among routers, if they are others than before. */
+  shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
+    const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
+    if (this.#ledgerKey === key && this.lost.isEmpty) return
+    this.#ledgerKey = key
+    const healthy = this.deletion === undefined ? this.staying().filter(({ state }) => state === 'healthy') : []
+    const slots = this.definition.effective['concurrency-level']
+    const shared = this.lost.choose(healthy, slots, this.loads, nowMs)
+    const rowOf = (record: TrackedInstance): LedgerInstance =>
+      ledgerInstanceOf(record, {
+        slots,
+        // Routers choose an expired instance last.
+        expired: expired.has(record.instanceId) || record.hostContact !== undefined,
+        isFresh: this.#fresh.has(record.instanceId),
+        known: this.ledger.find(record.instanceId),
+      })
+    this.ledger.setInstances(shared.map(rowOf))
+  }
+
+  /** Looks for a reason why instances do not start. @returns when routers need a new summary */
+  reviewProblem(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
+    if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return 'none'
+    this.#reviewedRevision = this.#revision
+    this.#starts = examineStarts({
+      definition: this.definition,
+      instances: this.instances,
+      staying: this.staying(),
+      healthy: this.healthyCount,
+      hadHealthyAtMs: this.#hadHealthyAtMs,
+      refusal: this.refusal,
+      startError: this.#isGettingRoom ? null : this.#startError,
+      config,
+      nowMs,
+    })
+    const { nextMs } = this.#starts
+    const audience = { routers, subscribers: this.subscribers.size }
+    const { urgency, postponedUntilMs } = this.#throttle.offer(this.summary(), audience, nowMs)
+    this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
+    return urgency
+  }
+
+  /** Why nothing of it comes up, though it is tried. */
+  get problem(): ServiceProblem | null {
+    return this.#starts.problem
+  }
+
+  /** Why nothing of it starts, or nothing further; null: nothing of that. */
+  get startFailure(): string | null {
+    const { problem, failing } = this.#starts
+    return problem === null ? failing : [problem.message, problem.details.cause].filter(Boolean).join(': ')
+  }
+
+  /** Some of its instances run, and all further ones fail to start. */
+  get hasFailingStarts(): boolean {
+    return this.#starts.failing !== null
+  }
+
+  /** When a postponed summary is due, or the summary changes by time alone. */
+  get nextPublishMs(): Millis {
+    return this.#nextPublishMs
+  }
+
+  summary(): ServiceSummary {
+    const staying = this.staying()
+    const healthy = this.healthyCount
+    const { outstanding, total, lastRequestMs } = this.usage()
+    return {
+      status: statusLabel({
+        hasDeploymentError: this.problem !== null,
+        requested: this.#shortage === null ? this.requested : Math.max(1, this.requested),
+        scheduled: staying.length,
+        healthy,
+      }),
+      healthy,
+      unhealthy: staying.length - healthy,
+      requested: this.requested,
+      scalingState: this.lastDecision?.label ?? 'stable',
+      problem: this.problem,
+      startTrouble: this.#describeTrouble(staying.length),
+      startProgress: this.#starts.progress,
+      startOutput: this.#starts.output,
+      recentFailure: this.#starts.recentFailure,
+      startingSinceMs: healthy === 0 ? this.startingSinceMs : 0,
+      sourceTokens: this.references.sourceTokens,
+      isOnTheFly: this.references.isOnTheFly,
+      isStale: this.staleness !== undefined,
+      successions: this.successions.size === 0 ? [] : [...this.successions.values()].map(one => one.describe()),
+      outstanding,
+      total,
+      lastRequestMs,
+    }
+  }
+
+  #describeTrouble(scheduled: number): string | null {
+    const refusal = scheduled < this.requested ? this.#startTrouble : null
+    if (this.#isGettingRoom) return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
+    if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage
+    return refusal ?? this.#starts.failing ?? this.#shortage
+  }
+
+  #forgetEnded(state: InstanceRecord['state'], keep: number): void {
+    if (this.#instances.size <= keep) return
+    const ended = [...this.instances.values()].filter(record => record.state === state)
+    ended.sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
+    for (const record of ended.slice(keep)) this.#instances.delete(record.instanceId)
+  }
+}

@@ -1,0 +1,74 @@
+import type { Millis } from '@waiter/base'
+import type { InstanceLoadRow, ServiceLoadRow } from '@waiter/protocol'
+
+/** A row of a load report, without what concerns only its service. */
+export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
+
+type InstanceLoad = { -readonly [Key in keyof InstanceLoadRow]: InstanceLoadRow[Key] }
+
+const NONE: never[] = []
+const UNUSED = { inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined }
+/** A list keeps at most this many unused entries for later reports. */
+const UNUSED_MAX = 4
+
+/**
+ * What one router last reported of one service. It is changed in place: a replaced object has usually become old
+ * garbage, which is expensive to collect.
+ */
+export class RouterLoad implements LoadFigures {
+  outstanding = 0
+  outstandingMs = 0
+  waiting = 0
+  total = 0
+  finished = 0
+  failed = 0
+  refused = 0
+  slowestSuccessMs = 0
+  reportedAtMs: Millis = 0
+  latencyCounts: number[] = NONE
+  /** An instance may be listed again, without use or failures. */
+  instances: readonly InstanceLoad[] = NONE
+
+  update(row: LoadFigures, nowMs: Millis): void {
+    this.outstanding = row.outstanding
+    this.outstandingMs = row.outstandingMs ?? 0
+    this.waiting = row.waiting
+    this.total = row.total
+    this.finished = row.finished
+    this.failed = row.failed
+    this.refused = row.refused ?? 0
+    this.slowestSuccessMs = row.slowestSuccessMs ?? 0
+    this.reportedAtMs = nowMs
+    this.#updateLatencies(row.latencyCounts)
+    this.#updateInstances(row.instances)
+  }
+
+  #updateLatencies(counts: readonly number[]): void {
+    if (counts.length !== this.latencyCounts.length) this.latencyCounts = counts.slice()
+    else for (let bucket = 0; bucket < counts.length; bucket++) this.latencyCounts[bucket] = counts[bucket]!
+  }
+
+  #updateInstances(reported: readonly InstanceLoadRow[]): void {
+    const unused = this.instances.length - reported.length
+    if (unused < 0 || unused > UNUSED_MAX) this.instances = reported.map(createEntry)
+    for (let at = 0; at < this.instances.length; at++) {
+      const entry = this.instances[at]!
+      const row = at < reported.length ? reported[at] : undefined
+      if (row !== undefined && row.instanceId !== entry.instanceId) entry.instanceId = row.instanceId
+      const { inUse, consecutiveFailures, unansweredMs, asyncMs } = row ?? UNUSED
+      entry.inUse = inUse
+      entry.consecutiveFailures = consecutiveFailures
+      entry.unansweredMs = unansweredMs
+      entry.asyncMs = asyncMs
+    }
+  }
+}
+
+/** Whether the router has requests for the service, or has lent slots to other routers. */
+export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
+  return outstanding > 0 || instances.some(({ inUse }) => inUse > 0)
+}
+
+function createEntry({ instanceId }: InstanceLoadRow): InstanceLoad {
+  return { instanceId, inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined }
+}

@@ -1,0 +1,38 @@
+import type { InstanceId } from '@waiter/base'
+import type { InstanceLease, ServiceLeases } from '@waiter/protocol'
+import type { AssignedInstance } from '@waiter/slots'
+import { isEnded } from './tracked-instance.ts'
+import type { ManagedService } from './managed-service.ts'
+import type { Subscriber } from './subscriber.ts'
+
+const NO_INSTANCES: readonly InstanceId[] = []
+
+/** What one router is to work from. */
+export function leasesOf(
+  service: ManagedService,
+  { routerId, lenderIds = [] }: Subscriber,
+  assigned: readonly AssignedInstance[],
+): ServiceLeases {
+  const leases: InstanceLease[] = []
+  for (const { instanceId, host, port, slots, startedAtMs, expired = false } of assigned) {
+    const record = service.instances.get(instanceId)
+    if (record === undefined) continue
+    const { extraPorts, logDirectory } = record
+    leases.push({ instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory })
+  }
+  const waitingElsewhere = service.isQueueNearlyFull
+    ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
+    : 0
+  const closingInstanceIds = findClosing(service)
+  const summary = service.summary()
+  return { definition: service.definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
+}
+
+function findClosing(service: ManagedService): readonly InstanceId[] {
+  if (service.deletion === undefined && service.removals.size === 0) return NO_INSTANCES
+  if (service.deletion?.isClosing)
+    return [...service.instances.values()].filter(it => !isEnded(it)).map(it => it.instanceId)
+  const closing: InstanceId[] = []
+  for (const [instanceId, { isClosing }] of service.removals) if (isClosing) closing.push(instanceId)
+  return closing
+}

@@ -1,0 +1,153 @@
+import type { Clocks, InstanceId, Millis, RouterId } from '@waiter/base'
+import type { ServiceLoadRow } from '@waiter/protocol'
+import { type LoadFigures, RouterLoad } from './router-load.ts'
+import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
+
+const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
+
+/**
+ * What routers report of one service, and the sums of that: kept up to date with every row, because they are asked for
+ * far more often than any row is looked at.
+ */
+export class ServiceLoads {
+  readonly #rows = new Map<RouterId, RouterLoad>()
+  /** Routers with an instance that failed the last time. */
+  #failing: Set<RouterId> | undefined
+  readonly #meter = new TrafficMeter()
+  #failingRevision = 0
+  #outstanding = 0
+  #waiting = 0
+  #total = 0
+  #lastRequestMs: Millis = 0
+
+  get outstanding(): number {
+    return this.#outstanding
+  }
+
+  get waiting(): number {
+    return this.#waiting
+  }
+
+  /** Requests so far; those of routers that are gone stay counted. */
+  get total(): number {
+    return this.#total
+  }
+
+  get lastRequestMs(): Millis {
+    return this.#lastRequestMs
+  }
+
+  /** Changes when `suspects` may answer something else. */
+  get failingRevision(): number {
+    return this.#failingRevision
+  }
+
+  /** How long the slowest request took that ended well lately. */
+  get slowestSuccessMs(): number {
+    let slowestMs = 0
+    for (const row of this.#rows.values()) slowestMs = Math.max(slowestMs, row.slowestSuccessMs)
+    return slowestMs
+  }
+
+  /**
+   * For how long requests have run on an instance without an answer to any of them, or a part of one; undefined: none runs there.
+   * A router that uses the slot of another one has no request there by its own count, but sees what comes.
+   */
+  unansweredMs(instanceId: InstanceId, nowMs: Millis): number | undefined {
+    let longestMs: number | undefined
+    let seenMs = Number.POSITIVE_INFINITY
+    for (const { instances, reportedAtMs } of this.#rows.values())
+      for (const one of instances) {
+        if (one.instanceId !== instanceId || one.unansweredMs === undefined) continue
+        const silentMs = one.unansweredMs + nowMs - reportedAtMs
+        if (one.inUse > 0) longestMs = Math.max(longestMs ?? 0, silentMs)
+        else seenMs = Math.min(seenMs, silentMs)
+      }
+    return longestMs === undefined ? undefined : Math.min(longestMs, seenMs)
+  }
+
+  of(routerId: RouterId): Readonly<RouterLoad> | undefined {
+    return this.#rows.get(routerId)
+  }
+
+  rows(): IterableIterator<LoadFigures> {
+    return this.#rows.values()
+  }
+
+  entries(): IterableIterator<[RouterId, LoadFigures]> {
+    return this.#rows.entries()
+  }
+
+  /** Takes a router's newest row. What `of` answered before changes: rows come by the ten thousand, and are not kept. */
+  set(routerId: RouterId, row: Omit<ServiceLoadRow, 'serviceId'>, clocks: Clocks): void {
+    const nowMs = clocks.nowMs()
+    const known = this.#rows.get(routerId)
+    this.#meter.advance(this, nowMs)
+    if (known === undefined) this.#meter.addFirst(row, clocks.wallMs())
+    else this.#meter.add(known, row, nowMs - known.reportedAtMs)
+    this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
+    this.#waiting += row.waiting - (known?.waiting ?? 0)
+    this.#total += row.total - (known?.total ?? 0)
+    // A time in the future was reported before the clock was set back.
+    this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
+    const load = known ?? new RouterLoad()
+    if (known === undefined) this.#rows.set(routerId, load)
+    load.update(row, nowMs)
+    this.#noteFailing(routerId, isAnyFailing(row))
+  }
+
+  /** The traffic since the last call. */
+  takeTraffic(nowMs: Millis): MeteredTraffic {
+    return this.#meter.take(this, nowMs)
+  }
+
+  /** A router has nothing to do with the service any more. Its requests have ended, one way or another. */
+  drop(routerId: RouterId): void {
+    const row = this.#rows.get(routerId)
+    if (row === undefined) return
+    this.#rows.delete(routerId)
+    this.#outstanding -= row.outstanding
+    this.#waiting -= row.waiting
+    this.#noteFailing(routerId, false)
+  }
+
+  /** Requests in flight by instance, as routers reported last. */
+  inUseByInstance(): ReadonlyMap<InstanceId, number> {
+    const inUseByInstance = new Map<InstanceId, number>()
+    for (const { instances } of this.#rows.values())
+      for (const { instanceId, inUse } of instances)
+        inUseByInstance.set(instanceId, (inUseByInstance.get(instanceId) ?? 0) + inUse)
+    return inUseByInstance
+  }
+
+  /** Instances that clients may still ask about asynchronous requests. */
+  asyncInstances(nowMs: Millis): ReadonlySet<InstanceId> {
+    const ids = new Set<InstanceId>()
+    for (const { instances, reportedAtMs } of this.#rows.values())
+      for (const { instanceId, asyncMs = 0 } of instances) if (reportedAtMs + asyncMs > nowMs) ids.add(instanceId)
+    return ids
+  }
+
+  /** Instances that failed some router so often in a row. */
+  suspects(afterFailures: number): ReadonlySet<InstanceId> {
+    if (this.#failing === undefined) return NO_SUSPECTS
+    const suspects = new Set<InstanceId>()
+    for (const routerId of this.#failing)
+      for (const { instanceId, consecutiveFailures } of this.#rows.get(routerId)?.instances ?? [])
+        if (consecutiveFailures >= afterFailures) suspects.add(instanceId)
+    return suspects
+  }
+
+  #noteFailing(routerId: RouterId, isFailing: boolean): void {
+    if (!isFailing && !this.#failing?.has(routerId)) return
+    this.#failing ??= new Set()
+    if (isFailing) this.#failing.add(routerId)
+    else this.#failing.delete(routerId)
+    this.#failingRevision += 1
+  }
+}
+
+function isAnyFailing({ instances }: LoadFigures): boolean {
+  for (const { consecutiveFailures } of instances) if (consecutiveFailures > 0) return true
+  return false
+}

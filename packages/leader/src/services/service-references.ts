@@ -1,0 +1,57 @@
+import type { SourceToken } from '@waiter/protocol'
+import { joinTokenSets, RAW_SERVICE_ID_PREFIX, type ServiceReference, TOKEN_SETS_PER_SERVICE_MAX, type TokenSets } from '@waiter/services'
+
+/** The ways in which requests have reached a service: through tokens, or on the fly. */
+export class ServiceReferences {
+  readonly #sourceTokens = new Map<string, readonly SourceToken[]>()
+  #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
+  #tokenNames: readonly string[] | undefined
+  /** Reached without any token at least once. */
+  isOnTheFly = false
+  /**
+   * Tokens of earlier runs, and the service's own id. They are only shown: if they counted for staleness, an old version
+   * that a user starts by its id would be stopped at once.
+   */
+  others: TokenSets | undefined
+
+  get sourceTokens(): readonly (readonly SourceToken[])[] {
+    this.#sourceTokensNow ??= [...this.#sourceTokens.values()]
+    return this.#sourceTokensNow
+  }
+
+  get tokenNames(): readonly string[] {
+    this.#tokenNames ??= [...new Set(this.sourceTokens.flat().map(({ token }) => token))]
+    return this.#tokenNames
+  }
+
+  /** @returns true when this way of reaching the service is new */
+  add(tokens: readonly SourceToken[]): boolean {
+    if (tokens.length === 0) {
+      const isNew = !this.isOnTheFly
+      this.isOnTheFly = true
+      return isNew
+    }
+    // A request by service id does not show that the service is still current.
+    if (tokens.every(source => source.token.startsWith(RAW_SERVICE_ID_PREFIX))) {
+      this.addOthers([tokens])
+      return false
+    }
+    const key = JSON.stringify(tokens)
+    if (this.#sourceTokens.has(key)) return false
+    if (this.#sourceTokens.size >= TOKEN_SETS_PER_SERVICE_MAX)
+      this.#sourceTokens.delete(this.#sourceTokens.keys().next().value ?? '')
+    this.#sourceTokens.set(key, tokens)
+    this.#sourceTokensNow = undefined
+    this.#tokenNames = undefined
+    return true
+  }
+
+  addOthers(sets: TokenSets): void {
+    if (sets.length > 0) this.others = joinTokenSets(this.others ?? [], sets)
+  }
+
+  all(): readonly ServiceReference[] {
+    const named = this.sourceTokens.map(sources => ({ sources }))
+    return this.isOnTheFly ? [{ sources: [] }, ...named] : named
+  }
+}

@@ -1,0 +1,117 @@
+import { type ServiceId, WaiterError } from '@waiter/base'
+import { fillPiece, type InstancesChange, PIECE_SIZE, WHOLE_SIZE } from '@waiter/protocol'
+import type { ManagedService } from '../services/managed-service.ts'
+
+/** One watcher per router is enough; more are refused. */
+const WATCHERS_MAX = 1_000
+
+type ServiceInstances = InstancesChange['services'][number]
+
+const sizeOf = (service: ServiceInstances): number => JSON.stringify(service).length
+
+/** Takes one message; false: it cannot keep up, `onDrain` tells when it can. */
+export interface InstanceWatcher {
+  write(change: InstancesChange, moreFollows: boolean): boolean
+  onDrain(callback: () => void): void
+  /** It understands changes that come in pieces. */
+  readonly joinsPieces: boolean
+  /** There will be no more news from here. */
+  end(): void
+}
+
+interface Watching {
+  readonly watcher: InstanceWatcher
+  readonly dirty: Set<ServiceId>
+  /** It has not received the full list yet. */
+  isNew: boolean
+  isBlocked: boolean
+}
+
+/**
+ * Tells watchers which instances are healthy. News only mark services; once a turn each watcher gets the newest state of
+ * what is marked, so that one that reads slowly gets less, not later and later.
+ */
+export class InstanceWatchers {
+  readonly #services: ReadonlyMap<ServiceId, ManagedService>
+  readonly #soon: (task: () => void) => void
+  readonly #watching = new Set<Watching>()
+  readonly #sent = new Map<ServiceId, string>()
+  readonly #marked = new Set<ServiceId>()
+  #isFlushDue = false
+
+  constructor(services: ReadonlyMap<ServiceId, ManagedService>, soon: (task: () => void) => void) {
+    this.#services = services
+    this.#soon = soon
+  }
+
+  /** @returns what ends the watch */
+  add(watcher: InstanceWatcher): () => void {
+    if (this.#watching.size >= WATCHERS_MAX)
+      throw new WaiterError('too many watches of instances', { code: 'WTR_TOO_MANY_WATCHERS', status: 503 })
+    const watching: Watching = { watcher, dirty: new Set(this.#services.keys()), isNew: true, isBlocked: false }
+    this.#watching.add(watching)
+    this.#sendDirty(watching)
+    return () => {
+      this.#watching.delete(watching)
+      if (this.#watching.size === 0) this.#sent.clear()
+    }
+  }
+
+  /** Something about this service's instances may have changed. This costs nothing without watchers. */
+  mark(serviceId: ServiceId): void {
+    if (this.#watching.size === 0) return
+    this.#marked.add(serviceId)
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    this.#soon(() => this.#flush())
+  }
+
+  /** Ends all watches. */
+  close(): void {
+    for (const { watcher } of this.#watching) watcher.end()
+    this.#watching.clear()
+  }
+
+  #flush(): void {
+    this.#isFlushDue = false
+    for (const serviceId of this.#marked) {
+      const state = JSON.stringify(this.#stateOf(serviceId))
+      if (this.#sent.get(serviceId) === state) continue
+      if (this.#services.has(serviceId)) this.#sent.set(serviceId, state)
+      else this.#sent.delete(serviceId)
+      for (const watching of this.#watching) watching.dirty.add(serviceId)
+    }
+    this.#marked.clear()
+    for (const watching of this.#watching) this.#sendDirty(watching)
+  }
+
+  #sendDirty(watching: Watching): void {
+    const { watcher, dirty } = watching
+    while (!watching.isBlocked && (watching.isNew || dirty.size > 0)) {
+      const take = (serviceId: ServiceId): ServiceInstances => {
+        dirty.delete(serviceId)
+        return this.#stateOf(serviceId)
+      }
+      const services = [...fillPiece(dirty, take, sizeOf, watcher.joinsPieces ? PIECE_SIZE : WHOLE_SIZE)]
+      const moreFollows = watcher.joinsPieces && dirty.size > 0
+      const isFull = watching.isNew && !moreFollows
+      if (isFull) watching.isNew = false
+      if (watcher.write({ isFull, services }, moreFollows)) continue
+      watching.isBlocked = true
+      watcher.onDrain(() => {
+        watching.isBlocked = false
+        if (this.#watching.has(watching)) this.#sendDirty(watching)
+      })
+    }
+  }
+
+  #stateOf(serviceId: ServiceId): ServiceInstances {
+    const service = this.#services.get(serviceId)
+    const isLeaving = service === undefined || service.deletion !== undefined
+    return {
+      serviceId,
+      definition: service?.definition,
+      instances: isLeaving ? [] : service.staying().filter(record => record.state === 'healthy'),
+    }
+  }
+}

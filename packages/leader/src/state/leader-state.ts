@@ -1,0 +1,113 @@
+import type { Logger, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { LeaderClock, SourceToken } from '@waiter/protocol'
+import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import { EVERYBODY_MAX } from '@waiter/slots'
+import type { ManagedService } from '../services/managed-service.ts'
+import { InstanceWatchers } from './instance-watchers.ts'
+import type { LeaderOptions } from './leader-options.ts'
+import type { LeaderSettings } from './leader-settings.ts'
+import { ReviewQueue } from './review-queue.ts'
+import type { RouterSession } from './router-session.ts'
+
+/** What the parts of `ServiceLifecycle` may ask of it. */
+export interface ServiceCommands {
+  /** Makes sure that the service runs. */
+  need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
+  /** Computes the service's definition again, because one of its inputs has changed. */
+  redefine(serviceId: ServiceId): void
+  /** Chooses the service's scaling policy again, because one of its tokens has changed. */
+  chooseScaling(service: ManagedService): void
+  /** Drops a service that the scheduler no longer has. */
+  forget(service: ManagedService): void
+}
+
+/** The state that all parts of a leader share. It lasts for one term. */
+export class LeaderState {
+  readonly options: LeaderOptions
+  readonly scheduler: Scheduler
+  readonly fence: Fence
+  readonly settings: LeaderSettings
+  readonly clock: LeaderClock
+  readonly log: Logger
+  readonly startedAtMs: Millis
+  /** Only `ServiceLifecycle` adds and removes services. */
+  readonly services: Map<ServiceId, ManagedService> = new Map()
+  /** The attached routers. Only `RouterLifecycle` adds and removes them. */
+  readonly sessions: Map<RouterId, RouterSession> = new Map()
+  readonly reviews: ReviewQueue<ManagedService>
+  readonly watchers: InstanceWatchers
+  #isStopped = false
+
+  /** @param review reviews one service, and returns when its next review is due */
+  constructor(options: LeaderOptions, review: (service: ManagedService, nowMs: Millis) => Millis) {
+    this.options = options
+    this.scheduler = options.scheduler
+    this.fence = { term: options.term }
+    this.settings = options.settings
+    this.clock = options.clock
+    this.log = options.log
+    this.startedAtMs = options.clock.nowMs()
+    this.reviews = new ReviewQueue(options.clock, review)
+    this.watchers = new InstanceWatchers(this.services, task => options.clock.soon(task))
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
+  /** Queues the service for a review at the end of this turn of the event loop. */
+  touch(service: ManagedService): void {
+    // A call to the scheduler may end after its service was deleted.
+    if (this.services.get(service.id) !== service) return
+    this.watchers.mark(service.id)
+    this.reviews.touch(service)
+  }
+
+  /** Sends the service's state to the routers that follow it. */
+  publish(service: ManagedService, except?: RouterSession): void {
+    for (const routerId of service.subscribers.ids()) {
+      const session = this.sessions.get(routerId)
+      if (session !== except) session?.markDirty(service.id)
+    }
+  }
+
+  /** Sends a change that only requests need. A strained leader of many routers postpones it for those without any. */
+  publishIfUsed(service: ManagedService, routerIds: Iterable<RouterId>): void {
+    const mayPostpone = this.sessions.size > EVERYBODY_MAX && service.successions.size === 0 && this.reviews.isStrained
+    for (const routerId of routerIds) {
+      const session = this.sessions.get(routerId)
+      if (mayPostpone && isIdleAt(service, routerId)) session?.postpone(service.id, 'routing')
+      else session?.markDirty(service.id)
+    }
+  }
+
+  /** Sends the length of the queues, if routers need it to enforce `max-queue-length`. */
+  publishWaiting(service: ManagedService, reporter?: RouterSession): void {
+    if (service.observeWaiting()) this.publish(service, reporter)
+  }
+
+  /** Makes routers end the requests on an instance. All are told, because any of them may have borrowed a slot of it. */
+  publishUnreachable(instance: InstanceRef): void {
+    for (const session of this.sessions.values()) session.markUnreachable(instance)
+  }
+
+  /** Runs a task after a delay, unless the leader has stopped by then. */
+  later(delayMs: number, task: () => void): void {
+    this.clock.schedule(delayMs, () => {
+      if (!this.#isStopped) task()
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.reviews.stop()
+    this.watchers.close()
+  }
+}
+
+/** A subscriber without a report has just asked for the service, unless it is a home. */
+function isIdleAt({ loads, subscribers }: ManagedService, routerId: RouterId): boolean {
+  const load = loads.of(routerId)
+  return load === undefined ? subscribers.homes.includes(routerId) : load.outstanding === 0
+}

@@ -1,0 +1,170 @@
+import type { Millis } from '@waiter/base'
+import type { LeaderClock } from '@waiter/protocol'
+import { DueQueue } from './due-queue.ts'
+
+/** After this many reviews or this long, the others wait for the next turn, so that messages are handled in between. */
+const TURN = { reviews: 128, ms: 4 }
+/** Under overload, reviews get as much time as the messages before them took, up to these limits. */
+const LONG_TURN = { reviews: 2_048, ms: 200 }
+/** A shorter backlog is only a burst. Long turns would delay the assignments of new instances. */
+const OVERLOAD_AFTER_MS = 1_000
+/** After a backlog of this age, the leader counts as strained for this long. */
+const STRAIN = { afterMs: 100, forMs: 1_000 }
+/** The order in which the queues take turns. Each has a share, so that none starves. */
+const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
+
+/**
+ * Has services reviewed: those that were touched at the end of the turn, each once, and those whose time has come. One
+ * timer for all of them.
+ */
+export class ReviewQueue<Service> {
+  readonly #clock: LeaderClock
+  readonly #review: (service: Service, nowMs: Millis) => Millis
+  readonly #urgent = new Set<Service>()
+  readonly #touched = new Set<Service>()
+  readonly #overdue = new Set<Service>()
+  readonly #due = new DueQueue<Service>()
+  #cancelWake: () => void = () => undefined
+  #wakeAtMs: Millis = Number.POSITIVE_INFINITY
+  #lastTurnEndMs: Millis = 0
+  /** Since when each turn has left reviews undone. */
+  #behindSinceMs: Millis = Number.POSITIVE_INFINITY
+  #strainedUntilMs: Millis = Number.NEGATIVE_INFINITY
+  #rotaAt = 0
+  #isReviewDue = false
+  #isStopped = false
+
+  /** @param review answers when the service wants to be reviewed again if nothing happens */
+  constructor(clock: LeaderClock, review: (service: Service, nowMs: Millis) => Millis) {
+    this.#clock = clock
+    this.#review = review
+  }
+
+  /** Reviews have had to wait lately, so work that can wait should. */
+  get isStrained(): boolean {
+    return this.#clock.nowMs() < this.#strainedUntilMs
+  }
+
+  /** Something about the service has changed. */
+  touch(service: Service): void {
+    this.#touched.add(service)
+    this.#reviewSoon()
+  }
+
+  /** Requests may wait for this change, so the service passes most others. */
+  touchFirst(service: Service): void {
+    this.#urgent.add(service)
+    this.touch(service)
+  }
+
+  /** It is to be reviewed by then, if not sooner. A time that has come: at the end of the turn. */
+  touchBy(service: Service, atMs: Millis, nowMs: Millis = this.#clock.nowMs()): void {
+    if (atMs <= nowMs) {
+      this.#overdue.add(service)
+      this.#reviewSoon()
+      return
+    }
+    if (this.#touched.has(service) || (this.#due.at(service) ?? Number.POSITIVE_INFINITY) <= atMs) return
+    this.#due.set(service, atMs)
+    this.#armWake()
+  }
+
+  /** Reviews a touched service at once. */
+  reviewNow(service: Service): void {
+    if (this.#isStopped || !this.#touched.has(service)) return
+    this.#reviewOne(service, this.#clock.nowMs())
+    this.#armWake()
+  }
+
+  /** The service is gone. */
+  forget(service: Service): void {
+    this.#urgent.delete(service)
+    this.#touched.delete(service)
+    this.#overdue.delete(service)
+    this.#due.delete(service)
+  }
+
+  /** Nothing is reviewed any more, not even what was touched before. */
+  stop(): void {
+    this.#isStopped = true
+    this.#cancelWake()
+  }
+
+  #reviewSoon(): void {
+    if (this.#isReviewDue) return
+    this.#isReviewDue = true
+    this.#clock.soon(() => {
+      this.#isReviewDue = false
+      this.#reviewAll()
+    })
+  }
+
+  #reviewAll(): void {
+    if (this.#isStopped) return
+    const startMs = this.#clock.nowMs()
+    for (const service of this.#due.takeDue(startMs)) this.#overdue.add(service)
+    if (startMs >= this.#behindSinceMs + STRAIN.afterMs) this.#strainedUntilMs = startMs + STRAIN.forMs
+    const isOverloaded = startMs >= this.#behindSinceMs + OVERLOAD_AFTER_MS
+    const owedMs = isOverloaded ? Math.min(LONG_TURN.ms, startMs - this.#lastTurnEndMs) : 0
+    const endMs = startMs + Math.max(TURN.ms, owedMs)
+    let nowMs = startMs
+    // A service that is touched meanwhile waits for the next turn. One that is forgotten meanwhile is skipped.
+    for (const service of this.#listNext(owedMs > TURN.ms ? LONG_TURN.reviews : TURN.reviews)) {
+      if (this.#touched.has(service) || this.#overdue.has(service)) this.#reviewOne(service, nowMs)
+      nowMs = this.#clock.nowMs()
+      if (nowMs >= endMs) break
+    }
+    const isDone = this.#touched.size + this.#overdue.size === 0
+    this.#lastTurnEndMs = nowMs
+    this.#behindSinceMs = isDone ? Number.POSITIVE_INFINITY : Math.min(this.#behindSinceMs, nowMs)
+    if (isDone) this.#rotaAt = 0
+    else this.#reviewSoon()
+    this.#armWake()
+  }
+
+  /** The order of this turn's reviews. */
+  *#listNext(count: number): Generator<Service> {
+    const urgent = firstOf(this.#urgent, count).reverse()
+    const touched = firstOf(this.#touched, count)
+      .filter(service => !this.#urgent.has(service))
+      .reverse()
+    const overdue = firstOf(this.#overdue, count).reverse()
+    const queues = { urgent, touched, overdue }
+    for (let left = Math.min(count, urgent.length + touched.length + overdue.length); left > 0; ) {
+      const service = queues[ROTA[this.#rotaAt]!].pop()
+      this.#rotaAt = (this.#rotaAt + 1) % ROTA.length
+      if (service === undefined) continue
+      left -= 1
+      yield service
+    }
+  }
+
+  #reviewOne(service: Service, nowMs: Millis): void {
+    this.#urgent.delete(service)
+    this.#touched.delete(service)
+    this.#overdue.delete(service)
+    this.#due.set(service, this.#review(service, nowMs))
+  }
+
+  #armWake(): void {
+    if (this.#isStopped) return
+    const nextAtMs = this.#due.nextAt
+    if (nextAtMs === this.#wakeAtMs) return
+    this.#cancelWake()
+    this.#wakeAtMs = nextAtMs
+    if (nextAtMs === Number.POSITIVE_INFINITY) return
+    this.#cancelWake = this.#clock.schedule(nextAtMs - this.#clock.nowMs(), () => {
+      this.#wakeAtMs = Number.POSITIVE_INFINITY
+      if (!this.#isReviewDue) this.#reviewAll()
+    })
+  }
+}
+
+function firstOf<T>(all: ReadonlySet<T>, count: number): T[] {
+  const first: T[] = []
+  for (const one of all) {
+    if (first.length === count) break
+    first.push(one)
+  }
+  return first
+}

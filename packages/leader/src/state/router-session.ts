@@ -1,0 +1,308 @@
+import type { InstanceId, RouterId, ServiceId, Term } from '@waiter/base'
+import { fillPiece, fromServiceLeases, PIECE_SIZE, type ServiceLeases, type Turns, WHOLE_SIZE } from '@waiter/protocol'
+import type { Assignment, AttachResponse, PeerRouter, RouterQuestion, ServiceAssignment } from '@waiter/protocol/messages'
+import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
+import { hashText } from '@waiter/slots'
+import type { Subscriber } from '../services/subscriber.ts'
+import { PendingServices, type PostponedChange } from './pending-services.ts'
+
+/** The sending half of a router's stream. */
+export interface SessionStream {
+  /** False: call `onDrain` back before writing again. */
+  write(response: AttachResponse): boolean
+  onDrain(callback: () => void): void
+  end(): void
+}
+
+/** Where a session takes what it sends. */
+export interface SessionSource {
+  /** The service as this router may use it, with the version of its assignment; undefined: it is gone. */
+  leasesFor(
+    serviceId: ServiceId,
+    routerId: RouterId,
+  ): { readonly leases: ServiceLeases; readonly version: number; readonly subscriber: Subscriber } | undefined
+  /** The leader is behind with its work. */
+  readonly isStrained: boolean
+  readonly routerCount: number
+  /** Other routers that lend slots. */
+  peersOf(routerId: RouterId): readonly PeerRouter[]
+  /** Routers that have not attached, and may be serving. */
+  readonly awaitedRouterIds: readonly RouterId[]
+}
+
+/** About what an instance takes, and the rest of an assignment. */
+const INSTANCE_SIZE = 256
+const REST_SIZE = 1_024
+
+/** Characters, about: what can be large is counted. This runs for each service and router. */
+function sizeOf(service: ServiceAssignment | undefined): number {
+  if (service === undefined) return 0
+  const { definitionJson, instances, summary } = service
+  const jsonSize = definitionJson.length + (summary?.sourceTokensJson.length ?? 0)
+  return REST_SIZE + jsonSize + instances.length * INSTANCE_SIZE
+}
+
+/** Postponed changes are collected for one to two times this long, so that the sessions do not all send at once. */
+const POSTPONE_MS = 250
+/** A strained leader waits this many times as long. Further changes of the same services cost nothing meanwhile. */
+const STRAINED_PERIODS = 8
+/** All sessions together send this many postponed services per period. More would delay urgent assignments. */
+const POSTPONED_PER_PERIOD = 2_000
+
+const NO_INSTANCES: InstanceRef[] = []
+const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
+
+/**
+ * One attached router. Changed services are sent in batches, each at most once per turn of the event loop. A router
+ * that reads slowly gets the newest state, not a backlog.
+ */
+export class RouterSession {
+  /** Tells it from other sessions of the same router. */
+  readonly key: symbol = Symbol('session')
+  readonly routerId: RouterId
+  readonly nodeId: string
+  readonly worker: number
+  readonly httpUrl: string
+  /** Where it lends slots; empty: nowhere. */
+  readonly peerAddress: string
+  readonly gossipAddress: string
+  /** It is to be left out: it gets no slots. */
+  isDraining = false
+  /** The services with requests in or since the router's last complete report. Undefined before the first one. */
+  loadedServices: Set<ServiceId> | undefined
+  #isIntroduced: boolean
+  readonly #stream: SessionStream
+  readonly #source: SessionSource
+  readonly #term: Term
+  readonly #joinsPieces: boolean
+  readonly #turns: Turns
+  readonly #pending = new PendingServices()
+  /** Peers and deaths that are still to be sent, and the stream version that carried each death. */
+  readonly #freshPeers = new Set<RouterId>()
+  readonly #deadPeers = new Set<RouterId>()
+  #deathsSent: { readonly streamVersion: number; readonly routerId: RouterId }[] = []
+  readonly #unreachable = new Map<InstanceId, InstanceRef>()
+  #streamVersion = 0
+  #isFull = true
+  #isFlushDue = false
+  #isReleaseDue = false
+  #isBlocked = false
+  #isAllowed = false
+  #isClosed = false
+
+  constructor(options: {
+    readonly routerId: RouterId
+    readonly nodeId: string
+    readonly worker: number
+    readonly httpUrl: string
+    readonly peerAddress: string
+    readonly gossipAddress: string
+    /** It understands assignments that come in pieces. */
+    readonly joinsPieces?: boolean
+    readonly stream: SessionStream
+    readonly source: SessionSource
+    readonly term: Term
+    /** It may have been declared dead earlier, and use slots that others hold by now. */
+    readonly isUnregistered?: boolean
+    readonly turns: Turns
+  }) {
+    this.routerId = options.routerId
+    this.nodeId = options.nodeId
+    this.worker = options.worker
+    this.httpUrl = options.httpUrl
+    this.peerAddress = options.peerAddress
+    this.gossipAddress = options.gossipAddress
+    this.#stream = options.stream
+    this.#source = options.source
+    this.#term = options.term
+    this.#isIntroduced = options.isUnregistered !== true
+    this.#joinsPieces = options.joinsPieces ?? false
+    this.#turns = options.turns
+  }
+
+  /** Queues the service for the next assignment. */
+  markDirty(serviceId: ServiceId): void {
+    this.#pending.add(serviceId)
+    this.#scheduleFlush()
+  }
+
+  /** Like `markDirty`, but the service may wait. */
+  postpone(serviceId: ServiceId, change: PostponedChange): void {
+    this.#pending.postpone(serviceId, change)
+    if (!this.#isReleaseDue) this.#releaseLater(1)
+  }
+
+  /** The router has a request for the service, and needs what was postponed. */
+  catchUp(serviceId: ServiceId): void {
+    if (this.#pending.isRoutingPostponed(serviceId)) this.markDirty(serviceId)
+  }
+
+  #releaseLater(period: number): void {
+    this.#isReleaseDue = this.#pending.hasPostponed && !this.#isClosed
+    if (!this.#isReleaseDue) return
+    this.#turns.schedule(POSTPONE_MS + (hashText(this.routerId) % POSTPONE_MS), () => {
+      if (!this.#source.isStrained || period % STRAINED_PERIODS === 0) {
+        this.#pending.release(Math.ceil(POSTPONED_PER_PERIOD / Math.max(1, this.#source.routerCount)))
+        this.#scheduleFlush()
+      }
+      this.#releaseLater(period + 1)
+    })
+  }
+
+  /** Another router has attached or returned. Acknowledging its earlier death does not count for its next one. */
+  markPeer(routerId: RouterId): void {
+    this.#deadPeers.delete(routerId)
+    this.#deathsSent = this.#deathsSent.filter(sent => sent.routerId !== routerId)
+    if (!this.#isIntroduced) return
+    this.#freshPeers.add(routerId)
+    this.#scheduleFlush()
+  }
+
+  /** Others may know of it, and it of them: it works from what this leader gave it. */
+  get isIntroduced(): boolean {
+    return this.#isIntroduced
+  }
+
+  introduce(): void {
+    this.#isIntroduced = true
+    for (const { routerId } of this.#source.peersOf(this.routerId)) this.markPeer(routerId)
+  }
+
+  /** Another router is dead; `acknowledgedDeaths` says when this one knows. */
+  markDead(routerId: RouterId): void {
+    this.#freshPeers.delete(routerId)
+    this.#deadPeers.add(routerId)
+    this.#scheduleFlush()
+  }
+
+  /** Queues the news that the requests on an instance must end. */
+  markUnreachable(instance: InstanceRef): void {
+    this.#unreachable.set(instance.instanceId, instance)
+    this.#scheduleFlush()
+  }
+
+  /** Dead routers that this one knows of, given the stream version that it acknowledged; each is listed once. */
+  acknowledgedDeaths(streamVersion: number): readonly RouterId[] {
+    if (this.#deathsSent.length === 0) return []
+    const acknowledged = this.#deathsSent.filter(sent => sent.streamVersion <= streamVersion)
+    this.#deathsSent = this.#deathsSent.filter(sent => sent.streamVersion > streamVersion)
+    return acknowledged.map(({ routerId }) => routerId)
+  }
+
+  begin(leaderId: string): void {
+    const value = { term: this.#term, leaderId, takesNeedBatches: true }
+    this.#stream.write({ message: { $case: 'welcome', value } })
+  }
+
+  /** The router may get slots from now on. Sends the first, full assignment even when there is nothing to assign. */
+  allow(): void {
+    this.#isAllowed = true
+    this.#scheduleFlush()
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  ask(question: RouterQuestion): void {
+    if (!this.#isClosed) this.#stream.write({ message: { $case: 'question', value: question } })
+  }
+
+  reportPlatforms(platforms: readonly PlatformStatus[]): void {
+    if (this.#isClosed || platforms.length === 0) return
+    this.#stream.write({ message: { $case: 'platforms', value: { platformsJson: JSON.stringify(platforms) } } })
+  }
+
+  /** Its stream has ended. A later flush would overwrite what subscribers remember of the router's next session. */
+  abandon(): void {
+    this.#isClosed = true
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#stream.end()
+  }
+
+  #scheduleFlush(): void {
+    if (this.#isFlushDue || this.#isBlocked || this.#isClosed || !this.#isAllowed) return
+    this.#isFlushDue = true
+    this.#turns.soon(() => {
+      this.#isFlushDue = false
+      this.#flush()
+    })
+  }
+
+  get #hasNews(): boolean {
+    const count = this.#pending.due.size + this.#freshPeers.size + this.#deadPeers.size + this.#unreachable.size
+    return this.#isFull || count > 0
+  }
+
+  #flush(): void {
+    if (this.#isClosed || !this.#hasNews) return
+    this.#streamVersion += 1
+    const services = this.#takeServices()
+    // Pieces are applied with the last one, which says what they are. A router that cannot join pieces applies each by
+    // itself.
+    const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
+    const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
+    const unreachable = moreFollows ? NO_INSTANCES : this.#takeUnreachable()
+    const value = { term: this.#term, version: this.#streamVersion, ...services, ...routers, unreachable, moreFollows }
+    if (this.#stream.write({ message: { $case: 'assignment', value } })) {
+      if (this.#hasNews) this.#scheduleFlush()
+      return
+    }
+    this.#isBlocked = true
+    this.#stream.onDrain(() => {
+      this.#isBlocked = false
+      if (this.#hasNews) this.#scheduleFlush()
+    })
+  }
+
+  /** As many services as go into one message. */
+  #takeServices(): Pick<Assignment, 'upserts' | 'removals'> {
+    const removals: ServiceId[] = []
+    const take = (serviceId: ServiceId): ServiceAssignment | undefined => {
+      const found = this.#source.leasesFor(serviceId, this.routerId)
+      this.#pending.noteSent(serviceId)
+      if (found === undefined) {
+        removals.push(serviceId)
+        return undefined
+      }
+      const { leases, version, subscriber } = found
+      const isKnown = subscriber.knows(this.key, leases.definition)
+      subscriber.noteSent(this.key, leases.definition, { streamVersion: this.#streamVersion, version })
+      return fromServiceLeases(leases, isKnown)
+    }
+    const taken = fillPiece(this.#pending.due, take, sizeOf, this.#joinsPieces ? PIECE_SIZE : WHOLE_SIZE)
+    return { upserts: [...taken].filter(service => service !== undefined), removals }
+  }
+
+  #takeUnreachable(): InstanceRef[] {
+    if (this.#unreachable.size === 0) return NO_INSTANCES
+    const instances = [...this.#unreachable.values()]
+    this.#unreachable.clear()
+    return instances
+  }
+
+  /** What there is to say of other routers. */
+  #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'unreachable' | 'moreFollows'> {
+    const isFull = this.#isFull
+    if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS
+    this.#isFull = false
+    // An unregistered router must first close all its streams. It treats the routers that are not listed as dead.
+    const isAlone = !this.#isIntroduced
+    const known = !isAlone && (isFull || this.#freshPeers.size > 0) ? this.#source.peersOf(this.routerId) : []
+    const peers = known.filter(peer => isFull || this.#freshPeers.has(peer.routerId))
+    const deadRouterIds = [...this.#deadPeers]
+    for (const routerId of deadRouterIds) this.#deathsSent.push({ streamVersion: this.#streamVersion, routerId })
+    this.#freshPeers.clear()
+    this.#deadPeers.clear()
+    return {
+      full: isFull,
+      peers,
+      deadRouterIds,
+      awaitedRouterIds: isFull && !isAlone ? [...this.#source.awaitedRouterIds] : [],
+      namesAllRouters: isFull,
+    }
+  }
+}

@@ -1,0 +1,145 @@
+import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
+import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_MAX, stateOf } from '@waiter/protocol'
+import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
+import { DECISIONS_MAX } from '../services/decision-log.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import { viewOf } from '../services/service-view.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { StatusFeed } from './status-feed.ts'
+
+/** So many stopped services keep their last status, and so many their history. The oldest ones are dropped. */
+export const STOPPED_MAX = 10_000
+export const STOPPED_HISTORIES_MAX = 1_000
+/** The feed is dropped when no router has read it for so long. */
+const FEED_UNUSED_MS = 60_000
+const RECENT_MS = 60_000
+const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
+
+/** Tells routers what runs and why, also for services that have stopped. It describes services only when it is asked. */
+export class StatusReporter {
+  readonly #state: LeaderState
+  readonly #stopped = new Map<ServiceId, ServiceStatus>()
+  readonly #histories = new Map<ServiceId, ServiceHistory>()
+  #feed: StatusFeed | undefined
+  #feeds = 0
+  #cancelDrop: () => void = () => undefined
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /** @returns JSON of `StatusChanges` */
+  read(cursor: StatusCursor): string {
+    const { services, options, clock } = this.#state
+    if (this.#feed === undefined || this.#feed.isWornOut) {
+      const epoch = `${options.term}.${clock.wallMs()}.${++this.#feeds}`
+      this.#feed = new StatusFeed(epoch, services, this.#stopped.keys(), id => this.#statusOf(id))
+    }
+    this.#cancelDrop()
+    this.#cancelDrop = clock.schedule(FEED_UNUSED_MS, () => this.stop())
+    return this.#feed.read(cursor, clock.nowMs())
+  }
+
+  /** Unknown services are left out. */
+  explain(serviceIds: readonly ServiceId[]): readonly ServiceDetails[] {
+    const { services, clock } = this.#state
+    return serviceIds.flatMap(id => {
+      const [status, service] = [this.#statusOf(id), services.get(id)]
+      if (status === undefined) return []
+      if (service === undefined) return [{ status, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
+      return [{ status, ...describeInstances(viewOf(service, clock)), ...this.#historyOf(service) }]
+    })
+  }
+
+  /** Records what a review has found. */
+  reviewed(service: ManagedService, nowMs: Millis): void {
+    const { journal, healthyCount, lastDecision } = service
+    const state = stateOf(healthyCount, service.requested, service.problem !== null)
+    journal.noteState(state, this.#state.clock)
+    if (lastDecision?.label === 'scale-up')
+      journal.orderCause =
+        (service.expireRequests.size > 0 ? 'A user asked to replace instances. ' : '') + lastDecision.reason
+    if (healthyCount === 0 && service.loads.waiting > 0) journal.coldStarts.begin(nowMs, service.staying().length > 0)
+    else if (state !== 'starting' && state !== 'failing') journal.coldStarts.cancel()
+    if (healthyCount > 0 && service.loads.outstanding === 0) journal.coldStarts.noteNoRequest()
+  }
+
+  /** The service has stopped. */
+  retire(service: ManagedService): void {
+    const { clock } = this.#state
+    const cause = asSentence(service.deletion?.reason ?? 'The platform no longer has it')
+    service.journal.note('service-stopped', cause, clock)
+    const last = this.#describe(service)
+    // Unless a user has dealt with it, its next start will probably fail, too.
+    const hasFailed = service.problem !== null && service.deletion?.isRevocable === true
+    const status: ServiceStatus = {
+      ...last,
+      state: 'idle',
+      sinceMs: clock.wallMs(),
+      reason: hasFailed ? `Its last start failed. ${last.reason}` : `It was stopped. ${cause}`,
+      needsAttention: hasFailed,
+      healthy: 0,
+      wanted: 0,
+      running: 0,
+      waiting: 0,
+      recent: { requests: 0, errors: 0, refused: 0, medianMs: null },
+      successions: [],
+    }
+    keep(this.#histories, service.id, this.#historyOf(service), STOPPED_HISTORIES_MAX)
+    const dropped = keep(this.#stopped, service.id, status, STOPPED_MAX)
+    this.#feed?.mark(service.id)
+    if (dropped !== undefined) this.#feed?.mark(dropped)
+  }
+
+  stop(): void {
+    this.#cancelDrop()
+    this.#feed = undefined
+  }
+
+  #statusOf(id: ServiceId): ServiceStatus | undefined {
+    const service = this.#state.services.get(id)
+    return service === undefined ? this.#stopped.get(id) : this.#describe(service)
+  }
+
+  #describe(service: ManagedService): ServiceStatus {
+    const { clock, startedAtMs, settings } = this.#state
+    const { definition, journal, traffic } = service
+    // The first reports to a new leader count all requests since the routers started.
+    const knownSinceMs = journal.isComplete ? Number.NEGATIVE_INFINITY : startedAtMs + settings.settleMs
+    return describeStatus({
+      definition,
+      summary: service.summary(),
+      wanted: Math.max(0, service.requested - service.pendingRemovals),
+      waiting: service.loads.waiting,
+      scalingReason: service.lastDecision?.reason ?? 'No decision has been made yet.',
+      sinceMs: journal.sinceMs,
+      recent: traffic.summarize(Math.max(knownSinceMs, clock.nowMs() - RECENT_MS)),
+      errorsSinceMs: Math.round(wallTimeOf(traffic.failingSinceMs, clock)),
+    })
+  }
+
+  /** It goes on from the service's earlier runs. */
+  #historyOf(service: ManagedService): ServiceHistory {
+    const { clock } = this.#state
+    const { journal, instances } = service
+    const earlier = this.#histories.get(service.id) ?? NO_HISTORY
+    const decisions = service.decisions
+      .list()
+      .map(({ atMs, from, to, reason }) => ({ atMs: wallTimeOf(atMs, clock), from, to, reason }))
+    return {
+      decisions: [...earlier.decisions, ...decisions].slice(-DECISIONS_MAX),
+      events: [...earlier.events, ...journal.events(instances.values())].slice(-EVENTS_MAX),
+      coldStarts: [...earlier.coldStarts, ...journal.coldStarts.list(clock)].slice(-COLD_STARTS_MAX),
+    }
+  }
+}
+
+/** Adds the newest entry. @returns the key that was dropped to make room */
+function keep<Value>(map: Map<ServiceId, Value>, id: ServiceId, value: Value, sizeMax: number): ServiceId | undefined {
+  map.delete(id)
+  map.set(id, value)
+  if (map.size <= sizeMax) return undefined
+  const [oldest = ''] = map.keys()
+  map.delete(oldest)
+  return oldest
+}

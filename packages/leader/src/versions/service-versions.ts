@@ -1,0 +1,138 @@
+import type { Millis } from '@waiter/base'
+import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
+import type { InstanceRecord } from '@waiter/schedulers'
+import { RAW_SERVICE_ID_PREFIX, ReferenceHistory, type StatusPage, type TokenRecord } from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import { ServiceArchive } from './service-archive.ts'
+import { StatusPages } from './status-pages.ts'
+import { SuccessionController } from './succession-controller.ts'
+import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
+import { TokenKnowledge } from './token-knowledge.ts'
+
+/**
+ * Everything about services as versions of tokens: which tokens led to them, whether any still does, and which version
+ * takes over from which.
+ */
+export class ServiceVersions {
+  readonly successions: SuccessionController
+  /** Tokens of services that do not run. */
+  readonly history: ReferenceHistory = new ReferenceHistory()
+  readonly #state: LeaderState
+  readonly #commands: ServiceCommands
+  readonly #archive: ServiceArchive
+  readonly #knowledge: TokenKnowledge
+  readonly #statusPages: StatusPages
+  readonly #tracker = new StalenessTracker()
+
+  constructor(state: LeaderState, commands: ServiceCommands) {
+    this.#state = state
+    this.#commands = commands
+    const { store, services, log } = state.options
+    this.#archive = new ServiceArchive(store, log)
+    this.#knowledge = new TokenKnowledge({
+      store,
+      services,
+      log,
+      onChange: token => {
+        for (const service of this.#tracker.tokenChanged(token)) {
+          commands.chooseScaling(service)
+          this.#state.touch(service)
+        }
+        this.#statusPages.prune(token)
+      },
+    })
+    this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
+    this.successions = new SuccessionController(state, this.#knowledge, this.#archive)
+  }
+
+  /** Follows tokens and withdrawals until `stop`. */
+  async run(): Promise<void> {
+    void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())
+    await Promise.all([this.#knowledge.run(), this.#statusPages.run()])
+  }
+
+  /** Resolves when `statusPageOf` knows what earlier leaders learnt. */
+  get ready(): Promise<void> {
+    return this.#statusPages.ready
+  }
+
+  /** Which answers to a health check count for a service. */
+  statusPageOf(service: ManagedService): StatusPage | undefined {
+    return this.#statusPages.find(service)
+  }
+
+  /** The live tokens that lead to a service: none if it is used on the fly, undefined if none is known. */
+  tokensOf({ references }: ManagedService): readonly TokenRecord[] | undefined {
+    if (references.isOnTheFly) return []
+    const tokens = references.tokenNames.flatMap(name => this.#knowledge.findLive(name) ?? [])
+    return tokens.length === 0 ? undefined : tokens
+  }
+
+  /** Takes an instance's news. */
+  observe(service: ManagedService, record: InstanceRecord): void {
+    this.#statusPages.observe(service, record)
+  }
+
+  stop(): void {
+    this.#knowledge.stop()
+    this.#statusPages.stop()
+  }
+
+  /** A service was reached through these tokens, or on the fly. */
+  addReference(service: ManagedService, sourceTokens: readonly SourceToken[], isNewService: boolean): void {
+    if (isNewService) service.references.addOthers(this.history.take(service.id))
+    const isNews = service.references.add(sourceTokens)
+    if (!isNews && !isNewService) return
+    this.#follow(service)
+    this.#archive.save(service)
+  }
+
+  /** Gives services that run back what was recorded of them. */
+  async restore(): Promise<void> {
+    await this.#archive.restore(this.#state.services, (service, takeovers) => {
+      this.#follow(service)
+      for (const takeover of takeovers) this.successions.resume(service, takeover)
+    })
+  }
+
+  /** @returns how many instances the successor needs */
+  want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService): number {
+    return this.successions.want(request, successor, predecessor, this.#state.clock.nowMs())
+  }
+
+  /** Sees whether tokens still lead to the service. @returns when to look again */
+  review(service: ManagedService, nowMs: Millis): Millis {
+    const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
+    if (isChanged) this.#state.publish(service)
+    if (wantsSuccessor(service, nowMs)) {
+      const latest = this.#knowledge.latestOf(service)
+      if (latest !== undefined && latest.serviceId !== service.id)
+        this.#commands.need(latest.definition, latest.reference)
+    }
+    return nextMs
+  }
+
+  forget(service: ManagedService): void {
+    this.#tracker.forget(service)
+    this.#archive.remove(service.id)
+    const { references } = service
+    this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
+  }
+
+  /** Has a service that is gone started anew, with all that led to it. */
+  needAgain(former: ManagedService): void {
+    const { definition, id } = former
+    const references = former.references.all()
+    const raw = [{ token: RAW_SERVICE_ID_PREFIX + id, version: '' }]
+    const sources = references.length === 0 ? [raw] : references.map(reference => reference.sources)
+    for (const tokens of sources) this.#commands.need(definition, tokens)
+  }
+
+  #follow(service: ManagedService): void {
+    this.#tracker.add(service, this.#state.clock.nowMs())
+    this.#statusPages.remember(service)
+    this.#commands.redefine(service.id)
+    this.#state.touch(service)
+  }
+}

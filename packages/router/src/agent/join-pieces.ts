@@ -1,0 +1,25 @@
+import type { AssignmentChange, InstancesChange } from '@waiter/protocol'
+
+/** Two pieces of an assignment as one: of a service that both have, the later one counts, and so does what it says of the whole. */
+export function joinAssignments(earlier: AssignmentChange | undefined, later: AssignmentChange): AssignmentChange {
+  if (earlier === undefined) return later
+  const isReplaced = isAmong([...later.removals, ...later.upserts.map(({ definition }) => definition.id)])
+  return {
+    ...later,
+    upserts: [...earlier.upserts.filter(({ definition }) => !isReplaced(definition.id)), ...later.upserts],
+    removals: [...earlier.removals.filter(id => !isReplaced(id)), ...later.removals],
+  }
+}
+
+/** The same with healthy instances. */
+export function joinInstances(earlier: InstancesChange | undefined, later: InstancesChange): InstancesChange {
+  if (earlier === undefined) return later
+  const isReplaced = isAmong(later.services.map(({ serviceId }) => serviceId))
+  const kept = earlier.services.filter(({ serviceId }) => !isReplaced(serviceId))
+  return { ...later, services: [...kept, ...later.services] }
+}
+
+function isAmong(ids: readonly string[]): (id: string) => boolean {
+  const known = new Set(ids)
+  return id => known.has(id)
+}

@@ -1,0 +1,205 @@
+import { type ServiceError, status } from '@grpc/grpc-js'
+import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
+import { callUnary, type ClientCall, ClientPool, type ClusterView, type ControlLocator, detailsOfView, type ExternalMetricsRow, fromServiceError, type InstancesChange, type InstanceSignal, isUnimplemented, leaderChange, type LeaderLink, type MergedOutput, type MonotonicClock, type RecordedDemand, type RouterAnswers, type RpcClients, type ServiceView, systemClock, toInstancesChange, toServiceView } from '@waiter/protocol'
+import type { AskRoutersResponse, CoordinatorServiceClient, DeleteServiceResponse, ListLogsResponse, ListServicesResponse, ReadDemandResponse, ReadLogResponse, ReadOutputResponse, ReportExternalMetricsResponse, SignalInstanceResponse, WatchInstancesResponse } from '@waiter/protocol/messages'
+import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
+import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
+import { joinInstances } from './join-pieces.ts'
+
+/** A call waits so long for the next leader. */
+const LEADER_WAIT_MS = 1_500
+const LEADER_RETRY_MS = 100
+/** Characters of one part of a long list of services: few parts, since a busy leader needs a moment for each. */
+const LISTING_SIZE = 16 * 1024 * 1024
+/** The call had no effect, or its outcome is unknown. Another leader may answer. */
+const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
+
+type StartCall<Response> = ClientCall<CoordinatorServiceClient, Response>
+
+export interface LeaderCallsOptions {
+  readonly locator: ControlLocator
+  readonly clients: Pick<RpcClients, 'coordinator'>
+  /** How much of the list of services is asked for at a time. */
+  readonly listingSize?: number
+  readonly clock?: MonotonicClock
+}
+
+/** The calls that a router's API makes to the leader. Reports and assignments have their own stream (`RouterAgent`). */
+export class LeaderCalls {
+  protected readonly clients: ClientPool<CoordinatorServiceClient>
+  protected readonly clock: MonotonicClock
+  readonly #options: LeaderCallsOptions
+
+  constructor(options: LeaderCallsOptions) {
+    this.#options = options
+    this.clients = new ClientPool(options.clients.coordinator)
+    this.clock = options.clock ?? systemClock
+  }
+
+  async viewServices(serviceId?: ServiceId): Promise<ClusterView> {
+    const services: ServiceView[] = []
+    for (;;) {
+      const request = {
+        serviceId: serviceId ?? '',
+        pieceSize: this.#options.listingSize ?? LISTING_SIZE,
+        afterServiceId: services.at(-1)?.definition.id ?? '',
+      }
+      const response = await this.#call<ListServicesResponse>((client, ...rest) =>
+        client.listServices(request, ...rest),
+      )
+      services.push(...response.services.map(toServiceView))
+      const { term, leaderId, routers, moreFollows } = response
+      if (!moreFollows) return { term, leaderId, services, routers }
+    }
+  }
+
+  readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined> {
+    return this.#callIfKnown((client, ...rest) => client.readStatus(cursor, ...rest))
+  }
+
+  explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined> {
+    return this.#callIfKnown((client, ...rest) => client.explainServices({ serviceIds: [...serviceIds] }, ...rest))
+  }
+
+  async describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]> {
+    return (await this.viewServices(serviceId)).services.map(detailsOfView)
+  }
+
+  async deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }> {
+    // Stopping instances takes their termination grace period: up to 300 s, then SIGKILL.
+    const DELETE_TIMEOUT_MS = 330_000
+    const response = await this.#call<DeleteServiceResponse>(
+      (client, ...rest) => client.deleteService({ serviceId }, ...rest),
+      DELETE_TIMEOUT_MS,
+    )
+    return { isDeleted: response.deleted }
+  }
+
+  async listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
+    const response = await this.#call<ListLogsResponse>((client, ...rest) =>
+      client.listLogs({ serviceId, instanceId, path }, ...rest),
+    )
+    return JSON.parse(response.entriesJson) as LogEntry[]
+  }
+
+  async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
+    const request = { serviceId, instanceId, path, ...range }
+    return await this.#call<ReadLogResponse>((client, ...rest) => client.readLog(request, ...rest))
+  }
+
+  async readOutput(query: OutputQuery): Promise<MergedOutput> {
+    const request = { queryJson: JSON.stringify(query) }
+    const response = await this.#call<ReadOutputResponse>((client, ...rest) =>
+      client.readOutput(request, ...rest),
+    ).catch(error => {
+      if (!isUnimplemented(error)) throw error
+      throw new WaiterError('The leader runs a release that keeps no logs. Upgrade it.', {
+        code: 'WTR_PROTOCOL',
+        status: 404,
+      })
+    })
+    return JSON.parse(response.outputJson) as MergedOutput
+  }
+
+  probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderLink['probeOutput']> {
+    return this.#callIfKnown((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
+  }
+
+  async signalInstance({ kind, ...signal }: InstanceSignal): Promise<{ readonly isFound: boolean }> {
+    const response = await this.#call<SignalInstanceResponse>((client, ...rest) =>
+      client.signalInstance({ ...signal, signal: kind }, ...rest),
+    )
+    return { isFound: response.found }
+  }
+
+  async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {
+    // The leader gives up on silent routers at `timeoutMs`; its answer needs a moment more to get here.
+    const ANSWER_SLACK_MS = 2_000
+    const request = { topic, argumentJson: JSON.stringify(argument), timeoutMs }
+    const response = await this.#call<AskRoutersResponse>(
+      (client, ...rest) => client.askRouters(request, ...rest),
+      timeoutMs + ANSWER_SLACK_MS,
+    )
+    return {
+      answers: response.answers.map(({ routerId, answerJson }) => ({ routerId, answer: JSON.parse(answerJson) })),
+      silentRouterIds: response.silentRouterIds,
+    }
+  }
+
+  async readDemand(token: string, seconds: number): Promise<RecordedDemand> {
+    const response = await this.#call<ReadDemandResponse>((client, ...rest) =>
+      client.readDemand({ token, seconds }, ...rest),
+    ).catch(error => {
+      if (!isUnimplemented(error)) throw error
+      throw new WaiterError('The leader runs a release that records no demand. Upgrade it.', {
+        code: 'WTR_PROTOCOL',
+        status: 404,
+      })
+    })
+    return JSON.parse(response.demandJson) as RecordedDemand
+  }
+
+  async reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }> {
+    const response = await this.#call<ReportExternalMetricsResponse>((client, ...rest) =>
+      client.reportExternalMetrics({ instances: rows.map(row => ({ reportJson: '', ...row })) }, ...rest),
+    )
+    return { isUsed: response.used }
+  }
+
+  async *watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange> {
+    const address = this.leaderAddress()
+    const stream = this.clients.get(address).watchInstances({ joinsPieces: true })
+    const cancel = (): void => stream.cancel()
+    // Watchers start again with the new leader.
+    const unsubscribe = this.#options.locator.onLeader(cancel)
+    signal.addEventListener('abort', cancel, { once: true })
+    try {
+      if (signal.aborted) return
+      let pieces: InstancesChange | undefined
+      for await (const response of stream as AsyncIterable<WatchInstancesResponse>) {
+        pieces = joinInstances(pieces, toInstancesChange(response))
+        if (response.moreFollows) continue
+        yield pieces
+        pieces = undefined
+      }
+    } catch (error) {
+      if (!signal.aborted) throw fromServiceError(error as ServiceError)
+    } finally {
+      unsubscribe()
+      signal.removeEventListener('abort', cancel)
+      stream.cancel()
+    }
+  }
+
+  protected leaderAddress(): string {
+    const { locator } = this.#options
+    return locator.leader() ?? locator.any()
+  }
+
+  /** Calls the leader; when that one does not lead any more, the next one. All calls may be repeated. */
+  async #call<Response>(start: StartCall<Response>, timeoutMs?: number): Promise<Response> {
+    const { locator } = this.#options
+    const giveUpAtMs = this.clock.elapsedMs() + LEADER_WAIT_MS
+    for (;;) {
+      const address = this.leaderAddress()
+      try {
+        return await callUnary<Response>((...rest) => start(this.clients.get(address), ...rest), timeoutMs)
+      } catch (error) {
+        const leftMs = giveUpAtMs - this.clock.elapsedMs()
+        const isAway = error instanceof WaiterError && LEADER_AWAY.has(error.code)
+        if (!isAway || !locator.hasOthers || leftMs <= 0) throw error
+        if (this.leaderAddress() === address) await leaderChange(locator, Math.min(leftMs, LEADER_RETRY_MS))
+      }
+    }
+  }
+
+  /** @returns undefined if the leader's release lacks the call */
+  async #callIfKnown<Answer>(start: StartCall<{ json: string }>): Promise<Answer | undefined> {
+    const response = await this.#call<{ json: string } | undefined>((client, metadata, options, callback) =>
+      start(client, metadata, options, (error, got) =>
+        callback(error?.code === status.UNIMPLEMENTED ? null : error, got),
+      ),
+    )
+    return response && (JSON.parse(response.json) as Answer)
+  }
+}

@@ -1,0 +1,295 @@
+import type { ClientDuplexStream } from '@grpc/grpc-js'
+import type { Logger, RouterId, ServiceId, Term } from '@waiter/base'
+import { type AgentHost, type AnswerQuestion, type AssignmentChange, fromNeed, fromSuccession, type LeaderLink, type SourceToken, type SuccessionRequest, toAssignmentChange, toBelief } from '@waiter/protocol'
+import type { Assignment, AttachRequest, AttachResponse, RouterQuestion, Welcome } from '@waiter/protocol/messages'
+import type { PlatformStatus } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import type { LeaderEvent } from '../peers/cluster-contact.ts'
+import { joinAssignments } from './join-pieces.ts'
+import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
+import { RouterUplink } from './router-uplink.ts'
+
+/** At most one load report in this time: under load, figures change with every request. */
+const REPORT_FLOOR_MS = 50
+/** The whole load is repeated at this interval, so that a lost report cannot keep an instance alive. */
+const REPEAT_LOADS_MS = 30_000
+/** A lost stream is opened anew after this, doubling up to the maximum. */
+const RECONNECT_MS_FIRST = 20
+const RECONNECT_MS_MAX = 500
+
+type AttachStream = ClientDuplexStream<AttachRequest, AttachResponse>
+
+export interface RouterAgentOptions extends LeaderCallsOptions {
+  readonly routerId: RouterId
+  readonly nodeId: string
+  /** The host it runs on, and which start of it. */
+  readonly hostId?: string
+  readonly startId?: string
+  /** Which of the node's workers, from 1. */
+  readonly worker: number
+  readonly httpUrl: string
+  /** Where other routers borrow slots of this one; absent: nowhere. */
+  readonly peerAddress?: string
+  /** Where this router gossips; empty: it does not (yet). */
+  readonly gossipAddress?: () => string
+  readonly host: AgentHost
+  /** Absent: this router answers no questions. */
+  readonly answer?: AnswerQuestion
+  readonly onLeaderEvent?: (event: LeaderEvent) => void
+  readonly log: Logger
+}
+
+/**
+ * The router's side of `Coordinator.Attach`: reports load up, applies assignments, acknowledges them. While the leader
+ * is away it keeps trying; the router goes on with what it was assigned last.
+ */
+export class RouterAgent extends LeaderCalls implements LeaderLink {
+  readonly #options: RouterAgentOptions
+  readonly #unsubscribe: () => void
+  /** Where the present stream goes. */
+  #address: string | undefined
+  #stream: AttachStream | undefined
+  #isClosed = false
+  #leaderId: string | null = null
+  #term: Term = 0
+  /** The last restore of the cluster that `#term` reflects. */
+  #restored: object | undefined
+  /** Undefined while no leader has welcomed it. Needs and loads are collected again for the next one. */
+  #uplink: RouterUplink | undefined
+  #platforms: readonly PlatformStatus[] = []
+  /** The definitions of services. The leader sends each only once. */
+  readonly #definitions = new Map<ServiceId, ServiceDefinition>()
+  /** Pieces of an assignment whose last one has not come yet. */
+  #pieces: AssignmentChange | undefined
+  #reconnectMs = RECONNECT_MS_FIRST
+  #cancelReconnect: () => void = () => undefined
+  #lastReportMs = 0
+  #cancelReport: () => void = () => undefined
+  #cancelRepeat: () => void = () => undefined
+  #isReportDue = false
+  #isNeedReportDue = false
+  #isAckDue = false
+  #isDraining = false
+
+  constructor(options: RouterAgentOptions) {
+    super(options)
+    this.#options = options
+    this.#unsubscribe = options.locator.onLeader(() => this.#onLeader())
+    this.#attach()
+    this.#repeatLoadsLater()
+  }
+
+  get leader(): LeaderLink['leader'] {
+    return { isConnected: this.#isWelcome, leaderId: this.#leaderId, term: this.#term }
+  }
+
+  get platforms(): readonly PlatformStatus[] {
+    return this.#platforms
+  }
+
+  needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
+    this.#uplink?.need(fromNeed(definition, sourceTokens))
+    // Without its load, the leader would not take a slot from a router that needs it less. This cannot wait for the
+    // floor: nothing that runs here will ever free a slot for this request. One report for all needs of a turn.
+    if (this.#isNeedReportDue) return
+    this.#isNeedReportDue = true
+    setImmediate(() => {
+      this.#isNeedReportDue = false
+      this.#report()
+    })
+  }
+
+  wantSuccession(request: SuccessionRequest): void {
+    this.#uplink?.send({ $case: 'succession', value: fromSuccession(request) })
+  }
+
+  followService(serviceId: ServiceId): void {
+    this.#uplink?.send({ $case: 'follow', value: { serviceIds: [serviceId] } })
+  }
+
+  noteLoadChange(): void {
+    if (this.#isReportDue) return
+    this.#isReportDue = true
+    const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.clock.elapsedMs()
+    // Even an "at once" report waits for the end of this loop turn, so that one burst is one report.
+    if (waitMs <= 0) this.clock.soon(() => this.#report())
+    else this.#cancelReport = this.clock.schedule(waitMs, () => this.#report())
+  }
+
+  setDraining(isDraining: boolean): void {
+    this.#isDraining = isDraining
+    if (this.#isWelcome) this.#tellDraining()
+  }
+
+  /**
+   * Reports that another router's process has ended. Without a leader the report is dropped, and the next one finds out
+   * later.
+   */
+  reportEnded(routerId: RouterId): void {
+    this.#uplink?.send({ $case: 'ended', value: { routerId } })
+  }
+
+  noteReducedUse(): void {
+    if (this.#isAckDue) return
+    this.#isAckDue = true
+    this.clock.soon(() => {
+      this.#isAckDue = false
+      this.#uplink?.acknowledgeReducedUse()
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#uplink?.close()
+    this.#uplink = undefined
+    this.#cancelReconnect()
+    this.#cancelReport()
+    this.#cancelRepeat()
+    this.#unsubscribe()
+    this.#stream?.cancel()
+    this.clients.close()
+  }
+
+  get #isWelcome(): boolean {
+    return this.#uplink !== undefined
+  }
+
+  /** Another one leads: this router's stream goes there, also when the old one only hangs. */
+  #onLeader(): void {
+    const address = this.leaderAddress()
+    if (this.#isClosed || (address === this.#address && this.#isWelcome)) return
+    this.#reconnectMs = RECONNECT_MS_FIRST
+    const stream = this.#stream
+    if (stream === undefined) this.#reconnect(0)
+    else {
+      this.#onLost(stream, undefined, 0)
+      stream.cancel()
+    }
+  }
+
+  #tellDraining(): void {
+    this.#stream?.write({ message: { $case: 'draining', value: { isOver: !this.#isDraining } } })
+  }
+
+  #attach(): void {
+    const address = this.leaderAddress()
+    this.#address = address
+    const stream = this.clients.get(address).attach()
+    this.#stream = stream
+    const { routerId, nodeId, worker, httpUrl, peerAddress = '', hostId = '', startId = '' } = this.#options
+    const gossipAddress = this.#options.gossipAddress?.() ?? ''
+    stream.on('data', (response: AttachResponse) => this.#onResponse(stream, response))
+    stream.on('error', error => this.#onLost(stream, error))
+    stream.on('end', () => this.#onLost(stream, undefined))
+    const beliefs = this.#options.host.collectBeliefs().map(toBelief)
+    const relatedRouterIds = [...this.#options.host.collectRelated()]
+    const where = { nodeId, worker, hostId, startId, httpUrl, peerAddress, gossipAddress }
+    const value = { routerId, ...where, relatedRouterIds, joinsPieces: true, beliefs }
+    stream.write({ message: { $case: 'hello', value } })
+  }
+
+  #onResponse(stream: AttachStream, response: AttachResponse): void {
+    if (stream !== this.#stream) return
+    switch (response.message?.$case) {
+      case 'welcome':
+        this.#onWelcome(stream, response.message.value)
+        return
+      case 'assignment':
+        this.#onAssignment(response.message.value)
+        return
+      case 'question':
+        void this.#answer(stream, response.message.value)
+        return
+      case 'platforms':
+        this.#platforms = JSON.parse(response.message.value.platformsJson) as PlatformStatus[]
+        return
+      default:
+    }
+  }
+
+  #onWelcome(stream: AttachStream, welcome: Welcome): void {
+    const { term, leaderId } = welcome
+    const { restored } = this.#options.locator
+    if (restored !== undefined && restored !== this.#restored) this.#term = restored.term
+    this.#restored = restored
+    if (term < this.#term) {
+      this.#options.log.warn({ term, knownTerm: this.#term, leaderId }, 'refused a leader of an older term')
+      this.#options.onLeaderEvent?.('refused')
+      stream.cancel()
+      return
+    }
+    this.#term = term
+    this.#uplink = new RouterUplink(stream, this.#options.host, welcome)
+    this.#definitions.clear()
+    this.#pieces = undefined
+    this.#platforms = []
+    this.#leaderId = leaderId
+    this.#options.log.info({ term, leaderId }, 'attached to the leader')
+    this.#options.onLeaderEvent?.('attached')
+    if (this.#isDraining) this.#tellDraining()
+    // Needs first: of a service that the leader does not know, it ignores the load.
+    for (const need of this.#options.host.collectNeeds()) this.needService(need.definition, need.sourceTokens)
+    this.#report()
+    for (const request of this.#options.host.collectSuccessions()) this.wantSuccession(request)
+  }
+
+  #onAssignment(assignment: Assignment): void {
+    const isNewer = assignment.term === this.#term && assignment.version > (this.#uplink?.version ?? 0)
+    if (!isNewer) {
+      this.#options.log.warn({ term: assignment.term, version: assignment.version }, 'refused an old assignment')
+      return
+    }
+    const change = joinAssignments(this.#pieces, toAssignmentChange(assignment, this.#definitions))
+    this.#pieces = assignment.moreFollows ? change : undefined
+    if (assignment.moreFollows) return
+    this.#options.host.applyAssignment(change)
+    this.#reconnectMs = RECONNECT_MS_FIRST
+    const serviceIds = change.upserts.map(({ definition }) => definition.id)
+    this.#uplink?.acknowledge(assignment.version, serviceIds)
+  }
+
+  /** A missing answer only makes the caller wait. */
+  async #answer(stream: AttachStream, question: RouterQuestion): Promise<void> {
+    const { answer, log } = this.#options
+    try {
+      const answerJson = JSON.stringify((await answer?.(question.topic, JSON.parse(question.argumentJson))) ?? null)
+      if (stream !== this.#stream) return
+      stream.write({ message: { $case: 'answer', value: { questionId: question.questionId, answerJson } } })
+    } catch (error) {
+      log.warn({ err: error, topic: question.topic }, 'could not answer a question of the leader')
+    }
+  }
+
+  #onLost(stream: AttachStream, error: Error | undefined, reconnectMs: number = this.#reconnectMs): void {
+    if (stream !== this.#stream || this.#isClosed) return
+    if (this.#isWelcome) this.#options.log.warn({ cause: error?.message }, 'lost the leader; serving goes on')
+    this.#stream = undefined
+    this.#uplink?.close()
+    this.#uplink = undefined
+    this.#options.host.leaderLost()
+    this.#options.onLeaderEvent?.('lost')
+    this.#reconnect(reconnectMs)
+    this.#reconnectMs = Math.min(RECONNECT_MS_MAX, this.#reconnectMs * 2)
+  }
+
+  #reconnect(delayMs: number): void {
+    this.#cancelReconnect()
+    this.#cancelReconnect = this.clock.schedule(delayMs, () => this.#attach())
+  }
+
+  #repeatLoadsLater(): void {
+    this.#cancelRepeat = this.clock.schedule(REPEAT_LOADS_MS, () => {
+      this.#repeatLoadsLater()
+      this.#uplink?.repeatLoads()
+    })
+  }
+
+  #report(): void {
+    this.#isReportDue = false
+    this.#cancelReport()
+    // Rows stay marked as changed until a leader is there to receive them.
+    if (!this.#isWelcome) return
+    this.#lastReportMs = this.clock.elapsedMs()
+    this.#uplink?.report()
+  }
+}

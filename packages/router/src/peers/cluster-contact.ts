@@ -1,0 +1,123 @@
+import { type MonotonicClock, type RpcClients, systemClock } from '@waiter/protocol'
+
+/** A router is not ready after this long without contact. Elections and restarts of a control process are much shorter. */
+export const ISOLATED_AFTER_MS = 10_000
+const PING_PAUSE_MS = 2_000
+const PING_TIMEOUT_MS = 2_000
+const PINGS_PER_ROUND = 8
+/** A router that refuses its leader tries again twice a second. An older refusal was of a leader that has gone. */
+const REFUSAL_MS_MAX = 3_000
+
+/** What has just happened to a router's stream to the leader. */
+export type LeaderEvent = 'attached' | 'lost' | 'refused'
+
+export interface ClusterContactOptions {
+  /** Returns the addresses of the routers whose answer shows that this router is not cut off. */
+  readonly listWitnesses: () => readonly string[]
+  /** Resolves to true if the router at this address answers. Never rejects. */
+  readonly ping: (address: string) => Promise<boolean>
+  readonly clock?: MonotonicClock
+}
+
+/**
+ * Decides whether a router is cut off from its cluster. While it has a leader, this costs nothing. Without one it pings
+ * other routers: if they answer, the cluster has lost its quorum, and they would serve a request no better.
+ *
+ * Gossip is not used for this. It can be switched off, and an isolated member suspects the others only one by one.
+ */
+export class ClusterContact {
+  readonly #options: ClusterContactOptions
+  readonly #clock: MonotonicClock
+  /** The present period without a leader. Undefined while the router is attached. */
+  #outage: Outage | undefined
+
+  constructor(options: ClusterContactOptions) {
+    this.#options = options
+    this.#clock = options.clock ?? systemClock
+    this.onLeaderEvent('lost')
+  }
+
+  onLeaderEvent(event: LeaderEvent): void {
+    if (event === 'attached') {
+      this.close()
+      return
+    }
+    const nowMs = this.#clock.elapsedMs()
+    if (this.#outage === undefined) {
+      this.#outage = { sinceMs: nowMs, reachedAtMs: nowMs, refusedAtMs: Number.NEGATIVE_INFINITY, next: 0 }
+      this.#pingLater(this.#outage)
+    }
+    if (event === 'refused') this.#outage.refusedAtMs = nowMs
+  }
+
+  /** Returns why load balancers should avoid this router, or undefined if they need not. */
+  findProblem(): string | undefined {
+    const nowMs = this.#clock.elapsedMs()
+    const outage = this.#outage
+    if (outage === undefined || nowMs - outage.sinceMs < ISOLATED_AFTER_MS) return undefined
+    if (nowMs - outage.refusedAtMs < REFUSAL_MS_MAX)
+      return 'Router refuses its leader, whose term is older than one that it knows. Restart this node.'
+    if (nowMs - outage.reachedAtMs < ISOLATED_AFTER_MS) return undefined
+    return 'Router reaches neither a leader nor another node. Check the network of this host.'
+  }
+
+  close(): void {
+    this.#outage?.cancelPing?.()
+    this.#outage = undefined
+  }
+
+  #pingLater(outage: Outage): void {
+    outage.cancelPing = this.#clock.schedule(PING_PAUSE_MS, () => void this.#pingRound(outage))
+  }
+
+  /** Pings the router that answered last, or else the next few of the list. */
+  async #pingRound(outage: Outage): Promise<void> {
+    const all = this.#options.listWitnesses()
+    const start = outage.next % Math.max(1, all.length)
+    const inTurn = [...all.slice(start), ...all.slice(0, start)].slice(0, PINGS_PER_ROUND)
+    const asked = outage.witness === undefined ? inTurn : [outage.witness]
+    outage.next += asked.length
+    const answers = await Promise.all(asked.map(this.#options.ping))
+    if (outage !== this.#outage) return
+    outage.witness = asked[answers.indexOf(true)]
+    if (outage.witness !== undefined) outage.reachedAtMs = this.#clock.elapsedMs()
+    this.#pingLater(outage)
+  }
+}
+
+interface Outage {
+  readonly sinceMs: number
+  reachedAtMs: number
+  refusedAtMs: number
+  /** The position in the list of witnesses at which the next round starts. */
+  next: number
+  witness?: string | undefined
+  cancelPing?: () => void
+}
+
+/**
+ * Chooses the routers of other hosts, because the nodes of a host that is cut off still reach each other. A cluster on
+ * one host has only its other nodes. All addresses are `host:port`.
+ *
+ * @param siblings the other router processes of this node
+ */
+export function chooseWitnesses(own: string, siblings: readonly string[], peers: readonly string[]): readonly string[] {
+  const ownHost = own.slice(0, own.lastIndexOf(':') + 1)
+  const remote = peers.filter(address => !address.startsWith(ownHost))
+  return remote.length > 0 ? remote : peers.filter(address => !siblings.includes(address))
+}
+
+/** Opens a stream for borrowing and ends it at once. Routers of every release answer that, and it changes nothing. */
+export function pingRouter(clients: Pick<RpcClients, 'router'>, address: string): Promise<boolean> {
+  return new Promise(resolve => {
+    const client = clients.router(address)
+    const call = client.borrow({ deadline: Date.now() + PING_TIMEOUT_MS })
+    call.on('error', () => resolve(false))
+    call.on('status', ({ code }) => {
+      client.close()
+      resolve(code === 0)
+    })
+    call.resume()
+    call.end()
+  })
+}

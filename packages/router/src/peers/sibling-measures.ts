@@ -1,0 +1,116 @@
+import { type ServiceError, status } from '@grpc/grpc-js'
+import type { Logger } from '@waiter/base'
+import { callUnary, createRpcClients, type MetricFamily, type NodeAuth, serveStream, toServiceError } from '@waiter/protocol'
+import type { MeasureInPiecesResponse, MeasureRequest, MeasureResponse, RouterServiceClient, RouterServiceServer } from '@waiter/protocol/messages'
+
+/** Prometheus waits for this call, and times out after ten seconds by default. */
+const MEASURE_TIMEOUT_MS = 8_000
+/** A worker that says nothing for so long hangs. */
+const SILENCE_MS_MAX = 1_000
+
+/** One piece of what a router measured. */
+export type Measures = readonly MetricFamily[]
+
+/** What the other workers of the node measured. */
+export interface SiblingMeasures {
+  readonly pages: readonly Measures[]
+  /** Workers that did not answer in time. */
+  readonly silent: number
+}
+
+/** Lets the other workers of this node ask what this one measures. */
+export function createMeasureHandler(
+  measure: () => AsyncIterable<Measures>,
+): Pick<RouterServiceServer, 'measure' | 'measureInPieces'> {
+  return {
+    measure: (_call, callback) =>
+      void Array.fromAsync(measure()).then(
+        pieces => callback(null, { families: pieces.flat() }),
+        error => callback(toServiceError(error)),
+      ),
+    measureInPieces: call => void serveStream(call, () => inPieces(measure())),
+  }
+}
+
+async function* inPieces(pieces: AsyncIterable<Measures>): AsyncGenerator<MeasureInPiecesResponse> {
+  for await (const piece of pieces) yield { families: [...piece] }
+}
+
+/** The other workers of this node. */
+export class Siblings {
+  readonly #auth: NodeAuth
+  readonly #log: Logger
+  #clients: readonly RouterServiceClient[] = []
+  #addresses: readonly string[] = []
+
+  constructor(auth: NodeAuth, log: Logger) {
+    this.#auth = auth
+    this.#log = log
+  }
+
+  get addresses(): readonly string[] {
+    return this.#addresses
+  }
+
+  /** Replaces who they are. */
+  set(addresses: readonly string[]): void {
+    this.close()
+    this.#addresses = addresses
+    this.#clients = addresses.map(createRpcClients(this.#auth).router)
+  }
+
+  async measure(): Promise<SiblingMeasures> {
+    const answers = await Promise.allSettled(this.#clients.map(askFor))
+    const pages: Measures[] = []
+    let silent = 0
+    for (const answer of answers) {
+      if (answer.status === 'fulfilled') {
+        pages.push(...answer.value)
+        continue
+      }
+      silent += 1
+      this.#log.info({ err: answer.reason }, 'another worker of this node did not tell what it measured')
+    }
+    return { pages, silent }
+  }
+
+  close(): void {
+    for (const client of this.#clients) client.close()
+    this.#clients = []
+  }
+}
+
+async function askFor(client: RouterServiceClient): Promise<readonly Measures[]> {
+  try {
+    return await askInPieces(client)
+  } catch (error) {
+    // A worker that was started before an upgrade knows only the call that answers in one piece.
+    if ((error as ServiceError).code !== status.UNIMPLEMENTED) throw error
+    const request: MeasureRequest = {}
+    const { families } = await callUnary<MeasureResponse>(
+      (metadata, options, callback) => client.measure(request, metadata, options, callback),
+      SILENCE_MS_MAX,
+    )
+    return [families]
+  }
+}
+
+function askInPieces(client: RouterServiceClient): Promise<readonly Measures[]> {
+  return new Promise((resolve, reject) => {
+    const pieces: Measures[] = []
+    const call = client.measureInPieces({}, { deadline: Date.now() + MEASURE_TIMEOUT_MS })
+    const silence = setTimeout(() => call.cancel(), SILENCE_MS_MAX)
+    call.on('data', ({ families }: MeasureInPiecesResponse) => {
+      silence.refresh()
+      pieces.push(families)
+    })
+    call.on('error', error => {
+      clearTimeout(silence)
+      reject(error)
+    })
+    call.on('end', () => {
+      clearTimeout(silence)
+      resolve(pieces)
+    })
+  })
+}

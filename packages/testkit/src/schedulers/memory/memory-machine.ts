@@ -1,0 +1,250 @@
+import type { InstanceId, ServiceId, Term } from '@waiter/base'
+import { type Fence, type InstanceRecord, type InstanceRef, type InstanceState, type KillRequest, type NoRoom, schedulerError, type SchedulerEvent, type ServiceRecord, systemTimers, type Timers } from '@waiter/schedulers'
+import { keepNewestEnded } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
+import { createInstanceRecord } from './instance-record.ts'
+
+/** The behaviour of the instances of a {@link MemoryMachine}. */
+export interface MemoryProgram {
+  /** A new instance is reported like this first. */
+  startsAs(): 'starting' | 'healthy'
+  /** Called when an instance has started. Use `become` and `fail` to change its state. */
+  started?(instance: InstanceRecord): void
+  /** How long an instance takes to end after SIGTERM. Absent: no time. */
+  stopMs?(service: ServiceDefinition, graceMs: number): number
+  /** Why another instance does not fit at present. Absent: there is always room. */
+  refuses?(service: ServiceDefinition): NoRoom | undefined
+}
+
+export interface MemoryMachineOptions {
+  readonly timers?: Timers
+  /** The address of its instances. */
+  readonly host?: string
+  /** Ids of instances contain this, so that those of several machines differ. */
+  readonly idPrefix?: string
+  /** Default: instances are healthy at once and stay so. */
+  readonly program?: MemoryProgram
+  /** The wait before a failed instance is replaced. Default: none. */
+  readonly restartMs?: number
+}
+
+export interface MemoryService {
+  definition: ServiceDefinition
+  requested: number
+  readonly running: Map<InstanceId, InstanceRecord>
+  /** The newest ones. */
+  ended: readonly InstanceRecord[]
+}
+
+/**
+ * Services and instances without real processes. Changes take effect at once, and listeners are notified in order.
+ * `kill` and `delete` report how long a real process would have taken.
+ */
+export class MemoryMachine {
+  readonly services: Map<ServiceId, MemoryService> = new Map()
+  program: MemoryProgram
+  readonly #timers: Timers
+  readonly #host: string
+  readonly #idPrefix: string
+  readonly #restartMs: number
+  /** The services whose instances wait for room, the longest first. */
+  readonly #refused = new Map<ServiceId, NoRoom>()
+  readonly #listeners = new Set<(event: SchedulerEvent) => void>()
+  #started = 0
+  #term: Term = 0
+
+  constructor(options: MemoryMachineOptions = {}) {
+    this.#timers = options.timers ?? systemTimers
+    this.#host = options.host ?? '127.0.0.1'
+    this.#idPrefix = options.idPrefix ?? ''
+    this.program = options.program ?? { startsAs: () => 'healthy' }
+    this.#restartMs = options.restartMs ?? 0
+  }
+
+  /** @returns ends the subscription */
+  subscribe(listener: (event: SchedulerEvent) => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Tells every listener. */
+  publish(event: SchedulerEvent): void {
+    for (const listener of this.#listeners) listener(event)
+  }
+
+  list(): readonly ServiceRecord[] {
+    return [...this.services.values()].map(({ definition, requested, running, ended }) => ({
+      definition,
+      requested,
+      ...this.#refusalOf(definition.id),
+      instances: [...running.values(), ...ended],
+    }))
+  }
+
+  running(id: ServiceId): readonly InstanceRecord[] {
+    return [...(this.services.get(id)?.running.values() ?? [])]
+  }
+
+  /** An instance that runs, or ended lately. */
+  find({ serviceId, instanceId }: InstanceRef): InstanceRecord | undefined {
+    const service = this.services.get(serviceId)
+    return service?.running.get(instanceId) ?? service?.ended.find(record => record.instanceId === instanceId)
+  }
+
+  pass(delayMs: number): Promise<void> {
+    return new Promise(resolve => this.#after(delayMs, resolve))
+  }
+
+  // -- orders -------------------------------------------------------------------------------------------------------
+
+  /** The highest term that has acted. */
+  get term(): Term {
+    return this.#term
+  }
+
+  /** @throws WaiterError `WTR_FENCED` when a higher term has acted before */
+  admit({ term }: Fence): void {
+    if (term < this.#term) {
+      throw schedulerError('WTR_FENCED', `A leader of term ${this.#term} has acted already; this one has term ${term}.`)
+    }
+    this.#term = term
+  }
+
+  create(definition: ServiceDefinition, requested: number): void {
+    if (this.services.has(definition.id)) return
+    this.services.set(definition.id, { definition, requested, running: new Map(), ended: [] })
+    this.reconcile(definition.id)
+  }
+
+  scale(id: ServiceId, to: number): void {
+    const service = this.services.get(id)
+    if (service === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
+    service.requested = Math.max(service.requested, to)
+    this.reconcile(id)
+  }
+
+  lower(id: ServiceId, to: number): boolean {
+    const service = this.services.get(id)
+    if (service === undefined) return false
+    const requested = Math.max(to, service.running.size)
+    if (requested >= service.requested) return false
+    service.requested = requested
+    if (requested === service.running.size) this.#refused.delete(id)
+    this.#publishService(service)
+    return true
+  }
+
+  /** @returns after how long nothing of it runs; undefined: no such instance runs */
+  kill({ serviceId, instanceId, graceMs, reason }: KillRequest): number | undefined {
+    const service = this.services.get(serviceId)
+    const instance = service?.running.get(instanceId)
+    if (service === undefined || instance === undefined) return undefined
+    service.requested -= 1
+    this.#publishService(service)
+    return this.#stop(service, instance, graceMs, reason)
+  }
+
+  /** @returns after how long nothing of it runs */
+  delete(id: ServiceId, graceMs = 0): number {
+    const service = this.services.get(id)
+    if (service === undefined) return 0
+    let tookMs = 0
+    this.#refused.delete(id)
+    for (const instance of [...service.running.values()])
+      tookMs = Math.max(tookMs, this.#stop(service, instance, graceMs, 'Service deleted'))
+    this.services.delete(id)
+    this.#after(tookMs, () => {
+      if (!this.services.has(id)) this.publish({ kind: 'service-removed', serviceId: id })
+    })
+    return tookMs
+  }
+
+  update(definition: ServiceDefinition): void {
+    const service = this.services.get(definition.id)
+    if (service === undefined) return
+    service.definition = definition
+    this.#publishService(service)
+  }
+
+  // -- what happens by itself ---------------------------------------------------------------------------------------
+
+  /** An instance ends by itself, and is replaced. */
+  fail(instance: InstanceRef, findings: Partial<InstanceRecord> = {}): void {
+    if (this.become(instance, 'failed', findings))
+      this.#after(this.#restartMs, () => this.reconcile(instance.serviceId))
+  }
+
+  /** Another state, with what is known about it. @returns false: it does not run */
+  become(instance: InstanceRef, state: InstanceState, findings: Partial<InstanceRecord> = {}): boolean {
+    const before = this.services.get(instance.serviceId)?.running.get(instance.instanceId)
+    if (before === undefined) return false
+    const wallMs = this.#timers.wallMs()
+    this.report({
+      ...before,
+      state,
+      healthyAtMs: state === 'healthy' ? (before.healthyAtMs ?? wallMs) : before.healthyAtMs,
+      endedAtMs: state === 'failed' || state === 'killed' ? wallMs : null,
+      ...findings,
+    })
+    return true
+  }
+
+  /** From now on an instance is like this. */
+  report(instance: InstanceRecord): void {
+    const service = this.services.get(instance.serviceId)
+    if (service === undefined) return
+    if (instance.endedAtMs === null) service.running.set(instance.instanceId, instance)
+    else {
+      service.running.delete(instance.instanceId)
+      service.ended = keepNewestEnded([...service.ended, instance])
+    }
+    this.publish({ kind: 'instance', instance })
+    if (instance.endedAtMs !== null) for (const id of [...this.#refused.keys()]) this.reconcile(id)
+  }
+
+  /** Starts what is missing. */
+  reconcile(id: ServiceId): void {
+    const service = this.services.get(id)
+    if (service === undefined) return
+    this.#publishService(service)
+    for (let missing = service.requested - service.running.size; missing > 0; missing--) {
+      const noRoom = this.program.refuses?.(service.definition)
+      if (noRoom !== undefined) {
+        this.#refused.set(id, noRoom)
+        this.#publishService(service)
+        return
+      }
+      this.#start(service)
+    }
+    if (this.#refused.delete(id)) this.#publishService(service)
+  }
+
+  #refusalOf(id: ServiceId): Pick<ServiceRecord, 'noRoom'> | undefined {
+    const noRoom = this.#refused.get(id)
+    return noRoom && { noRoom }
+  }
+
+  #start({ definition: { id } }: MemoryService): void {
+    this.#started += 1
+    const instanceId = `${id}.${this.#idPrefix}${this.#started}`
+    const state = this.program.startsAs()
+    const instance = createInstanceRecord(instanceId, id, state, this.#timers.wallMs(), this.#host)
+    this.report(instance)
+    this.program.started?.(instance)
+  }
+
+  #stop({ definition }: MemoryService, instance: InstanceRecord, graceMs: number, message: string): number {
+    const tookMs = this.program.stopMs?.(definition, graceMs) ?? 0
+    this.become(instance, 'killed', { message })
+    return tookMs
+  }
+
+  #after(delayMs: number, run: () => void): void {
+    if (delayMs > 0) this.#timers.setTimer(delayMs, run)
+    else run()
+  }
+
+  #publishService({ definition, requested }: MemoryService): void {
+    this.publish({ kind: 'service', definition, requested, ...this.#refusalOf(definition.id) })
+  }
+}

@@ -1,0 +1,126 @@
+import type { InstanceId, ServiceId } from '@waiter/base'
+import { EventHub, type Fence, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import { MemoryMachine } from './memory-machine.ts'
+
+/** A call that changes something. */
+export interface MemoryOrder {
+  readonly name: 'create' | 'scale' | 'lower' | 'kill' | 'delete' | 'update'
+  readonly serviceId: ServiceId
+  readonly count?: number
+  readonly instanceId?: InstanceId
+}
+
+/** The stdout of every instance. Its stderr is empty. */
+const OUTPUT = Buffer.from('abc')
+
+/**
+ * The reference for {@link Scheduler}, for tests and benchmarks: it keeps the contract and starts no process. Instances
+ * belong to the {@link MemoryMachine}, where another scheduler of that machine finds them.
+ */
+export class MemoryScheduler implements Scheduler {
+  readonly name = 'memory'
+  readonly machine: MemoryMachine
+  #hub: EventHub
+
+  constructor(machine: MemoryMachine = new MemoryMachine()) {
+    this.machine = machine
+    this.#hub = this.#createHub()
+    machine.subscribe(event => this.#hub.publish(event))
+  }
+
+  /** Called before an order is carried out. For subclasses that refuse it, by throwing, or delay it. */
+  protected receive(_order: MemoryOrder): Promise<void> | undefined {
+    return undefined
+  }
+
+  /**
+   * Notes that a leader of this term acts.
+   *
+   * @throws WaiterError `WTR_FENCED` when a higher term has acted before
+   */
+  admit(fence: Fence): void {
+    this.machine.admit(fence)
+  }
+
+  /** Ends all watches, as a broken connection does. */
+  endWatches(): void {
+    this.#hub.close()
+    this.#hub = this.#createHub()
+  }
+
+  watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
+    return this.#hub.watch(signal)
+  }
+
+  async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    await this.#carryOut({ name: 'create', serviceId: definition.id, count }, fence, () =>
+      this.machine.create(definition, count),
+    )
+  }
+
+  async scale(serviceId: ServiceId, to: number, fence: Fence): Promise<void> {
+    await this.#carryOut({ name: 'scale', serviceId, count: to }, fence, () => this.machine.scale(serviceId, to))
+  }
+
+  async lower(serviceId: ServiceId, to: number, fence: Fence): Promise<boolean> {
+    const order = { name: 'lower', serviceId, count: to } as const
+    return await this.#carryOut(order, fence, () => this.machine.lower(serviceId, to))
+  }
+
+  async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
+    const { serviceId, instanceId } = request
+    const order = { name: 'kill', serviceId, instanceId } as const
+    const tookMs = await this.#carryOut(order, fence, () => this.machine.kill(request))
+    if (tookMs === undefined) return { kind: 'no-such-instance' }
+    await this.machine.pass(tookMs)
+    return { kind: 'killed' }
+  }
+
+  async delete(serviceId: ServiceId, fence: Fence): Promise<void> {
+    const tookMs = await this.#carryOut({ name: 'delete', serviceId }, fence, () => this.machine.delete(serviceId))
+    await this.machine.pass(tookMs)
+  }
+
+  async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
+    const order = { name: 'update', serviceId: definition.id } as const
+    await this.#carryOut(order, fence, () => this.machine.update(definition))
+  }
+
+  async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
+    this.#require(instance)
+    if (path !== '') throw noSuchPath(path)
+    return [
+      { name: 'stdout', type: 'file', size: OUTPUT.length, path: 'stdout' },
+      { name: 'stderr', type: 'file', size: 0, path: 'stderr' },
+    ]
+  }
+
+  async readLog(instance: InstanceRef, path: string, { offset, length }: LogRange): Promise<LogPiece> {
+    this.#require(instance)
+    if (path !== 'stdout' && path !== 'stderr') throw noSuchPath(path)
+    const written = path === 'stdout' ? OUTPUT : Buffer.alloc(0)
+    return { content: written.subarray(offset, offset + length), size: written.length }
+  }
+
+  /** An order has its effect within this turn, unless `receive` delays it. */
+  async #carryOut<T>(order: MemoryOrder, fence: Fence, work: () => T): Promise<T> {
+    const delay = this.receive(order)
+    if (delay !== undefined) await delay
+    this.machine.admit(fence)
+    return work()
+  }
+
+  #createHub(): EventHub {
+    return new EventHub(() => this.machine.list())
+  }
+
+  #require(instance: InstanceRef): void {
+    if (this.machine.find(instance) !== undefined) return
+    throw schedulerError('WTR_NO_SUCH_INSTANCE', `No instance ${instance.instanceId} is known.`)
+  }
+}
+
+function noSuchPath(path: string): Error {
+  return schedulerError('WTR_BAD_PATH', `There is no ${path}; there are stdout and stderr.`)
+}
