@@ -1,31 +1,43 @@
 // The layer table of docs/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
 const PURE = 'base|services|slots|scaling|raft-ts|gossip'
-const SHELLS = 'proxy|schedulers|store|control|router'
 const src = names => `^packages/(${names})/src`
+
+/** The picture in docs/architecture.md. A package imports only packages in lower rows, types included. */
+const ROWS = [
+  'cli',
+  'server',
+  'api|cluster',
+  'router|leader|drivers|dashboard',
+  'auth|protocol',
+  'proxy|schedulers|store',
+  'slots|scaling',
+  'services|raft-ts|gossip',
+  'base',
+]
+
+const noPackageImportsUpwards = ROWS.map((row, index) => ({
+  name: 'packages-import-lower-rows',
+  severity: 'error',
+  from: { path: src(row) },
+  to: { path: `^packages/(${ROWS.slice(0, index + 1).join('|')})/`, pathNot: '^packages/$1/' },
+}))
 
 /** Folders and files of packages, from the top down. Each imports only what is further down, types included. */
 const FLOORS = {
-  control: [
-    'leader',
-    'routers|versions|scheduler|scaling|status',
-    'state',
-    'services',
-    'agent',
-    'hosts|peers|journal',
-    'rpc',
-  ],
-  cluster: ['group|leading|host', 'decide'],
+  leader: ['leader', 'routers|versions|scheduler|scaling|status', 'state', 'services'],
+  protocol: ['link', 'journal|rpc'],
+  cluster: ['group|leading|host', 'decide|remote'],
+  drivers: ['marathon', 'process|kubernetes|mesos'],
   router: [
-    'router',
-    'api|stop-serving',
-    'pipeline|status',
+    'stop-serving',
+    'pipeline',
     'router-options',
     'cluster',
-    'gates|request|reports',
+    'gates|request',
     'async|versions|gossip',
-    'services|auth',
-    'errors',
-    'access-log|client|metrics|questions|tokens',
+    'services',
+    'errors|agent',
+    'access-log|client|metrics|peers|questions|tokens',
     'http|util',
   ],
 }
@@ -59,6 +71,13 @@ const everyFolderHasAFloor = Object.entries(FLOORS).map(([name, floors]) => ({
 
 module.exports = {
   forbidden: [
+    ...noPackageImportsUpwards,
+    {
+      name: 'packages-are-listed-in-ROWS',
+      severity: 'error',
+      from: {},
+      to: { path: `^packages/(?!(${ROWS.join('|')}|testkit)/)` },
+    },
     ...noFolderImportsUpwards,
     ...everyFolderHasAFloor,
     {
@@ -75,47 +94,21 @@ module.exports = {
       to: { path: '^packages/base/src/node/' },
     },
     {
-      name: 'base-stands-alone',
-      severity: 'error',
-      from: { path: src('base') },
-      to: { path: '^packages/(?!base/)' },
-    },
-    {
-      name: 'pure-imports-base-only',
-      comment: 'Consensus, gossip and services know nothing of each other.',
-      severity: 'error',
-      from: { path: src('services|raft-ts|gossip') },
-      to: { path: '^packages/(?!base/)', pathNot: '^packages/$1/' },
-    },
-    {
       name: 'slots-and-scaling-import-base-and-services',
       severity: 'error',
       from: { path: src('slots|scaling') },
       to: { path: '^packages/(?!base/|services/)', pathNot: '^packages/$1/' },
     },
     {
-      name: 'shells-meet-only-through-ports',
-      comment: 'A shell may name a type of a sister shell (a port); only the roots bring implementations together.',
+      name: 'only-the-server-chooses-implementations',
+      comment: 'Other packages know the ports of schedulers and the store, and only the types of the proxy.',
       severity: 'error',
-      from: { path: src(SHELLS) },
+      from: { path: '^packages/([^/]+)/src', pathNot: '^packages/(server|cluster|testkit)/' },
       to: {
-        path: `^packages/(${SHELLS})/`,
+        path: '^packages/(drivers|leader|proxy|store)/',
         pathNot: '^packages/$1/|^packages/store/src/port\\.ts$',
         dependencyTypesNot: ['type-only'],
       },
-    },
-    {
-      name: 'the-cluster-stands-on-its-shells',
-      comment: 'Who belongs to the cluster, votes and leads: built on the control plane, schedulers and the store.',
-      severity: 'error',
-      from: { path: src('cluster') },
-      to: { path: '^packages/', pathNot: '^packages/(cluster|base|control|schedulers|store|raft-ts)/' },
-    },
-    {
-      name: 'only-the-server-imports-the-cluster',
-      severity: 'error',
-      from: { path: '^packages/', pathNot: '^packages/(server|cluster)/' },
-      to: { path: '^packages/cluster/' },
     },
     {
       name: 'cluster-decisions-are-pure',
@@ -156,12 +149,6 @@ module.exports = {
       to: { path: '^packages/(server|cli)/', pathNot: '^packages/$1/|^packages/server/src/(reload/|)index\\.ts$' },
     },
     {
-      name: 'only-the-command-line-imports-the-server',
-      severity: 'error',
-      from: { path: '^packages/', pathNot: '^packages/(server|cli)/|/test/' },
-      to: { path: '^packages/server/' },
-    },
-    {
       name: 'the-command-line-speaks-http',
       comment: 'It knows what tokens are, and snapshot files; of a Waiter it knows the REST API.',
       severity: 'error',
@@ -179,14 +166,7 @@ module.exports = {
       name: 'production-knows-no-test-code',
       severity: 'error',
       from: { path: '^packages/([^/]+)/src', pathNot: '^packages/testkit/' },
-      to: { path: '^packages/testkit/|/test/' },
-    },
-    {
-      name: 'production-runs-instances-for-real',
-      comment: 'The scheduler in memory, and the contract of schedulers, are for tests and benchmarks.',
-      severity: 'error',
-      from: { path: '^packages/([^/]+)/src', pathNot: '^packages/schedulers/src/(memory/|contract\\.ts$)' },
-      to: { path: '^packages/schedulers/src/(memory/|contract\\.ts$)' },
+      to: { path: '^packages/testkit/|/test/|^packages/[^/]+/simulation/' },
     },
     {
       name: 'no-cycles',

@@ -1,5 +1,12 @@
 import { silentLogger } from '@waiter/base'
-import { type AgentHost, type AssignmentChange, createRpcClients, type NodeAuth, onlyControl, type ServiceLoadRow } from '@waiter/protocol'
+import {
+  type AgentHost,
+  type AssignmentChange,
+  createRpcClients,
+  type NodeAuth,
+  onlyControl,
+  type ServiceLoadRow,
+} from '@waiter/protocol'
 import { RouterAgent } from '@waiter/router'
 import type { ServiceDefinition } from '@waiter/services'
 

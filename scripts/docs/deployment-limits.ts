@@ -3,7 +3,10 @@ import { AGE_MS_MAX as CHECKPOINT_MS_MAX } from '../../packages/schedulers/src/c
 import { CALL_MS_MAX } from '../../packages/drivers/src/kubernetes/api/api-client.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/pod-logs.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
-import { DEFINITION_BYTES_MAX as APP_BYTES_MAX, UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
+import {
+  DEFINITION_BYTES_MAX as APP_BYTES_MAX,
+  UNREACHABLE_SECS,
+} from '../../packages/drivers/src/marathon/app-spec.ts'
 import { ANSWER_BYTES_MAX as MARATHON_BYTES_MAX } from '../../packages/drivers/src/marathon/marathon-api.ts'
 import { ANSWER_MS_MAX } from '../../packages/drivers/src/mesos/api/http-client.ts'
 import { LAUNCHES_PER_ROUND_MAX } from '../../packages/drivers/src/mesos/offers/place-tasks.ts'

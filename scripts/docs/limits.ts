@@ -53,11 +53,29 @@ import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
 import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
-import { ENTRIES_MAX, ENV_VALUE_CHARS_MAX, KEY_CHARS_MAX, METADATA_VALUE_CHARS_MAX } from '../../packages/services/src/values/map-checks.ts'
+import {
+  ENTRIES_MAX,
+  ENV_VALUE_CHARS_MAX,
+  KEY_CHARS_MAX,
+  METADATA_VALUE_CHARS_MAX,
+} from '../../packages/services/src/values/map-checks.ts'
 import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-parser.ts'
-import { REMEMBERED_TOKEN_SETS_MAX, TOKEN_SETS_PER_SERVICE_MAX } from '../../packages/services/src/versions/reference-history.ts'
+import {
+  REMEMBERED_TOKEN_SETS_MAX,
+  TOKEN_SETS_PER_SERVICE_MAX,
+} from '../../packages/services/src/versions/reference-history.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
-import { bytes, count, defaultOf, duration, FIXED, type LimitSection, linkTo, numberOf, REFUSED_START } from './limit-cells.ts'
+import {
+  bytes,
+  count,
+  defaultOf,
+  duration,
+  FIXED,
+  type LimitSection,
+  linkTo,
+  numberOf,
+  REFUSED_START,
+} from './limit-cells.ts'
 
 const { defaults } = createServicesConfig()
 const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]

@@ -2,7 +2,18 @@ import { type HeaderPair, type Identity, schemeOf } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import type { Exchange, ProxyStats } from '@waiter/proxy'
-import { contentTypeOf, type Drain, type KnownDescriptions, type Pipeline, type RequestContext, type RouterGossip, type RouterMetrics, type RouterOptions, type ServiceTable, type TokenReplica } from '@waiter/router'
+import {
+  contentTypeOf,
+  type Drain,
+  type KnownDescriptions,
+  type Pipeline,
+  type RequestContext,
+  type RouterGossip,
+  type RouterMetrics,
+  type RouterOptions,
+  type ServiceTable,
+  type TokenReplica,
+} from '@waiter/router'
 import { isPermitted, mayInspect, roleTowards, type ServiceDescription, type WithdrawalRecord } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { Context } from 'hono'

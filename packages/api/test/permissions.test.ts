@@ -1,6 +1,12 @@
 import { createHash } from 'node:crypto'
 import type { AuthenticatorSpec, IdentityProviderSettings } from '@waiter/auth'
-import { createServicesConfig, createSimpleEntitlements, isPermitted, type PermissionName, type Role } from '@waiter/services'
+import {
+  createServicesConfig,
+  createSimpleEntitlements,
+  isPermitted,
+  type PermissionName,
+  type Role,
+} from '@waiter/services'
 import type { TestResponse } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { HTTPS, providerSettings, startProvider } from '../../router/test/support/provider.ts'

@@ -1,12 +1,24 @@
 import { createHmac } from 'node:crypto'
 import { renderHeader } from '@waiter/proxy'
-import { createSigningKey, type SigningKey, type TestIdentityProvider, type TestResponse, type TokenWish } from '@waiter/testkit'
+import {
+  createSigningKey,
+  type SigningKey,
+  type TestIdentityProvider,
+  type TestResponse,
+  type TokenWish,
+} from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { unauthorized } from '../src/authenticator.ts'
 import { createIdentityFactory } from '../src/client/identity.ts'
 import { bearerTokenOf, BearerTokens } from '../src/web-token/bearer-tokens.ts'
 import { FakeExchange, headOf } from '../../router/test/support/fake-exchange.ts'
-import { HTTPS, providerSettings, ROOT_KEY, startProvider, startWithProvider } from '../../router/test/support/provider.ts'
+import {
+  HTTPS,
+  providerSettings,
+  ROOT_KEY,
+  startProvider,
+  startWithProvider,
+} from '../../router/test/support/provider.ts'
 import type { StartedRouter } from '../../router/test/support/started-router.ts'
 
 const HOST = 'waiter.example.com'

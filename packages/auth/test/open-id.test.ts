@@ -2,7 +2,13 @@ import { request, type TestIdentityProvider, type TestResponse } from '@waiter/t
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { isRedirectCapable, openIdModeOf } from '../src/open-id/open-id-mode.ts'
-import { HTTPS, type OpenIdSettings, providerSettings, startProvider, startWithProvider } from '../../router/test/support/provider.ts'
+import {
+  HTTPS,
+  type OpenIdSettings,
+  providerSettings,
+  startProvider,
+  startWithProvider,
+} from '../../router/test/support/provider.ts'
 import type { StartedRouter } from '../../router/test/support/started-router.ts'
 
 const SEED = 20_261_127

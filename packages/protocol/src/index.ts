@@ -7,7 +7,20 @@
  * - `generated/`: the messages of `proto/`.
  */
 export { type LeaderClock, type MonotonicClock, systemClock, type Turns } from './clock.ts'
-export { AnnounceRequest, AnnounceResponse, Caller, ClusterMember, ClusterServiceService, HostState, JoiningNode, JoinRequest, JoinResponse, LeaveRequest, MemberAddress, RouterState } from './generated/waiter/v1/cluster.ts'
+export {
+  AnnounceRequest,
+  AnnounceResponse,
+  Caller,
+  ClusterMember,
+  ClusterServiceService,
+  HostState,
+  JoiningNode,
+  JoinRequest,
+  JoinResponse,
+  LeaveRequest,
+  MemberAddress,
+  RouterState,
+} from './generated/waiter/v1/cluster.ts'
 export { HostSchedulerServiceService } from './generated/waiter/v1/host_scheduler.ts'
 export { KeyValueServiceService } from './generated/waiter/v1/key_value.ts'
 export { MetricFamily, RouterServiceService } from './generated/waiter/v1/router.ts'
@@ -15,17 +28,72 @@ export { COLD_STARTS_MAX } from './journal/cold-starts.ts'
 export { EVENTS_MAX } from './journal/event-log.ts'
 export { asSentence, ServiceJournal } from './journal/service-journal.ts'
 export { describeInstances, describeStatus, detailsOfView, stateOf } from './link/describe-service.ts'
-export type { AgentHost, AnswerQuestion, AssignmentChange, ClusterView, ExternalMetricsRow, InstanceLease, InstanceLoadRow, InstancesChange, InstanceSignal, LeaderLink, MergedOutput, RecordedDemand, ReferenceRow, RouterAnswers, ServiceBeliefRow, ServiceLeases, ServiceLoadRow, ServiceProblem, ServiceSummary, ServiceUseRow, ServiceView, SourceToken, SuccessionRequest, SuccessionState } from './link/leader-link.ts'
+export type {
+  AgentHost,
+  AnswerQuestion,
+  AssignmentChange,
+  ClusterView,
+  ExternalMetricsRow,
+  InstanceLease,
+  InstanceLoadRow,
+  InstancesChange,
+  InstanceSignal,
+  LeaderLink,
+  MergedOutput,
+  RecordedDemand,
+  ReferenceRow,
+  RouterAnswers,
+  ServiceBeliefRow,
+  ServiceLeases,
+  ServiceLoadRow,
+  ServiceProblem,
+  ServiceSummary,
+  ServiceUseRow,
+  ServiceView,
+  SourceToken,
+  SuccessionRequest,
+  SuccessionState,
+} from './link/leader-link.ts'
 export type { LeaderQuestions } from './link/leader-questions.ts'
 export type { PeerChange } from './link/peer-change.ts'
-export { fromInstancesChange, fromLoadRow, fromNeed, fromReference, fromServiceLeases, fromServiceView, fromSuccession, parseDefinition, parseSourceTokens, toAssignmentChange, toBelief, toInstancesChange, toReference, toServiceView, toSuccession, toUse } from './link/wire.ts'
+export {
+  fromInstancesChange,
+  fromLoadRow,
+  fromNeed,
+  fromReference,
+  fromServiceLeases,
+  fromServiceView,
+  fromSuccession,
+  parseDefinition,
+  parseSourceTokens,
+  toAssignmentChange,
+  toBelief,
+  toInstancesChange,
+  toReference,
+  toServiceView,
+  toSuccession,
+  toUse,
+} from './link/wire.ts'
 export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
-export { callUnary, type ClientCall, fromServiceError, isUnimplemented, notLeader, toServiceError } from './rpc/call-unary.ts'
+export {
+  callUnary,
+  type ClientCall,
+  fromServiceError,
+  isUnimplemented,
+  notLeader,
+  toServiceError,
+} from './rpc/call-unary.ts'
 export { channelOptions } from './rpc/channel-options.ts'
 export { ClientPool } from './rpc/client-pool.ts'
 export { createRpcClients, type RpcClients } from './rpc/clients.ts'
 export { type ClusterCalls, createClusterCalls } from './rpc/cluster-client.ts'
-export { type ClusterNode, type ControlReport, createClusterHandlers, type LeaderNews, type MembersView } from './rpc/cluster-service.ts'
+export {
+  type ClusterNode,
+  type ControlReport,
+  createClusterHandlers,
+  type LeaderNews,
+  type MembersView,
+} from './rpc/cluster-service.ts'
 export { confirmTerm } from './rpc/confirm-term.ts'
 export { ControlDirectory } from './rpc/control-directory.ts'
 export { type ControlLocator, leaderChange, onlyControl } from './rpc/control-locator.ts'

@@ -4,7 +4,15 @@ import { type Applied, KeyValueMachine } from '../src/kv/key-value-machine.ts'
 import type { Message } from '../src/message.ts'
 import { RawNode } from '../src/raw-node.ts'
 import type { Ready } from '../src/ready.ts'
-import { type ConfState, EMPTY_CONF, type Entry, type LogIndex, NO_DATA, type NodeId, type Snapshot } from '../src/types.ts'
+import {
+  type ConfState,
+  EMPTY_CONF,
+  type Entry,
+  type LogIndex,
+  NO_DATA,
+  type NodeId,
+  type Snapshot,
+} from '../src/types.ts'
 import { ageImage } from './age-image.ts'
 import type { ClientReply, ClientRequest } from './client-protocol.ts'
 import { SimDisk } from './sim-disk.ts'

@@ -58,7 +58,14 @@ export type { Tracer } from './request/tracer.ts'
 export type { RouterOptions } from './router-options.ts'
 export { KnownDescriptions } from './services/known-descriptions.ts'
 export { ReferenceRecorder } from './services/reference-recorder.ts'
-export { queueFullError, queueTimeoutError, requestErrorOf, responseTimeoutError, serviceFailureError, suspendedError } from './services/request-errors.ts'
+export {
+  queueFullError,
+  queueTimeoutError,
+  requestErrorOf,
+  responseTimeoutError,
+  serviceFailureError,
+  suspendedError,
+} from './services/request-errors.ts'
 export { ServiceRuntime } from './services/service-runtime.ts'
 export { ServiceTable } from './services/service-table.ts'
 export { stopServing } from './stop-serving.ts'

@@ -4,9 +4,20 @@ import { onlyControl } from '@waiter/protocol'
 import { createTestLogger, eventually } from '@waiter/testkit'
 import { RouterAgent } from '../src/agent/router-agent.ts'
 import t, { type Test } from 'tap'
-import { type AttachRequest, type AttachResponse, CoordinatorServiceClient } from '../../protocol/src/generated/waiter/v1/coordinator.ts'
+import {
+  type AttachRequest,
+  type AttachResponse,
+  CoordinatorServiceClient,
+} from '../../protocol/src/generated/waiter/v1/coordinator.ts'
 import { service } from '../../leader/test/support/leader-world.ts'
-import { auth, clients, FakeHost, portOf, type RunningLeader, startLeader } from '../../protocol/test/support/rpc-world.ts'
+import {
+  auth,
+  clients,
+  FakeHost,
+  portOf,
+  type RunningLeader,
+  startLeader,
+} from '../../protocol/test/support/rpc-world.ts'
 
 const hello = service('hello')
 

@@ -1,5 +1,13 @@
 import type { ServiceSummary, SuccessionState } from '@waiter/protocol'
-import { createServicesConfig, createSimpleEntitlements, type Descriptor, resolveDescriptor, type ResolveInput, tokenEtag, type TokenRecord } from '@waiter/services'
+import {
+  createServicesConfig,
+  createSimpleEntitlements,
+  type Descriptor,
+  resolveDescriptor,
+  type ResolveInput,
+  tokenEtag,
+  type TokenRecord,
+} from '@waiter/services'
 import t, { type Test } from 'tap'
 import type { Choice } from '../src/versions/version-chooser.ts'
 import { createVersions } from './support/versions.ts'

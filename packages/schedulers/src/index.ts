@@ -14,6 +14,25 @@ export { FleetScheduler, type HostReport } from './fleet/fleet-scheduler.ts'
 export { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './fleet/host-contact.ts'
 export type { FleetHost } from './fleet/host-follower.ts'
 export type { OutputAnswer, OutputChunk, OutputPage, OutputQuery } from './output/output.ts'
-export type { Fence, HostScheduler, InstanceFlag, InstanceRecord, InstanceRef, InstanceState, KillRequest, KillResult, LogEntry, LogPiece, LogRange, NoRoom, PlatformResource, PlatformStatus, Scheduler, SchedulerEvent, ServiceRecord, StartError } from './scheduler.ts'
+export type {
+  Fence,
+  HostScheduler,
+  InstanceFlag,
+  InstanceRecord,
+  InstanceRef,
+  InstanceState,
+  KillRequest,
+  KillResult,
+  LogEntry,
+  LogPiece,
+  LogRange,
+  NoRoom,
+  PlatformResource,
+  PlatformStatus,
+  Scheduler,
+  SchedulerEvent,
+  ServiceRecord,
+  StartError,
+} from './scheduler.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'
 export { systemTimers, type Timer, type Timers } from './timers.ts'

@@ -1,6 +1,14 @@
 import { z } from 'zod'
 import { askRouters } from '@waiter/router'
-import { type ApiCall, type ApiParts, leaderOf, requireManager, serviceNotFound, userOf, withIsoTime } from '../api-context.ts'
+import {
+  type ApiCall,
+  type ApiParts,
+  leaderOf,
+  requireManager,
+  serviceNotFound,
+  userOf,
+  withIsoTime,
+} from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { findService } from './apps.ts'
 

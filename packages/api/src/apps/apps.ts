@@ -3,7 +3,20 @@ import { askRouters } from '@waiter/router'
 import { mayInspect, type ServiceDescription } from '@waiter/services'
 import { z } from 'zod'
 import { aggregateMetrics } from '../reports/aggregate.ts'
-import { answer, type ApiCall, type ApiParts, baseUrlOf, leaderOf, mayLookInside, mayManage, queryOf, requireManager, serviceNotFound, viewerOf, withIsoTime } from '../api-context.ts'
+import {
+  answer,
+  type ApiCall,
+  type ApiParts,
+  baseUrlOf,
+  leaderOf,
+  mayLookInside,
+  mayManage,
+  queryOf,
+  requireManager,
+  serviceNotFound,
+  viewerOf,
+  withIsoTime,
+} from '../api-context.ts'
 import { parseAppFilters } from './app-filters.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, integer } from '../contract/query.ts'

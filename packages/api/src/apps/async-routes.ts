@@ -1,5 +1,17 @@
 import { WaiterError } from '@waiter/base'
-import { type AsyncAbout, AsyncCall, AsyncFollowUp, type AsyncTicket, type CallAnswer, debugHeadersOf, fieldsOfLines, InstanceAddresses, type InstancePlace, VARY, viaOf } from '@waiter/router'
+import {
+  type AsyncAbout,
+  AsyncCall,
+  AsyncFollowUp,
+  type AsyncTicket,
+  type CallAnswer,
+  debugHeadersOf,
+  fieldsOfLines,
+  InstanceAddresses,
+  type InstancePlace,
+  VARY,
+  viaOf,
+} from '@waiter/router'
 import { authorizeRequest, computeRequestTimeouts, type TokenDefaults } from '@waiter/services'
 import { endsAsyncRequest } from '@waiter/slots'
 import { type ApiCall, type ApiParts, leaderOf, takenOver } from '../api-context.ts'

@@ -1,5 +1,18 @@
 import type { RequestError } from '@waiter/auth'
-import { askPageAt, fieldsOfLines, instanceHeaders, outcomeHeaders, type Page, queueFullError, queueTimeoutError, responseTimeoutError, serviceFailureError, type ServiceRuntime, suspendedError, WITHOUT_CLIENT } from '@waiter/router'
+import {
+  askPageAt,
+  fieldsOfLines,
+  instanceHeaders,
+  outcomeHeaders,
+  type Page,
+  queueFullError,
+  queueTimeoutError,
+  responseTimeoutError,
+  serviceFailureError,
+  type ServiceRuntime,
+  suspendedError,
+  WITHOUT_CLIENT,
+} from '@waiter/router'
 import { computeHealthCheckTarget, computeRequestTimeouts, type Descriptor, healthCheckHost } from '@waiter/services'
 import { QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import { addHeaders, type ApiCall, type ApiParts } from '../api-context.ts'

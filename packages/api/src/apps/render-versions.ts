@@ -1,5 +1,14 @@
 import type { ServiceView } from '@waiter/protocol'
-import { formerVersions, joinTokenSets, renderReference, resolveDescriptor, type ResolveInput, type TokenSets, type Withdrawal, type WithdrawalRecord } from '@waiter/services'
+import {
+  formerVersions,
+  joinTokenSets,
+  renderReference,
+  resolveDescriptor,
+  type ResolveInput,
+  type TokenSets,
+  type Withdrawal,
+  type WithdrawalRecord,
+} from '@waiter/services'
 
 type Json = Record<string, unknown>
 

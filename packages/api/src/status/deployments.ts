@@ -1,6 +1,27 @@
 import type { WaiterError } from '@waiter/base'
-import { findUnmetCondition, isPermitted, type JsonObject, roleTowards, roleTowardsToken, tokenEtag, type TokenPostDecision, type TokenRecord } from '@waiter/services'
-import { deploymentOf, type DeploymentReport, editableOf, type HistoryEntry, historyOf, planRollback, resolveVersion, type Restart, type ServiceStatus, type TokenStanding, type VersionWritten } from '@waiter/services/status'
+import {
+  findUnmetCondition,
+  isPermitted,
+  type JsonObject,
+  roleTowards,
+  roleTowardsToken,
+  tokenEtag,
+  type TokenPostDecision,
+  type TokenRecord,
+} from '@waiter/services'
+import {
+  deploymentOf,
+  type DeploymentReport,
+  editableOf,
+  type HistoryEntry,
+  historyOf,
+  planRollback,
+  resolveVersion,
+  type Restart,
+  type ServiceStatus,
+  type TokenStanding,
+  type VersionWritten,
+} from '@waiter/services/status'
 import { tokenFailure } from '../writers/token-service.ts'
 import { type StatusParts, TokenInspector } from './token-inspector.ts'
 

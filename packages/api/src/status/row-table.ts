@@ -2,7 +2,13 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Millis, ServiceId } from '@waiter/base'
 import type { KnownToken } from '@waiter/router'
 import { findMissingRequired, type TokenRecord } from '@waiter/services'
-import { rowOfService, rowOfToken, type ServiceStatus, type StatusRow, type TokenVersion } from '@waiter/services/status'
+import {
+  rowOfService,
+  rowOfToken,
+  type ServiceStatus,
+  type StatusRow,
+  type TokenVersion,
+} from '@waiter/services/status'
 import { StatusReplica } from './status-replica.ts'
 import type { StatusParts, TokenInspector } from './token-inspector.ts'
 

@@ -2,7 +2,19 @@ import { type ServiceId, WaiterError } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import type { RouterOptions, TokenReplica } from '@waiter/router'
 import { mayInspect, type SuspensionRecord, type TokenRecord, type WithdrawalRecord } from '@waiter/services'
-import { computeStanding, deploymentOf, type Explanation, listVersions, type Occurrence, rowOfService, rowOfToken, type ServiceDetails, type ServiceStatus, type TokenStanding, type TokenVersion } from '@waiter/services/status'
+import {
+  computeStanding,
+  deploymentOf,
+  type Explanation,
+  listVersions,
+  type Occurrence,
+  rowOfService,
+  rowOfToken,
+  type ServiceDetails,
+  type ServiceStatus,
+  type TokenStanding,
+  type TokenVersion,
+} from '@waiter/services/status'
 import type { TokenService } from '../writers/token-service.ts'
 
 export const OLD_LEADER =

@@ -1,6 +1,18 @@
 import { md5, WaiterError } from '@waiter/base'
 import { nextRequestId, requestErrorOf, TOKEN_PREFIX, TokenWatchers } from '@waiter/router'
-import { isPermitted, mayReadVersion, parseIsoTime, parseTokenListingQuery, renderTokenHistory, renderTokenListing, roleTowards, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenListingContext, type TokenListingQuery, type TokenRecord } from '@waiter/services'
+import {
+  isPermitted,
+  mayReadVersion,
+  parseIsoTime,
+  parseTokenListingQuery,
+  renderTokenHistory,
+  renderTokenListing,
+  roleTowards,
+  TOKEN_HISTORY_LENGTH_DEFAULT,
+  type TokenListingContext,
+  type TokenListingQuery,
+  type TokenRecord,
+} from '@waiter/services'
 import { z } from 'zod'
 import { tokenFailure } from '../writers/token-service.ts'
 import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'

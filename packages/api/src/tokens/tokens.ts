@@ -1,5 +1,17 @@
 import { WaiterError } from '@waiter/base'
-import { ADMIN_TOKEN_BODY_LIMITS, chooseTokenNameForPost, chooseTokenNameForRead, findHostToken, findUnmetCondition, isNamed, type Preconditions, readToken, TOKEN_BODY_LIMITS, type TokenNameSources, withoutPort } from '@waiter/services'
+import {
+  ADMIN_TOKEN_BODY_LIMITS,
+  chooseTokenNameForPost,
+  chooseTokenNameForRead,
+  findHostToken,
+  findUnmetCondition,
+  isNamed,
+  type Preconditions,
+  readToken,
+  TOKEN_BODY_LIMITS,
+  type TokenNameSources,
+  withoutPort,
+} from '@waiter/services'
 import { z } from 'zod'
 import { tokenFailure } from '../writers/token-service.ts'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'

@@ -1,6 +1,23 @@
 import { WaiterError } from '@waiter/base'
-import { fitDeletedToken, fitLiveToken, renderToken, TOKEN_PREFIX, type TokenFit, type TokenReplica, withToken } from '@waiter/router'
-import { decideTokenDelete, decideTokenPost, type Entitlements, type ServicesConfig, type TokenDeleteDecision, type TokenError, type TokenPostDecision, type TokenRecord } from '@waiter/services'
+import {
+  fitDeletedToken,
+  fitLiveToken,
+  renderToken,
+  TOKEN_PREFIX,
+  type TokenFit,
+  type TokenReplica,
+  withToken,
+} from '@waiter/router'
+import {
+  decideTokenDelete,
+  decideTokenPost,
+  type Entitlements,
+  type ServicesConfig,
+  type TokenDeleteDecision,
+  type TokenError,
+  type TokenPostDecision,
+  type TokenRecord,
+} from '@waiter/services'
 import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
 import { readNameGate } from './name-gate.ts'
 

@@ -1,5 +1,16 @@
 import { type Logger, WaiterError } from '@waiter/base'
-import { type AnnounceRequest, type AnnounceResponse, type Caller, type ClusterCalls, type JoiningNode, type JoinRequest, type JoinResponse, type LeaveRequest, notLeader, onlyControl } from '@waiter/protocol'
+import {
+  type AnnounceRequest,
+  type AnnounceResponse,
+  type Caller,
+  type ClusterCalls,
+  type JoiningNode,
+  type JoinRequest,
+  type JoinResponse,
+  type LeaveRequest,
+  notLeader,
+  onlyControl,
+} from '@waiter/protocol'
 import { votersAfter } from '../decide/next-members-step.ts'
 import { toWanted } from './keep-members.ts'
 import { keyOfMember, MEMBER_PREFIX, type MemberRecord, NEXT_ID_KEY, type StoredRecord } from './member-records.ts'

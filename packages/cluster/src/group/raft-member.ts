@@ -1,7 +1,18 @@
 import { hkdfSync } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Logger, WaiterError } from '@waiter/base'
-import { type ClusterCalls, type ClusterMember, type ClusterNode, formatAddress, type HostAndPort, type LeaderNews, type MemberAddress, type MembersView, notLeader, parseAddress } from '@waiter/protocol'
+import {
+  type ClusterCalls,
+  type ClusterMember,
+  type ClusterNode,
+  formatAddress,
+  type HostAndPort,
+  type LeaderNews,
+  type MemberAddress,
+  type MembersView,
+  notLeader,
+  parseAddress,
+} from '@waiter/protocol'
 import { openRaftStore, type RaftStore } from '@waiter/store'
 import type { NodeId } from 'raft-ts'
 import { createIntervalTicker, nodeFileSystem, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'

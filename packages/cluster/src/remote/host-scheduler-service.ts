@@ -1,7 +1,12 @@
 import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import { PIECE_SIZE, serveStream, toServiceError } from '@waiter/protocol'
-import type { HostOrder, HostSchedulerServiceServer, WatchHostRequest, WatchHostResponse } from '@waiter/protocol/messages'
+import type {
+  HostOrder,
+  HostSchedulerServiceServer,
+  WatchHostRequest,
+  WatchHostResponse,
+} from '@waiter/protocol/messages'
 import type { Fence, HostCapacity, Scheduler, SchedulerEvent } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 

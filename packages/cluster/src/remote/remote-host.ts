@@ -1,8 +1,39 @@
 import type { ClientReadableStream, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { callUnary, channelOptions, type ClientCall, ClientPool, fromServiceError, isUnimplemented, type NodeAuth } from '@waiter/protocol'
-import { type BusyInstance, HostSchedulerServiceClient, type KillHostedResponse, type ListHostedLogsResponse, type LowerHostedResponse, type ReadHostedLogResponse, type ReadHostedOutputResponse, type WatchHostResponse } from '@waiter/protocol/messages'
-import type { Fence, FleetHost, HostCapacity, InstanceRef, KillRequest, KillResult, LogEntry, LogPiece, LogRange, OutputAnswer, OutputQuery, Scheduler, SchedulerEvent } from '@waiter/schedulers'
+import {
+  callUnary,
+  channelOptions,
+  type ClientCall,
+  ClientPool,
+  fromServiceError,
+  isUnimplemented,
+  type NodeAuth,
+} from '@waiter/protocol'
+import {
+  type BusyInstance,
+  HostSchedulerServiceClient,
+  type KillHostedResponse,
+  type ListHostedLogsResponse,
+  type LowerHostedResponse,
+  type ReadHostedLogResponse,
+  type ReadHostedOutputResponse,
+  type WatchHostResponse,
+} from '@waiter/protocol/messages'
+import type {
+  Fence,
+  FleetHost,
+  HostCapacity,
+  InstanceRef,
+  KillRequest,
+  KillResult,
+  LogEntry,
+  LogPiece,
+  LogRange,
+  OutputAnswer,
+  OutputQuery,
+  Scheduler,
+  SchedulerEvent,
+} from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
 /** After this long without a message (four heartbeats), another process of the host is tried. */

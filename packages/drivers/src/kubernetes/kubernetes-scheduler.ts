@@ -1,5 +1,17 @@
 import type { ServiceId } from '@waiter/base'
-import { type Fence, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent, type Timers } from '@waiter/schedulers'
+import {
+  type Fence,
+  type InstanceRef,
+  type KillRequest,
+  type KillResult,
+  type LogEntry,
+  type LogPiece,
+  type LogRange,
+  type Scheduler,
+  schedulerError,
+  type SchedulerEvent,
+  type Timers,
+} from '@waiter/schedulers'
 import { computeStopGraceMs, pause, type PlatformOutage } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from './api/api-client.ts'

@@ -1,6 +1,26 @@
 import type { Logger, ServiceId, Term } from '@waiter/base'
-import { type Fence, type InstanceRecord, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent, systemTimers, type Timers } from '@waiter/schedulers'
-import { Inventory, type InventoryOptions, KeyedLock, type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
+import {
+  type Fence,
+  type InstanceRecord,
+  type InstanceRef,
+  type KillRequest,
+  type KillResult,
+  type LogEntry,
+  type LogPiece,
+  type LogRange,
+  type Scheduler,
+  schedulerError,
+  type SchedulerEvent,
+  systemTimers,
+  type Timers,
+} from '@waiter/schedulers'
+import {
+  Inventory,
+  type InventoryOptions,
+  KeyedLock,
+  type PlatformOutage,
+  Reachability,
+} from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { HttpClient, type HttpClientOptions } from '../mesos/api/http-client.ts'
 import { AppChanges } from './app-changes.ts'

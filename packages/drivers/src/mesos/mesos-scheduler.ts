@@ -1,5 +1,18 @@
 import type { Logger, ServiceId } from '@waiter/base'
-import { type Fence, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent, systemTimers, type Timers } from '@waiter/schedulers'
+import {
+  type Fence,
+  type InstanceRef,
+  type KillRequest,
+  type KillResult,
+  type LogEntry,
+  type LogPiece,
+  type LogRange,
+  type Scheduler,
+  schedulerError,
+  type SchedulerEvent,
+  systemTimers,
+  type Timers,
+} from '@waiter/schedulers'
 import { Inventory, KeyedLock, type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { HttpClient, type HttpClientOptions } from './api/http-client.ts'

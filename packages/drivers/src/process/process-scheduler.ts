@@ -1,6 +1,23 @@
 import { join, resolve } from 'node:path'
 import { type InstanceId, type Logger, type ServiceId, WaiterError } from '@waiter/base'
-import { EventHub, type Fence, type HostScheduler, type InstanceRecord, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type OutputAnswer, type OutputQuery, schedulerError, type SchedulerEvent, type ServiceRecord, type Timer } from '@waiter/schedulers'
+import {
+  EventHub,
+  type Fence,
+  type HostScheduler,
+  type InstanceRecord,
+  type InstanceRef,
+  type KillRequest,
+  type KillResult,
+  type LogEntry,
+  type LogPiece,
+  type LogRange,
+  type OutputAnswer,
+  type OutputQuery,
+  schedulerError,
+  type SchedulerEvent,
+  type ServiceRecord,
+  type Timer,
+} from '@waiter/schedulers'
 import { computeStopGraceMs, isResting } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { OutputCollector } from './output/output-collector.ts'
@@ -16,7 +33,19 @@ import { startPatrol } from './patrol.ts'
 import { PortPool } from './port-pool.ts'
 import { type ProcessSchedulerOptions, type ResolvedProcessOptions, resolveProcessOptions } from './process-options.ts'
 import { readBootId } from './process-table.ts'
-import { applyEnded, applyFailure, countActive, countMissing, countRunning, countStarting, createServiceState, describeRequest, describeService, type ServiceState, staysDown } from './service-state.ts'
+import {
+  applyEnded,
+  applyFailure,
+  countActive,
+  countMissing,
+  countRunning,
+  countStarting,
+  createServiceState,
+  describeRequest,
+  describeService,
+  type ServiceState,
+  staysDown,
+} from './service-state.ts'
 import { Spawner } from './spawn/spawner.ts'
 import { StateFiles } from './state-files.ts'
 import { Tenancy } from './tenancy.ts'

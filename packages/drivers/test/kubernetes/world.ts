@@ -1,5 +1,10 @@
 import { computeServiceId, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
-import { type FakeCluster, type FakeClusterOptions, KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
+import {
+  type FakeCluster,
+  type FakeClusterOptions,
+  KubernetesClient,
+  startFakeCluster,
+} from '@waiter/testkit/kubernetes'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import type { KubernetesOptions } from '../../src/kubernetes/open-kubernetes.ts'
 import type { Fence, InstanceRecord, KillResult } from '../../../schedulers/src/scheduler.ts'

@@ -1,7 +1,40 @@
 import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import { type Logger, WaiterError } from '@waiter/base'
-import { fillPiece, fromInstancesChange, fromServiceView, type InstanceSignal, parseDefinition, parseSourceTokens, toReference, toServiceError, toSuccession, TurnLimit } from '@waiter/protocol'
-import type { AskRoutersRequest, AskRoutersResponse, AttachRequest, AttachResponse, CoordinatorServiceServer, DeleteServiceRequest, DeleteServiceResponse, ListLogsRequest, ListLogsResponse, ListServicesRequest, ListServicesResponse, ReadLogRequest, ReadLogResponse, ReportExternalMetricsRequest, ReportExternalMetricsResponse, ServiceNeeded, ServiceView, SignalInstanceRequest, SignalInstanceResponse, WatchInstancesRequest, WatchInstancesResponse } from '@waiter/protocol/messages'
+import {
+  fillPiece,
+  fromInstancesChange,
+  fromServiceView,
+  type InstanceSignal,
+  parseDefinition,
+  parseSourceTokens,
+  toReference,
+  toServiceError,
+  toSuccession,
+  TurnLimit,
+} from '@waiter/protocol'
+import type {
+  AskRoutersRequest,
+  AskRoutersResponse,
+  AttachRequest,
+  AttachResponse,
+  CoordinatorServiceServer,
+  DeleteServiceRequest,
+  DeleteServiceResponse,
+  ListLogsRequest,
+  ListLogsResponse,
+  ListServicesRequest,
+  ListServicesResponse,
+  ReadLogRequest,
+  ReadLogResponse,
+  ReportExternalMetricsRequest,
+  ReportExternalMetricsResponse,
+  ServiceNeeded,
+  ServiceView,
+  SignalInstanceRequest,
+  SignalInstanceResponse,
+  WatchInstancesRequest,
+  WatchInstancesResponse,
+} from '@waiter/protocol/messages'
 import type { RouterSession } from '../state/router-session.ts'
 import type { Leader } from './leader.ts'
 import { toSessionStream } from './session-stream.ts'

@@ -1,5 +1,20 @@
 import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
-import { type ClusterView, type ExternalMetricsRow, type InstanceCounts, type InstanceSignal, type MergedOutput, notLeader, type RecordedDemand, type ReferenceRow, type RouterState, type ServiceLoadRow, type ServiceUseRow, type ServiceView, type SourceToken, type SuccessionRequest } from '@waiter/protocol'
+import {
+  type ClusterView,
+  type ExternalMetricsRow,
+  type InstanceCounts,
+  type InstanceSignal,
+  type MergedOutput,
+  notLeader,
+  type RecordedDemand,
+  type ReferenceRow,
+  type RouterState,
+  type ServiceLoadRow,
+  type ServiceUseRow,
+  type ServiceView,
+  type SourceToken,
+  type SuccessionRequest,
+} from '@waiter/protocol'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { RouterLifecycle } from '../routers/router-lifecycle.ts'

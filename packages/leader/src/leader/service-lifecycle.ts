@@ -1,7 +1,13 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ReferenceRow, SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { chooseScaling, computeEffectiveDescription, type OverridesRecord, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
+import {
+  chooseScaling,
+  computeEffectiveDescription,
+  type OverridesRecord,
+  type ServiceDefinition,
+  STORE_PREFIXES,
+} from '@waiter/services'
 import type { ExpectedRouters } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
 import { Autoscaler } from '../scaling/autoscaler.ts'

@@ -1,6 +1,13 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { ServiceProblem } from '@waiter/protocol'
-import { decideDeploymentError, type DeploymentErrorConfig, describeFailingStarts, describeProgress, describeRecentFailure, type StartNews } from '@waiter/scaling'
+import {
+  decideDeploymentError,
+  type DeploymentErrorConfig,
+  describeFailingStarts,
+  describeProgress,
+  describeRecentFailure,
+  type StartNews,
+} from '@waiter/scaling'
 import type { InstanceRecord, StartError } from '@waiter/schedulers'
 import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
 import { describeProblem } from './service-problem.ts'

@@ -1,8 +1,26 @@
-import { type Clocks, type InstanceId, type Millis, NO_ENTRIES, NO_MEMBERS, type ServiceId, withEntry, withMember, withoutEntry, withoutMember } from '@waiter/base'
+import {
+  type Clocks,
+  type InstanceId,
+  type Millis,
+  NO_ENTRIES,
+  NO_MEMBERS,
+  type ServiceId,
+  withEntry,
+  withMember,
+  withoutEntry,
+  withoutMember,
+} from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem, type ServiceSummary } from '@waiter/protocol'
 import { decideExpired, type DeploymentErrorConfig, statusLabel } from '@waiter/scaling'
 import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
-import { type EffectiveDescription, isBypassService, type ServiceDefinition, type ServiceOverrides, type Staleness, type StatusPage } from '@waiter/services'
+import {
+  type EffectiveDescription,
+  isBypassService,
+  type ServiceDefinition,
+  type ServiceOverrides,
+  type Staleness,
+  type StatusPage,
+} from '@waiter/services'
 import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'

@@ -1,5 +1,11 @@
 import type { SourceToken } from '@waiter/protocol'
-import { joinTokenSets, RAW_SERVICE_ID_PREFIX, type ServiceReference, TOKEN_SETS_PER_SERVICE_MAX, type TokenSets } from '@waiter/services'
+import {
+  joinTokenSets,
+  RAW_SERVICE_ID_PREFIX,
+  type ServiceReference,
+  TOKEN_SETS_PER_SERVICE_MAX,
+  type TokenSets,
+} from '@waiter/services'
 
 /** The ways in which requests have reached a service: through tokens, or on the fly. */
 export class ServiceReferences {

@@ -1,7 +1,13 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
 import { computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
-import { type JudgeConfig, judgeVersion, lingeringAfterMs, type TrafficFigures, type VersionVerdict } from '@waiter/services'
+import {
+  type JudgeConfig,
+  judgeVersion,
+  lingeringAfterMs,
+  type TrafficFigures,
+  type VersionVerdict,
+} from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
 /** What a deployment decides about versions that take over (docs/versions.md). */

@@ -1,6 +1,12 @@
 import type { InstanceId, RouterId, ServiceId, Term } from '@waiter/base'
 import { fillPiece, fromServiceLeases, PIECE_SIZE, type ServiceLeases, type Turns, WHOLE_SIZE } from '@waiter/protocol'
-import type { Assignment, AttachResponse, PeerRouter, RouterQuestion, ServiceAssignment } from '@waiter/protocol/messages'
+import type {
+  Assignment,
+  AttachResponse,
+  PeerRouter,
+  RouterQuestion,
+  ServiceAssignment,
+} from '@waiter/protocol/messages'
 import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import { hashText } from '@waiter/slots'
 import type { Subscriber } from '../services/subscriber.ts'

@@ -1,7 +1,42 @@
 import { type ServiceError, status } from '@grpc/grpc-js'
 import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
-import { callUnary, type ClientCall, ClientPool, type ClusterView, type ControlLocator, detailsOfView, type ExternalMetricsRow, fromServiceError, type InstancesChange, type InstanceSignal, isUnimplemented, leaderChange, type LeaderLink, type MergedOutput, type MonotonicClock, type RecordedDemand, type RouterAnswers, type RpcClients, type ServiceView, systemClock, toInstancesChange, toServiceView } from '@waiter/protocol'
-import type { AskRoutersResponse, CoordinatorServiceClient, DeleteServiceResponse, ListLogsResponse, ListServicesResponse, ReadDemandResponse, ReadLogResponse, ReadOutputResponse, ReportExternalMetricsResponse, SignalInstanceResponse, WatchInstancesResponse } from '@waiter/protocol/messages'
+import {
+  callUnary,
+  type ClientCall,
+  ClientPool,
+  type ClusterView,
+  type ControlLocator,
+  detailsOfView,
+  type ExternalMetricsRow,
+  fromServiceError,
+  type InstancesChange,
+  type InstanceSignal,
+  isUnimplemented,
+  leaderChange,
+  type LeaderLink,
+  type MergedOutput,
+  type MonotonicClock,
+  type RecordedDemand,
+  type RouterAnswers,
+  type RpcClients,
+  type ServiceView,
+  systemClock,
+  toInstancesChange,
+  toServiceView,
+} from '@waiter/protocol'
+import type {
+  AskRoutersResponse,
+  CoordinatorServiceClient,
+  DeleteServiceResponse,
+  ListLogsResponse,
+  ListServicesResponse,
+  ReadDemandResponse,
+  ReadLogResponse,
+  ReadOutputResponse,
+  ReportExternalMetricsResponse,
+  SignalInstanceResponse,
+  WatchInstancesResponse,
+} from '@waiter/protocol/messages'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
 import { joinInstances } from './join-pieces.ts'

@@ -1,6 +1,17 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js'
 import type { Logger, RouterId, ServiceId, Term } from '@waiter/base'
-import { type AgentHost, type AnswerQuestion, type AssignmentChange, fromNeed, fromSuccession, type LeaderLink, type SourceToken, type SuccessionRequest, toAssignmentChange, toBelief } from '@waiter/protocol'
+import {
+  type AgentHost,
+  type AnswerQuestion,
+  type AssignmentChange,
+  fromNeed,
+  fromSuccession,
+  type LeaderLink,
+  type SourceToken,
+  type SuccessionRequest,
+  toAssignmentChange,
+  toBelief,
+} from '@waiter/protocol'
 import type { Assignment, AttachRequest, AttachResponse, RouterQuestion, Welcome } from '@waiter/protocol/messages'
 import type { PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'

@@ -1,4 +1,11 @@
-import type { Authentication, ClientFacts, HeaderPair, Identity, RequestAuthentication, RequestError } from '@waiter/auth'
+import type {
+  Authentication,
+  ClientFacts,
+  HeaderPair,
+  Identity,
+  RequestAuthentication,
+  RequestError,
+} from '@waiter/auth'
 import type { ServiceId } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import { type Descriptor, type Discovery, redirectToHttps, type WaiterHeaders } from '@waiter/services'

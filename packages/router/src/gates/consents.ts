@@ -1,6 +1,15 @@
 import { encodeTarget, type Identity, isReplayable, type RequestError, type SealedBox, targetOf } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import { type ConsentContent, type ConsentGrant, type Descriptor, findCookies, isConsentGiven, readConsent, withBypass, writeConsent } from '@waiter/services'
+import {
+  type ConsentContent,
+  type ConsentGrant,
+  type Descriptor,
+  findCookies,
+  isConsentGiven,
+  readConsent,
+  withBypass,
+  writeConsent,
+} from '@waiter/services'
 import { requestErrorOf } from '../services/request-errors.ts'
 import type { Visit } from './admission.ts'
 

@@ -1,6 +1,16 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange, OwnResponse } from '@waiter/proxy'
-import { allowsFormPost, type CorsPolicy, type CorsRequest, type CorsRule, type CorsVerdict, type Discovery, judgeCors, preflightHeaders, ruleFor } from '@waiter/services'
+import {
+  allowsFormPost,
+  type CorsPolicy,
+  type CorsRequest,
+  type CorsRule,
+  type CorsVerdict,
+  type Discovery,
+  judgeCors,
+  preflightHeaders,
+  ruleFor,
+} from '@waiter/services'
 import type { ForeignPages } from './foreign-pages.ts'
 import { isForm } from '../http/form.ts'
 

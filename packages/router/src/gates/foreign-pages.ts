@@ -1,6 +1,16 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import { type HostKind, isCacheableSelection, isFromBrowser, isUntrustedPage, judgeNaming, type Naming, type Sender, type WaiterHeaders, withoutPort } from '@waiter/services'
+import {
+  type HostKind,
+  isCacheableSelection,
+  isFromBrowser,
+  isUntrustedPage,
+  judgeNaming,
+  type Naming,
+  type Sender,
+  type WaiterHeaders,
+  withoutPort,
+} from '@waiter/services'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 
 /** A browser sent the request from a page that is not Waiter's. */

@@ -6,7 +6,20 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import { AdviceBoard } from './advice-board.ts'
 import type { GossipMember, MemberChange } from './gossip-member.ts'
 import { MemberLog } from './member-log.ts'
-import { ABOUT_KEY, type AboutRouter, chooseLoads, EJECTED_PREFIX, ejectedKey, LOAD_PREFIX, LOOP_KEY, parseAbout, renderAbout, renderLoad, renderObservation, roundLoopDelay } from './row.ts'
+import {
+  ABOUT_KEY,
+  type AboutRouter,
+  chooseLoads,
+  EJECTED_PREFIX,
+  ejectedKey,
+  LOAD_PREFIX,
+  LOOP_KEY,
+  parseAbout,
+  renderAbout,
+  renderLoad,
+  renderObservation,
+  roundLoopDelay,
+} from './row.ts'
 
 export interface RouterGossipSettings {
   /** How often the router publishes its load, if it has changed. */

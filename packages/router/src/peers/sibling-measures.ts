@@ -1,7 +1,20 @@
 import { type ServiceError, status } from '@grpc/grpc-js'
 import type { Logger } from '@waiter/base'
-import { callUnary, createRpcClients, type MetricFamily, type NodeAuth, serveStream, toServiceError } from '@waiter/protocol'
-import type { MeasureInPiecesResponse, MeasureRequest, MeasureResponse, RouterServiceClient, RouterServiceServer } from '@waiter/protocol/messages'
+import {
+  callUnary,
+  createRpcClients,
+  type MetricFamily,
+  type NodeAuth,
+  serveStream,
+  toServiceError,
+} from '@waiter/protocol'
+import type {
+  MeasureInPiecesResponse,
+  MeasureRequest,
+  MeasureResponse,
+  RouterServiceClient,
+  RouterServiceServer,
+} from '@waiter/protocol/messages'
 
 /** Prometheus waits for this call, and times out after ten seconds by default. */
 const MEASURE_TIMEOUT_MS = 8_000

@@ -2,7 +2,18 @@ import type { ServerDuplexStream } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type RouterId, type ServiceId, WaiterError } from '@waiter/base'
 import { type MonotonicClock, type PeerChange, type RpcClients, systemClock } from '@waiter/protocol'
 import type { BorrowRequest, BorrowResponse, RouterServiceServer } from '@waiter/protocol/messages'
-import { type BorrowedSlot, type BorrowedUse, chooseHomes, EVERYBODY_MAX, type FindService, hashText, type ReleaseStatus, SlotBorrower, type SlotGrant, SlotLender } from '@waiter/slots'
+import {
+  type BorrowedSlot,
+  type BorrowedUse,
+  chooseHomes,
+  EVERYBODY_MAX,
+  type FindService,
+  hashText,
+  type ReleaseStatus,
+  SlotBorrower,
+  type SlotGrant,
+  SlotLender,
+} from '@waiter/slots'
 import { LenderLine } from './lender-line.ts'
 import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
 

@@ -1,6 +1,27 @@
-import { type ClientFacts, createAuthentication, createClientFacts, createSealedBox, type HeaderPair, type Identity, type RequestAuthentication, type RequestError, schemeOf } from '@waiter/auth'
+import {
+  type ClientFacts,
+  createAuthentication,
+  createClientFacts,
+  createSealedBox,
+  type HeaderPair,
+  type Identity,
+  type RequestAuthentication,
+  type RequestError,
+  schemeOf,
+} from '@waiter/auth'
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import { computeRequestTimeouts, type Descriptor, type Discovery, hostReadings, mayInspect, type OverridesRecord, RAW_SERVICE_ID_PREFIX, type ServiceDescription, type WaiterHeaders, withoutPort } from '@waiter/services'
+import {
+  computeRequestTimeouts,
+  type Descriptor,
+  type Discovery,
+  hostReadings,
+  mayInspect,
+  type OverridesRecord,
+  RAW_SERVICE_ID_PREFIX,
+  type ServiceDescription,
+  type WaiterHeaders,
+  withoutPort,
+} from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { MeantService, RequestType } from '../access-log/entries.ts'
@@ -32,7 +53,15 @@ import { DescriptorCache, type Requester, type Resolution, type Selection } from
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { classifyRequest } from './classify.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
-import { beginsLikeJson, isSharedPath, ownerOfPath, type PathOwner, readShared, readSharedPreflight, type SharedPathRequest } from './shared-paths.ts'
+import {
+  beginsLikeJson,
+  isSharedPath,
+  ownerOfPath,
+  type PathOwner,
+  readShared,
+  readSharedPreflight,
+  type SharedPathRequest,
+} from './shared-paths.ts'
 import { createWaiterHostTest } from './waiter-hosts.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()

@@ -1,6 +1,12 @@
 import type { Identity, RequestAuthentication } from '@waiter/auth'
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import { type AuthorizationMode, chooseAuthorizationMode, computeTokenMetadata, type Descriptor, type ServicesConfig } from '@waiter/services'
+import {
+  type AuthorizationMode,
+  chooseAuthorizationMode,
+  computeTokenMetadata,
+  type Descriptor,
+  type ServicesConfig,
+} from '@waiter/services'
 import { joinLines, viaOf } from '../http/headers.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'

@@ -6,7 +6,16 @@ import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waite
 import type { AsyncWork } from '../async/async-requests.ts'
 import { debugHeadersOf } from '../client/request-context.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
-import { isBrokenOff, isOwnProblem, queueFullError, responseTimeoutError, serviceFailureError, totalTimeoutError, unansweredError, unsentError } from '../services/request-errors.ts'
+import {
+  isBrokenOff,
+  isOwnProblem,
+  queueFullError,
+  responseTimeoutError,
+  serviceFailureError,
+  totalTimeoutError,
+  unansweredError,
+  unsentError,
+} from '../services/request-errors.ts'
 import { answeredRequest } from './answered-request.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { afterFailureNews } from './failure-news.ts'

@@ -1,7 +1,17 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
 import { LATENCY_BUCKETS, latencyBucket, type ServiceDefinition, type SuspensionRecord } from '@waiter/services'
-import { type Accusation, type BorrowedInstance, BorrowedSlot, type EjectionConfig, type ReleaseStatus, ReservationMachine, type ServiceFailure, type SharedService, type Slot } from '@waiter/slots'
+import {
+  type Accusation,
+  type BorrowedInstance,
+  BorrowedSlot,
+  type EjectionConfig,
+  type ReleaseStatus,
+  ReservationMachine,
+  type ServiceFailure,
+  type SharedService,
+  type Slot,
+} from '@waiter/slots'
 import { ServiceMetrics } from '../metrics/service-metrics.ts'
 import { AllowedSilences } from './allowed-silences.ts'
 import { AsyncHolds } from './async-holds.ts'

@@ -1,5 +1,16 @@
 import { BoundedMap, type RouterId, type ServiceId } from '@waiter/base'
-import type { AgentHost, AssignmentChange, LeaderLink, PeerChange, ReferenceRow, ServiceBeliefRow, ServiceLoadRow, ServiceUseRow, SourceToken, SuccessionRequest } from '@waiter/protocol'
+import type {
+  AgentHost,
+  AssignmentChange,
+  LeaderLink,
+  PeerChange,
+  ReferenceRow,
+  ServiceBeliefRow,
+  ServiceLoadRow,
+  ServiceUseRow,
+  SourceToken,
+  SuccessionRequest,
+} from '@waiter/protocol'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'

@@ -1,6 +1,13 @@
 import type { Clocks, Millis, ServiceId } from '@waiter/base'
 import type { LeaderLink, SuccessionRequest } from '@waiter/protocol'
-import { authorizeRequest, type Descriptor, type Entitlements, findWithdrawal, type FindWithdrawals, type ResolveInput } from '@waiter/services'
+import {
+  authorizeRequest,
+  type Descriptor,
+  type Entitlements,
+  findWithdrawal,
+  type FindWithdrawals,
+  type ResolveInput,
+} from '@waiter/services'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'

@@ -1,5 +1,15 @@
 import { silentLogger } from '@waiter/base'
-import { type AnswerQuestion, type ClusterView, detailsOfView, type ExternalMetricsRow, type InstancesChange, type InstanceSignal, type LeaderLink, type RouterAnswers, type ServiceView } from '@waiter/protocol'
+import {
+  type AnswerQuestion,
+  type ClusterView,
+  detailsOfView,
+  type ExternalMetricsRow,
+  type InstancesChange,
+  type InstanceSignal,
+  type LeaderLink,
+  type RouterAnswers,
+  type ServiceView,
+} from '@waiter/protocol'
 import { createProxyServer, renderHeader } from '@waiter/proxy'
 import type { LogPiece, LogRange } from '@waiter/schedulers'
 import { type Router, startRouter } from '@waiter/server'

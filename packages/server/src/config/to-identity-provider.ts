@@ -1,5 +1,10 @@
 import type { IdentityProviderSettings } from '@waiter/auth'
-import { ALGORITHMS, DEFAULT_ALGORITHMS, DEFAULT_SCOPES, DEFAULT_SUBJECT_PATTERN } from './identity-provider-defaults.ts'
+import {
+  ALGORITHMS,
+  DEFAULT_ALGORITHMS,
+  DEFAULT_SCOPES,
+  DEFAULT_SUBJECT_PATTERN,
+} from './identity-provider-defaults.ts'
 import type { IdentityProviderConfig } from './identity-provider-schema.ts'
 
 const MS_PER_S = 1_000

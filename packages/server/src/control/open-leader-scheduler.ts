@@ -46,8 +46,7 @@ const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
   process: { runsImages: false, open: ({ hosts }) => hosts },
   kubernetes: {
     runsImages: true,
-    check: async ({ kubernetes }) =>
-      (await import('@waiter/drivers/kubernetes')).openKubernetesConnection(kubernetes),
+    check: async ({ kubernetes }) => (await import('@waiter/drivers/kubernetes')).openKubernetesConnection(kubernetes),
     open: openKubernetes,
   },
   mesos: {

@@ -1,9 +1,36 @@
 /** A control process: a member of the group that keeps the store, and the leader, when the group has chosen this one. */
 import { type Logger, type Term, WaiterError } from '@waiter/base'
-import { ClusterFleet, createHostSchedulerHandlers, HostDeparture, HostKeeper, keepMembers, Leadership, RaftMember, type Reign, watchRecordFormat } from '@waiter/cluster'
+import {
+  ClusterFleet,
+  createHostSchedulerHandlers,
+  HostDeparture,
+  HostKeeper,
+  keepMembers,
+  Leadership,
+  RaftMember,
+  type Reign,
+  watchRecordFormat,
+} from '@waiter/cluster'
 import { readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
-import { type ClusterCalls, ClusterServiceService, CoordinatorServiceService, createClusterCalls, createClusterHandlers, createKeyValueHandlers, HostSchedulerServiceService, type HostState, KeyValueServiceService, type NodeAuth, notLeader, onlyControl, type RpcServer, type RpcService, startRpcServer, systemClock } from '@waiter/protocol'
+import {
+  type ClusterCalls,
+  ClusterServiceService,
+  CoordinatorServiceService,
+  createClusterCalls,
+  createClusterHandlers,
+  createKeyValueHandlers,
+  HostSchedulerServiceService,
+  type HostState,
+  KeyValueServiceService,
+  type NodeAuth,
+  notLeader,
+  onlyControl,
+  type RpcServer,
+  type RpcService,
+  startRpcServer,
+  systemClock,
+} from '@waiter/protocol'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import type { KeyValueStore } from '@waiter/store'
 import { toContactLimits, toLeaderSettings } from '../config/leader-settings.ts'

@@ -1,9 +1,31 @@
 /** A router process of a node. */
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
-import { confirmTerm, ControlDirectory, createClusterCalls, createRemoteStore, createRpcClients, formatAddress, type NodeAuth, RouterServiceService, type RpcServer, startRpcServer } from '@waiter/protocol'
+import {
+  confirmTerm,
+  ControlDirectory,
+  createClusterCalls,
+  createRemoteStore,
+  createRpcClients,
+  formatAddress,
+  type NodeAuth,
+  RouterServiceService,
+  type RpcServer,
+  startRpcServer,
+} from '@waiter/protocol'
 import { type Certificates, createProxyServer, renderHeader } from '@waiter/proxy'
-import { AccessLog, chooseWitnesses, ClusterContact, createMeasureHandler, LogFile, pingRouter, RouterAgent, Siblings, SlotExchange, type Tracer } from '@waiter/router'
+import {
+  AccessLog,
+  chooseWitnesses,
+  ClusterContact,
+  createMeasureHandler,
+  LogFile,
+  pingRouter,
+  RouterAgent,
+  Siblings,
+  SlotExchange,
+  type Tracer,
+} from '@waiter/router'
 import { type Router, startRouter } from '../router/start-router.ts'
 import { toEntitlements } from '../config/administrators.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'

@@ -1,11 +1,37 @@
 import { randomInt } from 'node:crypto'
-import { type ApiParts, createAnswers, createApi, measureForPrometheus, OverrideService, SuspensionService, TokenService } from '@waiter/api'
+import {
+  type ApiParts,
+  createAnswers,
+  createApi,
+  measureForPrometheus,
+  OverrideService,
+  SuspensionService,
+  TokenService,
+} from '@waiter/api'
 import type { Overview } from '@waiter/api/overview'
 import { OWN_COOKIES, withoutOwnCookies } from '@waiter/auth'
 import { createPrng } from '@waiter/base'
 import type { AnswerQuestion, LeaderLink } from '@waiter/protocol'
 import type { Certificates, ListenOptions, ProxyServer, ProxyServerOptions } from '@waiter/proxy'
-import { createAsyncRequests, Drain, FORWARDED_FIELDS, KnownDescriptions, logNameCollisions, type Measures, Pipeline, ReferenceRecorder, RouterGossip, RouterMetrics, type RouterOptions, ServiceTable, type SlotExchange, stopServing, systemClocks, TokenReplica, VersionChooser } from '@waiter/router'
+import {
+  createAsyncRequests,
+  Drain,
+  FORWARDED_FIELDS,
+  KnownDescriptions,
+  logNameCollisions,
+  type Measures,
+  Pipeline,
+  ReferenceRecorder,
+  RouterGossip,
+  RouterMetrics,
+  type RouterOptions,
+  ServiceTable,
+  type SlotExchange,
+  stopServing,
+  systemClocks,
+  TokenReplica,
+  VersionChooser,
+} from '@waiter/router'
 import { type OverridesRecord, STORE_PREFIXES, type SuspensionRecord, type WithdrawalRecord } from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 

@@ -1,6 +1,12 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
 import { ControlDirectory, type RpcClients } from '@waiter/protocol'
-import { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse, type WatchLeaderResponse } from '@waiter/protocol/messages'
+import {
+  AttachRequest,
+  AttachResponse,
+  BorrowRequest,
+  BorrowResponse,
+  type WatchLeaderResponse,
+} from '@waiter/protocol/messages'
 import { RouterAgent, SlotExchange } from '@waiter/router'
 import { ReferenceRecorder, type ServiceRuntime, ServiceTable } from '@waiter/router/services'
 import type { ServiceDefinition } from '@waiter/services'

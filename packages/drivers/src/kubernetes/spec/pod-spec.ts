@@ -1,6 +1,11 @@
 import { schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
-import { APP_CONTAINER, type EffectiveDescription, type ServiceDefinition, type TemplateContainer } from '@waiter/services'
+import {
+  APP_CONTAINER,
+  type EffectiveDescription,
+  type ServiceDefinition,
+  type TemplateContainer,
+} from '@waiter/services'
 import { type DataFields, renderDataSources } from './data-sources.ts'
 
 /** Each pod has its own address, so all instances can use the same `$PORT0`. */

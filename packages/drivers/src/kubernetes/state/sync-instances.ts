@@ -1,4 +1,10 @@
-import { describeExit, type Ending, type InstanceFacts, type InstanceHooks, type Inventory } from '@waiter/schedulers/driver'
+import {
+  describeExit,
+  type Ending,
+  type InstanceFacts,
+  type InstanceHooks,
+  type Inventory,
+} from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { portsOf } from '../spec/pod-spec.ts'
 import { isActive, isRemoved, type KubeService, owns, type PodEntry } from './kube-service.ts'

@@ -2,7 +2,15 @@ import type { Fence } from '@waiter/schedulers'
 import type { Inventory } from '@waiter/schedulers/driver'
 import { ApiError } from '../api/api-error.ts'
 import { ANNOTATIONS, LOWEST_COST } from '../spec/names.ts'
-import { isActive, isPlaced, isRunning, isServing, type KubeService, type PodEntry, stayingPods } from '../state/kube-service.ts'
+import {
+  isActive,
+  isPlaced,
+  isRunning,
+  isServing,
+  type KubeService,
+  type PodEntry,
+  stayingPods,
+} from '../state/kube-service.ts'
 import type { SetFacts } from '../state/read-replica-set.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets, SetChange } from './replica-sets.ts'

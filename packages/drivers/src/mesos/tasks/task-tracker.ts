@@ -1,6 +1,13 @@
 import type { Logger } from '@waiter/base'
 import type { Timers } from '@waiter/schedulers'
-import { computeBackoffMs, computeStopGraceMs, type Ending, type Inventory, SUCCESS_HEALTHY_MS, waitAtMost } from '@waiter/schedulers/driver'
+import {
+  computeBackoffMs,
+  computeStopGraceMs,
+  type Ending,
+  type Inventory,
+  SUCCESS_HEALTHY_MS,
+  waitAtMost,
+} from '@waiter/schedulers/driver'
 import type { TaskName, TaskStatus } from '../api/messages.ts'
 import type { SandboxFiles } from '../sandbox-files.ts'
 import type { FrameworkStore, StoredTask } from '../state/framework-store.ts'

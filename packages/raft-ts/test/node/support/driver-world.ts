@@ -1,5 +1,11 @@
 import { createPrng, type Prng } from '@waiter/base'
-import { type Applied, encodeCommand, type KeyValueCommand, type NodeId, type WriteCommand } from '../../../src/index.ts'
+import {
+  type Applied,
+  encodeCommand,
+  type KeyValueCommand,
+  type NodeId,
+  type WriteCommand,
+} from '../../../src/index.ts'
 import type { ClientOperation } from '../../../simulation/chaos/client.ts'
 import { judge, type Verdict } from '../../../simulation/chaos/judge.ts'
 import { LedgeredMap, type LedgerLine } from '../../../simulation/chaos/ledger.ts'

@@ -1,5 +1,17 @@
 import type { InstanceId, ServiceId, Term } from '@waiter/base'
-import { type Fence, type InstanceRecord, type InstanceRef, type InstanceState, type KillRequest, type NoRoom, schedulerError, type SchedulerEvent, type ServiceRecord, systemTimers, type Timers } from '@waiter/schedulers'
+import {
+  type Fence,
+  type InstanceRecord,
+  type InstanceRef,
+  type InstanceState,
+  type KillRequest,
+  type NoRoom,
+  schedulerError,
+  type SchedulerEvent,
+  type ServiceRecord,
+  systemTimers,
+  type Timers,
+} from '@waiter/schedulers'
 import { keepNewestEnded } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { createInstanceRecord } from './instance-record.ts'

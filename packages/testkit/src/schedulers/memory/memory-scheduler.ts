@@ -1,5 +1,17 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
-import { EventHub, type Fence, type InstanceRef, type KillRequest, type KillResult, type LogEntry, type LogPiece, type LogRange, type Scheduler, schedulerError, type SchedulerEvent } from '@waiter/schedulers'
+import {
+  EventHub,
+  type Fence,
+  type InstanceRef,
+  type KillRequest,
+  type KillResult,
+  type LogEntry,
+  type LogPiece,
+  type LogRange,
+  type Scheduler,
+  schedulerError,
+  type SchedulerEvent,
+} from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine } from './memory-machine.ts'
 
