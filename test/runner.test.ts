@@ -30,6 +30,13 @@ t.test('a shared process loses no failure', async t => {
   t.type((await run('passes.ts', 'exits.ts')).problem, 'string')
 })
 
+t.test('test directories work in a process with many files', async t => {
+  const test = "import t from 'tap'\nt.test('writes', async t => t.ok(t.testdir({ file: '' })))"
+  const file = join(t.testdir({ 'writes.ts': test }), 'writes.ts')
+  const { counts } = await runTestProcess(Array(20).fill(file), { timeoutMs: 60_000 }).ended
+  t.strictSame(counts, { passed: 1, failed: 0 })
+})
+
 t.test('npm test and npm run test:e2e together run each test file once', async t => {
   const planned = planProcesses([...listDefaultTests(), ...listEndToEndTests()]).flatMap(({ files }) => files)
   const tracked = spawnSync('git', ['ls-files', '*.test.ts'], { encoding: 'utf8' }).stdout.trim().split('\n')

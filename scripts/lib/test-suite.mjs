@@ -1,10 +1,10 @@
 // Runs several test files in one process, which loads tap and the code under test only once: `node test-suite.mjs FILE...`.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import t from 'tap'
 
-// tap puts the arguments into the names of test directories. One file keeps those names short and unique.
+// When tap is loaded, it puts the arguments into the names of test directories. One file keeps those names short and unique.
 const files = [process.argv[2], ...process.argv.splice(3)]
+const { default: t } = await import('tap')
 
 for (const file of files) {
   t.comment(file)
