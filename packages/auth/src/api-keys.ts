@@ -11,17 +11,17 @@ export interface ApiKey {
   readonly sha256: string
 }
 
-/** Proofs remembered, so that a client that comes again costs one map look-up. */
+/** Size of the credential cache, which lets a returning client cost one map lookup. */
 const REMEMBERED_MAX = 10_000
-/** A longer `authorization` is no key. */
+/** A longer `authorization` header is not treated as an API key. */
 const CHARS_MAX = 1_024
 const CHALLENGE = 'Basic realm="waiter", charset="UTF-8"'
-/** What a client learns whose `Bearer` was refused (RFC 6750 §3). */
+/** The challenge for a client whose bearer token was refused (RFC 6750 §3). */
 const REFUSED_BEARER = 'Bearer realm="waiter", error="invalid_token"'
 
 /**
- * Users present a key as `authorization: Bearer KEY`, or as the password of `Basic` with their name: curl and browsers
- * can do the latter.
+ * Authenticates by API key, sent as `authorization: Bearer KEY` or as the `Basic` password with the user's name. Curl
+ * and browsers support the latter.
  */
 export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityFactory): Authenticator {
   const table = keys.map(({ principal, sha256 }) => ({
@@ -37,13 +37,13 @@ export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityF
   const remembered = new BoundedMap<string, Authentication>(REMEMBERED_MAX)
   const digests = new Set(keys.map(({ sha256 }) => sha256))
   const isKey = (text: string): boolean => digests.has(createHash('sha256').update(text).digest('hex'))
-  /** What other values hold: services have tokens of their own, which come with every request. */
+  /** Caches whether other header values hold a key: services have their own tokens, which come with every request. */
   const judged = new BoundedMap<string, boolean>(REMEMBERED_MAX)
 
   const find = (key: string, name: string | undefined): Authentication | undefined => {
     const digest = createHash('sha256').update(key).digest()
     let found: Authentication | undefined
-    // All of them, always: the time tells nothing about which one it was.
+    // Compare every entry, so that timing does not reveal which key matched.
     for (const entry of table)
       if (timingSafeEqual(entry.digest, digest) && (name === undefined || name === entry.principal)) found = entry.known
     return found
@@ -87,7 +87,7 @@ function refuse(authorization: string): Authentication {
   return /^bearer /i.test(authorization) ? unauthorized(CHALLENGE, REFUSED_BEARER) : unauthorized(CHALLENGE)
 }
 
-/** All that might be a key, under whatever scheme and name: a backend could show it in the right form. */
+/** Returns every value that might be a key, under any scheme or user name: a backend could replay it in valid form. */
 function credentialsIn(authorization: string): readonly string[] {
   const blank = authorization.indexOf(' ')
   const rest = authorization.slice(blank + 1).trim()

@@ -7,27 +7,26 @@ import type { SealedBox } from './sealed-box.ts'
 
 export const AUTH_COOKIE = 'x-waiter-auth'
 export const EXPIRES_COOKIE = 'x-auth-expires-at'
-/** Longest cookie value that is looked at. */
+/** Longer cookie values are ignored. */
 export const COOKIE_CHARS_MAX = 4_096
-/** A page of a neighbouring host may set cookies of this name beside ours; opening one costs more than finding it. */
+/** Limits decryption attempts: a sibling host can set cookies with the same name, and decrypting them is costly. */
 const TRIED_MAX = 8
 /** Browsers keep 4,096 characters of name, value and attributes. */
 const BROWSER_CHARS_MAX = 3_900
-/** Opened cookies remembered: a client that comes again costs one map look-up. */
+/** Size of the cache of decrypted cookies, which lets a returning client cost one map lookup. */
 const REMEMBERED_MAX = 10_000
-/** A cookie is given again to the same user for so long: sealing costs more than a request. */
+/** How long a user's cookie value is reused, because encrypting a new one costs more than serving a request. */
 const REISSUE_MS = 60_000
 const REISSUED_MAX = 1_000
 
-/** How cookies are given. */
 export interface AuthCookieOptions {
   readonly maxAgeSecs: number
   readonly sameSite: SameSite
   readonly box: SealedBox
   readonly createIdentity: IdentityFactory
-  /** Does a login still hold? */
+  /** Checks whether a login is still valid. */
   readonly isValid: (login: Login) => boolean
-  /** Cookies that browsers get on such a host are bound to it. By default none is. */
+  /** Selects the hosts on which a browser's cookie is bound to the host. The default selects none. */
   readonly isTokenHost?: (host: string) => boolean
   readonly nowMs: () => number
 }
@@ -37,7 +36,7 @@ export type SameSite = 'lax' | 'strict' | 'none'
 export interface LoginCookie {
   readonly principal: string
   readonly webToken: string
-  /** Where the browser logged in. */
+  /** The host on which the browser logged in. */
   readonly host?: string
   readonly maxAgeSecs: number
   readonly sameSite: SameSite
@@ -50,7 +49,7 @@ interface Issued {
   readonly expiresAtSecs: number
 }
 
-/** The login cookie: sealed, so that only routers of this cluster can make or read one. */
+/** Issues and reads the login cookie. It is encrypted, so only routers of this cluster can create or read one. */
 export class AuthCookies {
   readonly #options: AuthCookieOptions
   readonly #opened = new BoundedMap<string, Known>(REMEMBERED_MAX)
@@ -60,7 +59,7 @@ export class AuthCookies {
     this.#options = options
   }
 
-  /** The cookie's user. Undefined without a cookie that is valid on this host. */
+  /** Returns the cookie's user, or undefined if no cookie is valid on this host. */
   read(cookieHeader: string | undefined, host = ''): Known | undefined {
     if (cookieHeader === undefined) return undefined
     let tried = 0
@@ -95,7 +94,9 @@ export class AuthCookies {
     this.#issued.delete(issueKey(principal, proof, this.#bind(browserHost)))
   }
 
-  /** `set-cookie` fields for an OpenID login, which is over https: backends get its token as long as the cookie lasts. */
+  /**
+   * Returns `set-cookie` fields for an OpenID login (always https). Backends get its token until the cookie expires.
+   */
   issueForLogin(login: LoginCookie): readonly (readonly [name: string, value: string])[] {
     const { box, nowMs } = this.#options
     const maxAgeSecs = Math.min(login.maxAgeSecs, this.#options.maxAgeSecs)
@@ -106,7 +107,7 @@ export class AuthCookies {
       return { untilMs: 0, value: box.seal(content), expiresAtSecs: content[2]['expires-at'] }
     }
     const whole = seal(login.webToken)
-    // Browsers keep no longer one: then the login is without the token.
+    // Browsers drop oversized cookies, so the token is left out if it does not fit.
     const issued = whole.value.length > BROWSER_CHARS_MAX ? seal(undefined) : whole
     return this.#render(issued, { maxAgeSecs, sameSite: login.sameSite, isHttps: true })
   }

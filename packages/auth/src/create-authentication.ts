@@ -19,16 +19,16 @@ export type AuthenticatorSpec =
   | { readonly kind: 'one-user'; readonly principal: string }
   | { readonly kind: 'api-keys'; readonly keys: readonly ApiKey[] }
   | { readonly kind: 'trusted-header'; readonly header: string; readonly addresses: readonly string[] }
-  /** By the identity provider alone. */
+  /** Only the identity provider authenticates users. */
   | { readonly kind: 'jwt' }
 
 export interface AuthenticationSettings {
   readonly authenticator: AuthenticatorSpec
   /** The single user of `one-user`. This user's logins end when the mode is changed. */
   readonly oneUser?: string | undefined
-  /** Whose web tokens are believed beside; not with one user. */
+  /** The provider whose web tokens are also accepted. It does not apply in `one-user` mode. */
   readonly identityProvider?: IdentityProviderSettings | undefined
-  /** The first seals cookies, all open them. */
+  /** The first secret encrypts cookies; any of them can decrypt. */
   readonly secrets: readonly string[]
   readonly clusterName: string
   readonly cookie: { readonly maxAgeSecs: number; readonly sameSite: SameSite }

@@ -15,7 +15,7 @@ import { OwnTokens } from './web-token/own-tokens.ts'
 import { type EndpointSettings, ProviderEndpoints } from './web-token/provider-endpoints.ts'
 import { createIssuerTest, createTokenVerifier } from './web-token/verify-token.ts'
 
-/** What is believed of one identity provider. */
+/** The settings of one identity provider, including the rules for accepting its tokens. */
 export interface IdentityProviderSettings extends IdTokenRules {
   readonly endpoints: EndpointSettings
   readonly updateIntervalMs: number
@@ -37,10 +37,10 @@ export interface IdentityProviderParts {
   readonly createIdentity: IdentityFactory
   readonly clientFacts: Pick<ClientFacts, 'isHttps' | 'httpsPort'>
   readonly isWaiterHost: (host: string) => boolean
-  /** Does anything here answer under this host name: Waiter itself, or a token's service? */
+  /** Checks whether a host name belongs to Waiter itself or to a token's service. */
   readonly isServedHost: (host: string) => boolean
   readonly log: Logger
-  /** For tests. */
+  /** Overrides the clock in tests. */
   readonly nowMs?: () => number
   readonly fetchJson?: FetchJson
 }
@@ -104,7 +104,7 @@ export class IdentityProvider {
     this.keys.stop()
   }
 
-  /** @param next what else the request can prove itself with */
+  /** @param next the fallback authentication method */
   authenticate(
     { exchange, headers, target, returnTo }: ProofRequest,
     next: () => Authentication | Promise<Authentication>,

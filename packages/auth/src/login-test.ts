@@ -1,7 +1,7 @@
 import type { Entitlements } from '@waiter/services'
 import type { AuthenticatorSpec } from './create-authentication.ts'
 
-/** What a login cookie says of its origin. */
+/** The fields of a login cookie that record how it was obtained. */
 export interface Login {
   readonly principal: string
   /** How the user authenticated; undefined: release 0.1.0 gave the cookie. */
@@ -9,9 +9,9 @@ export interface Login {
   readonly hasWebToken: boolean
 }
 
-/** Proofs as cookies name them. */
+/** The names under which cookies record authentication methods. */
 export const PROOF = { oneUser: 'one-user', trustedHeader: 'trusted-header', openId: 'open-id' } as const
-/** Enough to tell keys apart, and of no use to find one. */
+/** This many characters of a digest distinguish keys without helping to recover one. */
 const DIGEST_CHARS = 16
 
 export function keyProof(sha256: string): string {
@@ -27,14 +27,14 @@ export interface LoginTestOptions {
   readonly entitlements: Pick<Entitlements, 'mayAdminister'>
 }
 
-/** Does a login still hold? It ends with what it was given for: a key, its user, or the way to log in. */
+/** Builds a check that a login is still valid. It ends when its key, user or authentication method is removed. */
 export function createLoginTest(options: LoginTestOptions): (login: Login) => boolean {
   const { authenticator, hasOpenId, oneUser, entitlements } = options
   const keys = authenticator.kind === 'api-keys' ? authenticator.keys : []
   const proofs = new Set(keys.map(({ principal, sha256 }) => `${keyProof(sha256)} ${principal}`))
   const holders = new Set(keys.map(({ principal }) => principal))
 
-  /** The origin of such a cookie is unknown: with `one-user`, every client got that user's cookie. */
+  /** A cookie without a proof has an unknown origin: in `one-user` mode, every client got that user's cookie. */
   const isSafeWithoutProof = ({ principal, hasWebToken }: Login): boolean => {
     if (hasWebToken) return hasOpenId
     if (principal === oneUser || entitlements.mayAdminister(principal)) return false

@@ -10,7 +10,7 @@ type Known = Extract<Authentication, { kind: 'known' }>
 /** Calls about asynchronous requests go to their services. */
 const ASYNC_PATH = '/waiter-async/'
 
-/** Finds out who a request comes from: what it shows itself, then its cookie, then the other ways to prove it. */
+/** Authenticates a request: first by its explicit credential, then by its cookie, then by the remaining methods. */
 export class RequestAuthentication {
   readonly #cookies: AuthCookies
   readonly #authenticator: Authenticator
@@ -32,12 +32,12 @@ export class RequestAuthentication {
     return this.#authenticator.onlyPrincipal
   }
 
-  /** Headers that carry proofs: they never reach a backend. */
+  /** Headers that carry credentials. They never reach a backend. */
   get privateHeaders(): readonly string[] {
     return this.#authenticator.privateHeaders
   }
 
-  /** @param target whose service is asked for; undefined: Waiter's API */
+  /** @param target the requested service, or undefined for Waiter's API */
   authenticate(
     exchange: Exchange,
     headers: WaiterHeaders | undefined,
@@ -50,7 +50,7 @@ export class RequestAuthentication {
     const authorization = exchange.head.get('authorization')
     if (authorization === undefined || bearerTokenOf(authorization) === undefined)
       return this.#readShown(exchange, known)
-    // A token that is shown counts before the cookie, unless a service made it for itself.
+    // A bearer token takes precedence over the cookie, unless it is a service's own token.
     const isForService = target !== undefined || exchange.head.path.startsWith(ASYNC_PATH)
     const holds = !isForService || this.holdsCredential(authorization, exchange.head.host)
     const choose = (isOurs: boolean) =>
@@ -106,14 +106,14 @@ export class RequestAuthentication {
 
   #readCookie({ head }: Exchange): Known | undefined {
     const cookie = head.get('cookie')
-    // Most requests have cookies of their own only.
+    // Most requests carry only the application's cookies.
     return cookie === undefined || !cookie.includes(AUTH_COOKIE) ? undefined : this.#cookies.read(cookie, head.host)
   }
 
   /**
-   * Without the cookie, which may be about to run out.
+   * Authenticates without the cookie, which may be about to expire.
    *
-   * @param returnTo path and query to go on with after a login; default: those of the request
+   * @param returnTo the path and query to return to after a login; defaults to those of the request
    */
   anew(
     exchange: Exchange,
@@ -134,7 +134,7 @@ export class RequestAuthentication {
       : this.#cookies.issue(known.identity, known.proof, isHttps, browserHostOf(exchange))
   }
 
-  /** The same, but always with a new value and the full lifetime. */
+  /** Like `cookiesFor`, but always issues a new value with the full lifetime. */
   renewCookies(
     known: Known,
     exchange: Exchange,

@@ -3,7 +3,7 @@ export interface RequestError {
   readonly status: number
   /** A sentence that says what is wrong, where, and how to fix it. */
   readonly message: string
-  /** What is known beyond the message, and what to do: people read it below the message, programs find it in the details. */
+  /** Further detail and advice. It appears below the message for people, and in the details for programs. */
   readonly explanation?: string
   /** For example `waiter.DeploymentError`; chooses the title. */
   readonly errorClass?: string

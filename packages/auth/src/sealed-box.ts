@@ -7,22 +7,22 @@ const KEY_ID_BYTES = 6
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 
-/** Seals small values so that clients can keep, but neither read nor change them. */
+/** Encrypts and authenticates small values, so that clients can store them but neither read nor change them. */
 export interface SealedBox {
-  /** @param context bound to the value: opened only with the same (whose it is, for example) */
+  /** @param context data bound to the value, such as its owner; `open` needs the same context */
   seal(value: unknown, context?: string): string
   /** Undefined for anything that was not sealed by this cluster, for this purpose, in this context. */
   open(sealed: string, context?: string): unknown
 }
 
 export interface SealedBoxOptions {
-  /** Secrets of the cluster: the first seals, all open, so that they can be exchanged one after the other. */
+  /** The cluster's secrets. The first encrypts and all decrypt, which allows secrets to be rotated. */
   readonly secrets: readonly string[]
   /** Values of another cluster do not open, even if it shares a secret. */
   readonly clusterName: string
-  /** Values of another purpose do not open: a consent is no login. */
+  /** Separates uses, so that a sealed consent cannot be opened as a login. */
   readonly purpose: string
-  /** Longest text that is looked at. */
+  /** Longer input is rejected. */
   readonly charsMax: number
 }
 
@@ -62,7 +62,7 @@ function open(key: Buffer, bytes: Buffer, context: string): unknown {
     const text = Buffer.concat([decipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
     return JSON.parse(text.toString('utf8'))
   } catch {
-    // Changed, cut, or sealed under another key or context: not ours.
+    // The value was modified, truncated, or sealed with another key or context.
     return undefined
   }
 }

@@ -4,14 +4,14 @@ import type { IdentityFactory } from './client/identity.ts'
 import { PROOF } from './login-test.ts'
 
 const REMEMBERED_MAX = 10_000
-/** A name goes into headers and logs. */
+/** User names are restricted because they appear in headers and logs. */
 const PRINCIPAL = /^[\x21-\x7e]{1,256}$/
 /** Some proxies join two headers by a comma, and one of them may be the client's. Distinguished names have commas, too. */
 const JOINED = /,(?![\w.-]+=)/
 
-/** A proxy in front of Waiter has authenticated the user and says in a header who it is. */
+/** Options for trusting a header in which an authenticating proxy names the user. */
 export interface TrustedHeaderOptions {
-  /** Lower-case. */
+  /** The header's name, in lower case. */
   readonly header: string
   /** Does the request come from a configured proxy? Any other client could forge the header. */
   readonly isTrustedAddress: (address: string) => boolean

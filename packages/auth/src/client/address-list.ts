@@ -1,6 +1,6 @@
 import { BlockList, isIP } from 'node:net'
 
-/** What is wrong with a list of addresses and networks, in a sentence; undefined: nothing. */
+/** Validates a list of addresses and networks. Returns an error message, or undefined if the list is valid. */
 export function findAddressProblem(entries: readonly string[]): string | undefined {
   try {
     createAddressTest(entries)
@@ -11,9 +11,9 @@ export function findAddressProblem(entries: readonly string[]): string | undefin
 }
 
 /**
- * A test for addresses out of a list of addresses and networks (`10.0.0.0/8`, `::1`).
+ * Builds a matcher from a list of addresses and networks (`10.0.0.0/8`, `::1`).
  *
- * @throws RangeError naming the entry that is neither
+ * @throws RangeError naming the invalid entry
  */
 export function createAddressTest(entries: readonly string[]): (address: string) => boolean {
   const list = new BlockList()
@@ -27,7 +27,7 @@ export function createAddressTest(entries: readonly string[]): (address: string)
     list.addSubnet(address, length, version === 6 ? 'ipv6' : 'ipv4')
   }
   return address => {
-    // An IPv4 client of a socket that listens on both kinds.
+    // A dual-stack socket reports IPv4 clients as IPv4-mapped IPv6 addresses.
     const plain = address.startsWith('::ffff:') && isIP(address.slice(7)) === 4 ? address.slice(7) : address
     const version = isIP(plain)
     return version !== 0 && list.check(plain, version === 6 ? 'ipv6' : 'ipv4')

@@ -1,12 +1,12 @@
 import type { Exchange } from '@waiter/proxy'
 import { createAddressTest } from './address-list.ts'
 
-/** What a client said to a proxy in front of Waiter: believed only from proxies that the configuration names. */
+/** Describes the client's original connection. Forwarded headers count only if they come from a trusted proxy. */
 export interface ClientFacts {
   isHttps(exchange: Exchange): boolean
-  /** The port of https on the host that the client named; undefined: the usual one. */
+  /** Returns the https port of the requested host, or undefined for the default port. */
   httpsPort(exchange: Exchange): number | undefined
-  /** `HTTP/1.1`, `HTTP/2.0`. */
+  /** Returns the protocol version, such as `HTTP/1.1` or `HTTP/2.0`. */
   protocolOf(exchange: Exchange): string
 }
 

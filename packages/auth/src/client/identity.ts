@@ -4,14 +4,14 @@ import { toHeaderValue } from '../http/header-value.ts'
 /** How a user authenticated. */
 export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trusted-header' | 'jwt'
 
-/** The sender of a request. One object serves all requests of the same proof. */
+/** The sender of a request. All requests with the same credential share one object. */
 export interface Identity {
   /** The whole name, `alice@EXAMPLE.COM`. */
   readonly principal: string
   /** The user name in descriptions and tokens. */
   readonly user: string
   readonly method: AuthenticationMethod
-  /** Lines that tell a backend who it is. */
+  /** Rendered header lines that identify the user to a backend. */
   readonly requestLines: string
 }
 
@@ -44,7 +44,7 @@ export function createIdentityFactory(
   }
 }
 
-/** The token, and what it says. It has been verified; this only reads it. */
+/** Renders the token and its claims as header lines. The caller has already verified the token. */
 function renderWebToken(token: string, renderHeader: (name: string, value: string) => string): string {
   const [, part = ''] = token.split('.')
   const claims = JSON.stringify(JSON.parse(Buffer.from(part, 'base64url').toString()))

@@ -1,7 +1,7 @@
 import { createCookieTest } from '@waiter/base'
 import { SPLIT_COOKIE_PREFIX } from '@waiter/services'
 
-/** How cookies of Waiter's own begin; backends neither see nor set them. */
+/** Name prefixes of Waiter's own cookies. Backends can neither see nor set these cookies. */
 export const OWN_COOKIES: readonly string[] = [
   'x-auth-expires-at=',
   'x-waiter-auth=',
@@ -13,7 +13,7 @@ export const OWN_COOKIES: readonly string[] = [
 const isOwn = createCookieTest(OWN_COOKIES)
 const NAMES = OWN_COOKIES.map(prefix => prefix.replace('=', ''))
 
-/** A `cookie` value without Waiter's own cookies: the very same when there is none, null when nothing else is left. */
+/** Removes Waiter's cookies from a `cookie` value. Returns the same string if it has none, or null if none remain. */
 export function withoutOwnCookies(value: string): string | null {
   if (!NAMES.some(name => value.includes(name))) return value
   const kept = value.split(';').filter(entry => !isOwn(entry))

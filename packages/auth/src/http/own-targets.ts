@@ -1,6 +1,6 @@
-/** A path (and query) as the wire gave it, in a form that headers and pages can carry. */
+/** Encodes a raw request path and query so that they are safe in headers and pages. */
 export function encodeTarget(target: string): string {
-  // One character is one octet here, whatever its encoding was.
+  // Each character stands for one octet here, regardless of the original encoding.
   return target.replaceAll(
     /[^\x21-\x7e]/g,
     octet => `%${octet.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
@@ -8,7 +8,7 @@ export function encodeTarget(target: string): string {
 }
 
 /**
- * A path below this host: browsers read `//host/` and `/\host` as another one.
+ * Returns a path that stays on this host: browsers read `//host/` and `/\host` as another host.
  *
  * @param path begins with `/`, or is empty
  */

@@ -1,6 +1,6 @@
 import type { Exchange } from '@waiter/proxy'
 
-/** What the client's connection to this router is; not what a proxy in front of it says. */
+/** Returns the scheme of the connection to this router, ignoring forwarded headers. */
 export function schemeOf(exchange: Pick<Exchange, 'isSecure'>): 'http' | 'https' {
   return exchange.isSecure ? 'https' : 'http'
 }

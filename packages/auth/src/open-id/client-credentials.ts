@@ -6,7 +6,7 @@ const ASSERTION_TYPE = 'urn:ietf:params:oauth:client-assertion-type:jwt-bearer'
 const ASSERTION_SECS = 60
 const MS_PER_S = 1_000
 
-/** One way to tell a provider which client is asking (OpenID Connect Core §9). */
+/** A method of authenticating the client to the provider (OpenID Connect Core §9). */
 export interface ClientCredentials {
   readonly method: string
   readonly headers: Readonly<Record<string, string>>
@@ -29,7 +29,7 @@ export function listCredentials(client: Client, features: ProviderFeatures): rea
   const { id, secret } = client
   const anonymous = { method: 'none', headers: {}, form: { client_id: id } }
   if (secret === undefined) return [anonymous]
-  // RFC 6749 §2.3.1 wants form encoding. Unlike `+`, `%20` is a blank for every decoder.
+  // RFC 6749 §2.3.1 requires form encoding. Unlike `+`, `%20` decodes to a space everywhere.
   const encoded = basic(encodeURIComponent(id), encodeURIComponent(secret))
   const plain = basic(id, secret)
   const offered = features.clientAuthMethods ?? ['client_secret_basic', 'client_secret_post']

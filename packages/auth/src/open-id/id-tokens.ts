@@ -34,7 +34,7 @@ export interface IdTokenParts {
 
 export interface LoginOfToken {
   readonly clientId: string
-  /** The token repeats it. */
+  /** The nonce that the ID token must contain. */
   readonly nonce: string
   /** Is called only if the token does not name the user. */
   readonly fetchUserInfo: () => Promise<Claims | string | undefined>
@@ -77,7 +77,7 @@ export class IdTokens {
     if (!this.isIssuer(claims.iss)) return 'the issuer of the token is not known'
     if (typeof claims.sub !== 'string' || claims.sub.trim() === '') return 'the token has no subject'
     if (claims['nonce'] !== nonce) return 'the token is not of this login'
-    // Several clients may be its audience, but only one has asked for it.
+    // A token may have several audiences, but `azp` names the client that requested it.
     return (claims['azp'] ?? clientId) === clientId ? undefined : 'the token was given to another client'
   }
 

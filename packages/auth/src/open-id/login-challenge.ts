@@ -12,7 +12,7 @@ const COOKIE_CHARS_MAX = 512
 const SECRET_BYTES = 32
 const ID_BYTES = 16
 const ID = /^[0-9a-f]{32}$/
-/** A page with a longer address is not found again after the login: the user comes to the top of the service. */
+/** A longer URL is not restored after the login: the user lands on the service's root page. */
 const TARGET_CHARS_MAX = 1_500
 const MS_PER_S = 1_000
 
@@ -24,11 +24,11 @@ export interface ChallengeOptions {
   readonly nowMs: () => number
 }
 
-/** Where a login began, and what proves that it ends in the same browser. */
+/** A pending login: where it began, and the secrets that tie it to one browser. */
 export interface LoginChallenge {
   readonly id: string
   readonly mode: OpenIdMode
-  /** Path and query to go on with. */
+  /** The path and query to return to after the login. */
   readonly target: string
   readonly verifier: string
   readonly nonce: string
@@ -39,9 +39,9 @@ export type ChallengeOutcome =
   | { readonly ok: false; readonly error: RequestError }
 
 /**
- * Logins that are under way. No router remembers them: the `state`, which goes through the identity provider, says
- * where the user wanted to go; a cookie of the same id holds the secrets. Both are sealed, and both must come back, in
- * time, to the same host: a callback of another browser's login is refused.
+ * Tracks pending logins without state on the router. The `state` parameter, which passes through the identity provider,
+ * holds the return URL; a cookie with the same id holds the secrets. Both are encrypted and must return to the same
+ * host before they expire, so the callback of another browser's login is refused.
  */
 export class LoginChallenges {
   readonly #options: ChallengeOptions
@@ -54,11 +54,11 @@ export class LoginChallenges {
     this.#cookies = createSealedBox({ ...options, purpose: 'oidc challenge', charsMax: COOKIE_CHARS_MAX })
   }
 
-  /** A new login, for `location` and `set-cookie`. */
+  /** Starts a login, and returns the values for `location` and `set-cookie`. */
   begin(begun: { readonly authority: string; readonly mode: OpenIdMode; readonly target: string }): {
     readonly state: string
     readonly nonce: string
-    /** The secret of PKCE. */
+    /** The PKCE code verifier. */
     readonly verifier: string
     readonly setCookie: string
   } {
@@ -94,7 +94,7 @@ export class LoginChallenges {
     return { ok: true, value: { id, mode, target: localPath(target), verifier, nonce } }
   }
 
-  /** Takes the cookie away: a login is used once. */
+  /** Clears the challenge cookie, because a challenge is used only once. */
   end({ id }: LoginChallenge): string {
     return this.#render(id, '', 0)
   }
@@ -105,7 +105,7 @@ export class LoginChallenges {
   }
 }
 
-/** How many logins a browser has under way. */
+/** Counts a browser's pending logins. */
 export function countChallenges(cookieHeader: string | undefined): number {
   return (cookieHeader ?? '').split(CHALLENGE_COOKIE_PREFIX).length - 1
 }

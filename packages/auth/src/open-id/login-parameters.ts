@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { ProviderFeatures } from '../web-token/provider-endpoints.ts'
 
 export interface ScopeSettings {
-  /** What the provider is asked for, separated by blanks. */
+  /** The scopes to request, separated by spaces. */
   readonly scopes: string
   /** The operator changed `scopes`. They are then sent as they are, because a provider need not list all of its own. */
   readonly areScopesChosen?: boolean

@@ -20,7 +20,7 @@ import { ProviderClient, type ProviderClientOptions } from './provider-client.ts
 export const CALLBACK_PATH = '/oidc/v1/callback'
 const CODE_CHARS_MAX = 16_384
 const MS_PER_S = 1_000
-/** What a provider says when it refuses a user (RFC 6749 §4.1.2.1). */
+/** The format of a provider's error code (RFC 6749 §4.1.2.1). */
 const PROVIDER_ERROR = /^[a-z_]{1,64}$/
 const NO_STORE: readonly HeaderPair[] = [
   ['cache-control', 'no-store'],
@@ -28,30 +28,29 @@ const NO_STORE: readonly HeaderPair[] = [
 ]
 
 export interface OpenIdSettings extends OpenIdPolicy, ScopeSettings {
-  /** Undefined: every host is a client of its own name. */
+  /** If undefined, each host uses its own name as the client id. */
   readonly clientId: string | undefined
   readonly clientSecret: string | undefined
   readonly challengesMax: number
   readonly challengeMaxAgeSecs: number
   readonly userAgentProducts: readonly string[]
   readonly sameSite: SameSite
-  /** In strict mode a login ends so long before the provider's token. */
+  /** In strict mode, a login expires this many seconds before the provider's token. */
   readonly strictOffsetSecs: number
 }
 
 export interface OpenIdOptions extends OpenIdSettings, ProviderClientOptions {
   readonly secrets: readonly string[]
   readonly clusterName: string
-  /** There is no other way to get in. */
+  /** True if OpenID is the only authentication method. */
   readonly isOnlyWay: boolean
   readonly idTokens: Pick<IdTokens, 'verify' | 'isIssuer'>
-  /** Resolves when nothing is being asked of the provider about its addresses and keys. */
+  /** Resolves when no fetch of the provider's endpoints and keys is pending. */
   readonly whenAnswered: () => Promise<void>
   readonly cookies: AuthCookies
   readonly clientFacts: Pick<ClientFacts, 'isHttps' | 'httpsPort'>
 }
 
-/** The end of a login. */
 export interface CompletedLogin {
   readonly location: string
   readonly headers: readonly HeaderPair[]
@@ -69,7 +68,7 @@ export class OpenIdLogin {
     this.#provider = new ProviderClient(options)
   }
 
-  /** Do people log in this way there? */
+  /** Checks whether OpenID login is enabled for the target. */
   isEnabledFor(target: Target): boolean {
     return openIdModeOf(target, this.#options) !== undefined
   }
@@ -79,9 +78,9 @@ export class OpenIdLogin {
   }
 
   /**
-   * Turns a refusal for missing authentication into a redirect to the login page, where that helps.
+   * Turns a refusal for missing authentication into a redirect to the login page, if the client can follow it.
    *
-   * @param returnTo path and query to go on with; default: those of the request
+   * @param returnTo the path and query to return to; defaults to those of the request
    */
   orLogin(
     outcome: Authentication,
@@ -100,7 +99,7 @@ export class OpenIdLogin {
     }
     const page = endpoints.known.authorizeUri
     if (page !== undefined) return goOn(page)
-    // Right after a start the provider is about to say where its page is. Programs have no use for it.
+    // Just after startup, discovery of the login page may be pending. Only browsers wait for it.
     return this.#isBrowser(exchange, '') ? whenAnswered().then(() => goOn(endpoints.known.authorizeUri)) : outcome
   }
 
@@ -257,7 +256,7 @@ function withoutPage(outcome: Extract<Authentication, { kind: 'refused' }>): Aut
   return redirect({ ...outcome.error, explanation })
 }
 
-/** Where the provider sends people back to: the host that they came to, port included. */
+/** Returns the redirect URI, on the host and port that the user requested. */
 function callbackOf(authority: string): string {
   return `https://${authority}${CALLBACK_PATH}`
 }

@@ -1,6 +1,6 @@
 import type { Discovery } from '@waiter/services'
 
-/** How long a login lasts: as other cookies, or as long as the provider's token. */
+/** Sets a login's lifetime: `relaxed` uses the normal cookie lifetime, `strict` that of the provider's token. */
 export type OpenIdMode = 'relaxed' | 'strict'
 
 export interface OpenIdPolicy {
@@ -10,10 +10,9 @@ export interface OpenIdPolicy {
 }
 
 /**
- * Do people log in by OpenID Connect here? A token's `env.USE_OIDC_AUTH` decides for its service, else the
- * configuration.
+ * Returns the OpenID mode, or undefined if login is off. A token's `env.USE_OIDC_AUTH` overrides the configuration.
  *
- * @param target whose service is asked for; undefined: Waiter's API
+ * @param target the requested service, or undefined for Waiter's API
  */
 export function openIdModeOf(target: Discovery | undefined, policy: OpenIdPolicy): OpenIdMode | undefined {
   if (target === undefined) return policy.isForApi ? policy.defaultMode : undefined
@@ -23,7 +22,7 @@ export function openIdModeOf(target: Discovery | undefined, policy: OpenIdPolicy
   return wish === 'strict' ? 'strict' : undefined
 }
 
-/** What a request says of its sender. */
+/** The request headers that reveal what kind of client sent it. */
 export interface ClientSigns {
   readonly userAgent: string | undefined
   readonly acceptRedirect: string | undefined
@@ -42,8 +41,8 @@ export interface RedirectPolicy {
 const PRODUCTS_MAX = 32
 
 /**
- * Would this client show its user a login page? Programs would take the page for the answer: they get 401, unless they
- * say that they follow such redirects (to any, or to named hosts). A script of a page cannot show it either.
+ * Checks whether the client can show a login page. Programs would mistake the page for the response, so they get 401
+ * unless they opt in to redirects (to any host or to named hosts). Scripts in a web page cannot show it either.
  */
 export function isRedirectCapable(signs: ClientSigns, policy: RedirectPolicy): boolean {
   if (signs.acceptRedirect?.trim().toLowerCase() === 'yes') {

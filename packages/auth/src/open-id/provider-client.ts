@@ -18,7 +18,7 @@ export interface ProviderClientOptions {
   readonly log: Logger
 }
 
-/** What a login has to show for its tokens. */
+/** The values that a login exchanges for its tokens. */
 export interface CodeGrant {
   readonly clientId: string
   readonly redirectUri: string
@@ -43,7 +43,7 @@ export class ProviderClient {
     this.#options = options
   }
 
-  /** Sends the parameters of a login ahead (RFC 9126), and returns the `request_uri` that stands for them. */
+  /** Pushes the authorization request to the provider (RFC 9126), and returns its `request_uri`. */
   pushLogin(clientId: string, parameters: Form): Promise<string | undefined> {
     return this.#ask('address for a login', this.#options.endpoints.features.requiredPushUri, async url =>
       requireText(await this.#post(url, clientId, parameters), 'request_uri'),
@@ -92,7 +92,7 @@ export class ProviderClient {
       } catch (error) {
         if (!(error instanceof ProviderError)) throw error
         refusals.push(`${error.message} (client authentication: ${way.method})`)
-        // The client was accepted, but an earlier attempt may have used the code up. The next login starts here.
+        // The client was accepted, but an earlier attempt may have spent the code. Try this method first next time.
         if (error.code === 'invalid_grant') this.#acceptedMethod = way.method
         if (error.code === 'invalid_grant' || (error.status !== 401 && !CLIENT_ERRORS.has(error.code))) break
       }

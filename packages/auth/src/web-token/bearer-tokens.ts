@@ -7,17 +7,17 @@ import type { KeySet } from './key-set.ts'
 import type { VerifiedToken, VerifyToken } from './verify-token.ts'
 
 const SCHEME = 'bearer '
-/** Verified tokens remembered, so that a client that comes again costs one map look-up… */
+/** Size of the cache of verified tokens, which lets a returning client cost one map lookup. */
 const REMEMBERED_MAX = 4_000
-/** …if they are no longer than this: what is remembered takes some 25 MB at most. */
+/** Longer tokens are not cached, which limits the cache to about 25 MB. */
 const REMEMBERED_CHARS_MAX = 2_048
-/** What a token of a service's host may ask of the API under that host: nothing but about that service. */
+/** The API paths that a token for a service's host may call on that host. They concern only that service. */
 const ABOUT_OWN_SERVICE =
   /^\/(?:app-name|service-id|waiter-ping|waiter-auth|waiter-interstitial\/.*|waiter-async\/.*|\.well-known\/.*)$/
 
-/** The web token that a request shows: three parts with dots, which speak for themselves. */
+/** Extracts a JWT (three parts separated by dots) from an `authorization` header. */
 export function bearerTokenOf(authorization: string | undefined): string | undefined {
-  // Tokens are long: a pattern would look at each character several times.
+  // Tokens are long, and a regular expression would scan each character several times.
   if (authorization === undefined || authorization.slice(0, SCHEME.length).toLowerCase() !== SCHEME) return undefined
   const token = authorization.slice(SCHEME.length).trim()
   const first = token.indexOf('.')
@@ -27,7 +27,7 @@ export function bearerTokenOf(authorization: string | undefined): string | undef
   return token.includes(' ') || token.includes('\t') ? undefined : token
 }
 
-/** What a token was verified for. */
+/** A cached verification result, with the context in which it is valid. */
 interface Remembered {
   readonly token: string
   readonly host: string
@@ -38,28 +38,28 @@ interface Remembered {
 export interface BearerOptions {
   readonly isForApi: boolean
   readonly isForServices: boolean
-  /** Say how to prove oneself also to those who showed no token. */
+  /** Send the bearer challenge even to clients that presented no token. */
   readonly isChallengeAlways: boolean
   readonly verify: VerifyToken
   readonly keys: Pick<KeySet, 'generation'>
   readonly createIdentity: IdentityFactory
   readonly isHttps: (exchange: Exchange) => boolean
   readonly isWaiterHost: (host: string) => boolean
-  /** By its own words, is the token one of the provider's for a host of ours? */
+  /** Checks, without verification, whether the token claims to be from the provider and for one of our hosts. */
   readonly claimsToBeOurs: (token: string, host: string) => boolean
   readonly nowMs: () => number
 }
 
-/** Whose service is asked for; undefined: Waiter's API. */
+/** The requested service, or undefined for Waiter's API. */
 export type Target = Discovery | undefined
 
 /**
- * Users who show a web token of an identity provider. A token is for one host: over https, and from a host
- * that is a service's own, for that service alone, which gets to see the token and must not be able to do more with it.
+ * Authenticates users by a web token from an identity provider. A token is valid for one host, over https. On a
+ * service's own host it is valid only for that service, which sees the token and must not gain more access from it.
  */
 export class BearerTokens {
   readonly #options: BearerOptions
-  /** By `authorization`, as it comes. */
+  /** Verified tokens, keyed by the raw `authorization` header. */
   readonly #remembered = new BoundedMap<string, Remembered>(REMEMBERED_MAX)
   #generation = -1
 
@@ -67,7 +67,7 @@ export class BearerTokens {
     this.#options = options
   }
 
-  /** @param next what else the request can prove itself with */
+  /** @param next the fallback authentication method */
   authenticate(
     exchange: Exchange,
     headers: WaiterHeaders | undefined,
@@ -83,7 +83,7 @@ export class BearerTokens {
     if (authorization === undefined || token === undefined)
       return isChallengeAlways ? challenge(next(), head.host) : next()
     if (!this.#options.isHttps(exchange)) {
-      // What a service made for itself may come by http.
+      // A service's own tokens may arrive over plain http.
       const isForeign = target !== undefined && !this.#options.claimsToBeOurs(token, head.host)
       return isForeign ? challenge(next(), head.host, FOREIGN) : forbidden('Must use HTTPS connection')
     }
@@ -123,7 +123,7 @@ export class BearerTokens {
     const verdict = await this.#options.verify(token, { audience: host, mayBeScoped })
     if (verdict.ok) {
       const known = this.#knownOf(verdict.value)
-      // Verified with keys that are gone meanwhile: not for long.
+      // Do not cache the result if the keys changed during verification.
       if (authorization.length <= REMEMBERED_CHARS_MAX && generation === this.#options.keys.generation)
         this.#remembered.set(authorization, { token, host, mayBeScoped, known })
       return known
@@ -146,7 +146,7 @@ function forbidden(message: string): Authentication {
   return { kind: 'refused', error: { status: 403, message } }
 }
 
-/** Adds to a 401 that a bearer token would do, and what was wrong with the one that was shown. */
+/** Adds a bearer challenge to a 401, with the reason why the presented token was refused. */
 function challenge(
   outcome: Authentication | Promise<Authentication>,
   host: string,
@@ -167,7 +167,7 @@ function challenge(
   }
 }
 
-/** A host name as it may stand in quotes. */
+/** Makes a host name safe for use in a quoted string. */
 function realmOf(host: string): string {
   return host.replaceAll(/[^\w.:[\]-]/g, '')
 }

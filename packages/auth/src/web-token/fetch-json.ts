@@ -1,4 +1,4 @@
-/** An ID token with thousands of groups fits. */
+/** This limit fits an ID token with thousands of groups. */
 export const PROVIDER_BODY_BYTES_MAX: number = 1024 * 1024
 const SHOWN_CHARS_MAX = 200
 
@@ -12,7 +12,7 @@ export interface JsonRequest {
   readonly signal?: AbortSignal
 }
 
-/** How identity providers are asked. */
+/** Sends a request to an identity provider. */
 export type FetchJson = (request: JsonRequest) => Promise<unknown>
 
 /** An error response of a provider. The message has its `error` and `error_description`, and no other content. */

@@ -1,8 +1,8 @@
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/
 
 /**
- * What is wrong with an address of an identity provider, in a sentence; undefined: nothing. Keys and codes over plain
- * http could be forged.
+ * Validates a provider's URL, and returns an error message or undefined. Over plain http, keys and codes could be
+ * forged.
  */
 export function findEndpointProblem(text: string): string | undefined {
   if (!URL.canParse(text)) return 'not an address such as https://login.example.com/keys'

@@ -7,24 +7,24 @@ import type { FetchJson } from './fetch-json.ts'
 /** A real provider has only a handful. */
 const KEYS_MAX = 100
 const KEY_ID_CHARS_MAX = 256
-/** An unknown key id asks for the keys again, at most this often: any client can invent ids. */
+/** Limits how often an unknown key id triggers a refetch, because any client can invent ids. */
 const REFETCH_MS_MIN = 10_000
-/** After a failure they are asked for again after this, doubled with each further one. */
+/** The first retry delay after a failed fetch. It doubles with each further failure. */
 const RETRY_MS_MIN = 1_000
 const RETRY_MS_MAX = 60_000
 
 export interface KeySetOptions {
-  /** Where the keys are; throws when the provider does not say it. */
+  /** Returns the JWKS URL, or throws if the provider does not publish one. */
   readonly findUrl: (signal: AbortSignal) => Promise<string>
   readonly updateIntervalMs: number
   readonly timeoutMs: number
   readonly algorithms: readonly TokenAlgorithm[]
   readonly fetchJson: FetchJson
-  /** Since the epoch, for people. */
+  /** Wall-clock time, for display. */
   readonly nowMs: () => number
-  /** For spans of time: it never jumps. */
+  /** Monotonic time, for durations. */
   readonly monotonicMs: () => number
-  /** Calls back once, unless the function that it returns is called before. */
+  /** Schedules a callback, and returns a function that cancels it. */
   readonly after: (delayMs: number, callback: () => void) => () => void
   readonly log: Logger
 }
@@ -33,13 +33,13 @@ interface TokenKey {
   readonly id: string | undefined
   readonly algorithms: readonly string[]
   readonly key: KeyObject
-  /** As it was fetched. */
+  /** The key as fetched, in serialized form. */
   readonly text: string
 }
 
 /**
- * The public keys of an identity provider (JWKS). They are fetched every so often, and when a token names one
- * that is not known; while the provider does not answer, the keys from before remain.
+ * Caches the public keys of an identity provider (JWKS). They are fetched periodically, and when a token names an
+ * unknown key. The cached keys stay in use while the provider is unreachable.
  */
 export class KeySet {
   readonly #options: KeySetOptions
@@ -58,7 +58,7 @@ export class KeySet {
     this.#options = options
   }
 
-  /** Changes whenever keys change: what was verified before may not be valid any more. */
+  /** Changes whenever the keys change, which invalidates earlier verifications. */
   get generation(): number {
     return this.#generation
   }
@@ -88,12 +88,12 @@ export class KeySet {
       .map(({ key }) => key)
   }
 
-  /** Resolves when the provider has answered, or failed to, if it is being asked now. */
+  /** Resolves when the pending fetch, if any, has succeeded or failed. */
   async whenAnswered(): Promise<void> {
     await this.#running
   }
 
-  /** For `/state`. */
+  /** Returns the data for `/state`. */
   state(): Readonly<Record<string, unknown>> {
     return {
       url: this.#url ?? null,
@@ -135,7 +135,7 @@ export class KeySet {
     }
   }
 
-  /** The same keys again change nothing. */
+  /** Replaces the cached keys, unless they are unchanged. */
   #replace(keys: readonly TokenKey[]): void {
     const textOf = (list: readonly TokenKey[]): string => JSON.stringify(list.map(({ text }) => text).sort())
     if (textOf(keys) === textOf(this.#keys)) return
@@ -181,7 +181,7 @@ function readKey(jwk: JWK, wanted: readonly TokenAlgorithm[]): TokenKey | undefi
   }
 }
 
-/** Only what makes a public key: a provider that publishes private parts by mistake must not put them here. */
+/** Keeps only the public fields, in case a provider publishes private key material by mistake. */
 function publicPartOf({ kty, crv, n, e, x, y }: JWK): JWK {
   return JSON.parse(JSON.stringify({ kty, crv, n, e, x, y })) as JWK
 }

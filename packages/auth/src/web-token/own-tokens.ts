@@ -5,22 +5,22 @@ import { bearerTokenOf } from './bearer-tokens.ts'
 import type { KeySet } from './key-set.ts'
 import type { VerifyToken } from './verify-token.ts'
 
-/** Services have tokens of their own, which come with every request. */
+/** Size of the result cache. Services have their own tokens, which come with every request. */
 const REMEMBERED_MAX = 10_000
-/** Longer ones are verified each time: what is remembered takes some 20 MB at most. */
+/** Longer tokens are verified each time, which limits the cache to about 20 MB. */
 const REMEMBERED_CHARS_MAX = 2_048
 
 export interface OwnTokensOptions {
   readonly verify: VerifyToken
   readonly isIssuer: (issuer: unknown) => boolean
-  /** Does anything here answer under this host name? Tokens are for one host. */
+  /** Checks whether Waiter serves this host name. Each token is issued for one host. */
   readonly isServedHost: (host: string) => boolean
   readonly keys: Pick<KeySet, 'generation'>
 }
 
 /**
- * Tells the web tokens that prove something to Waiter from those that a service made for itself. The former must reach no
- * service: it could show them to Waiter, or to another service.
+ * Distinguishes web tokens that authenticate to Waiter from a service's own tokens. The former must not reach a
+ * service, which could replay them to Waiter or to another service.
  */
 export class OwnTokens {
   readonly #options: OwnTokensOptions
@@ -31,15 +31,15 @@ export class OwnTokens {
     this.#options = options
   }
 
-  /** Could it be one, by its own words? */
+  /** Checks whether the token's unverified claims make it a token for Waiter. */
   claimsToBeOurs(token: string, host: string): boolean {
     return this.#audiencesOf(token, host).length > 0
   }
 
   /**
-   * Would Waiter believe it, now or at another time, on any of its hosts?
+   * Checks whether Waiter would accept the token, now or at another time, on any of its hosts.
    *
-   * @param host to which it was sent
+   * @param host the host to which it was sent
    */
   isOurs(authorization: string, host: string): boolean | Promise<boolean> {
     const token = bearerTokenOf(authorization)
@@ -62,7 +62,7 @@ export class OwnTokens {
     return isOurs
   }
 
-  /** The hosts of ours that it says it is for; none for a token of another issuer. */
+  /** Returns the token's audiences that Waiter serves, or none if another issuer signed it. */
   #audiencesOf(token: string, host: string): readonly string[] {
     const { isIssuer, isServedHost } = this.#options
     let claims: JWTPayload

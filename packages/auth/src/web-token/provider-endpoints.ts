@@ -1,7 +1,7 @@
 import type { FetchJson } from './fetch-json.ts'
 import { findEndpointProblem } from './find-endpoint-problem.ts'
 
-/** Where an identity provider is asked for what. */
+/** The URLs of an identity provider. */
 export interface Endpoints {
   readonly keysUrl?: string | undefined
   readonly authorizeUri?: string | undefined
@@ -48,7 +48,7 @@ export class ProviderEndpoints {
     this.#known = settings
   }
 
-  /** As far as they are known now. */
+  /** The endpoints that are configured or have been discovered so far. */
   get known(): Endpoints {
     return this.#known
   }
@@ -58,7 +58,7 @@ export class ProviderEndpoints {
   }
 
   /**
-   * Where the keys are; reads the provider's document before, if there is need of one.
+   * Returns the JWKS URL, after reading the discovery document if necessary.
    *
    * @throws {Error} that says what is wrong with the document
    */
@@ -89,7 +89,7 @@ function readDocument(answer: unknown, issuer: string): Document {
   return document
 }
 
-/** A configured address replaces that of the document, which then need not be usable. */
+/** A configured URL overrides the one in the discovery document, which then need not be valid. */
 function readEndpoints(document: Document, configured: Endpoints): Endpoints {
   return {
     keysUrl: configured.keysUrl ?? readAddress(document, 'jwks_uri'),

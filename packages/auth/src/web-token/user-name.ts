@@ -1,6 +1,6 @@
 import { compilePattern, type Pattern } from '@waiter/services'
 
-/** What an identity provider says of a user, in a token or when it is asked. */
+/** A user's claims, from a token or from the UserInfo endpoint. */
 export type Claims = Readonly<Record<string, unknown>>
 
 export interface UserNameRules {
@@ -25,7 +25,7 @@ export type UserName =
 
 export type UserNaming = (claims: Claims) => UserName
 
-/** A name goes into headers and logs. A lone `*` means every user. */
+/** User names are restricted because they appear in headers and logs. A lone `*` would mean every user. */
 const PRINCIPAL = /^(?!\*$)[\x21-\x7e]{1,256}$/
 /** Some providers write `email_verified` as text. */
 const VERIFIED: ReadonlySet<unknown> = new Set([true, 'true'])

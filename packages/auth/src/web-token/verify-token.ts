@@ -8,44 +8,43 @@ import { compile, createUserNamings, type UserNameRules } from './user-name.ts'
 
 /** A longer bearer token is refused: it would not fit into the heads of requests to backends either. */
 export const TOKEN_CHARS_MAX = 8_192
-/** What `typ` says when a token is no particular one. Then it may as well say nothing (RFC 7519 §5.1). */
+/** The `typ` of a generic JWT. Such a token may also omit `typ` (RFC 7519 §5.1). */
 const PLAIN_TYPE = 'application/jwt'
 const MS_PER_S = 1_000
 
-/** What a web token must say to be believed. */
+/** The rules that a web token must meet to be accepted. */
 export interface TokenRules extends UserNameRules {
-  /** Issuers, as they are. */
+  /** Accepted issuers, matched exactly. */
   readonly issuers: readonly string[]
   /** Patterns that an issuer may match as a whole. */
   readonly issuerPatterns: readonly string[]
   readonly algorithms: readonly TokenAlgorithm[]
-  /** `typ` of its header. */
+  /** The required `typ` in the token's header. */
   readonly tokenType: string
-  /** A token that lasts longer from now on is refused. */
+  /** A token that expires further in the future than this is refused. */
   readonly expiryMsMax: number
-  /** Clocks may differ by so much. */
+  /** The tolerated clock skew. */
   readonly clockSkewMs: number
 }
 
 export interface VerifyOptions {
-  /** One of them must be the token's. */
+  /** The token's audience must include one of these. */
   readonly audience: string | readonly string[]
-  /** Tokens with a `scope` are for something else, unless the service takes them. */
+  /** Tokens with a `scope` are meant for another purpose, and are refused unless the service accepts them. */
   readonly mayBeScoped: boolean
 }
 
-/** A token that is believed. */
 export interface VerifiedToken {
   readonly principal: string
   readonly token: string
   readonly expiresAtMs: number
 }
 
-/** Why a token is not believed; 403: it is a good one, but not for this. */
+/** The reason why a token was refused. Status 403 means that it is valid, but not for this request. */
 export interface TokenRefusal {
   readonly status: 401 | 403
   readonly reason: string
-  /** The same token may be believed at another time. */
+  /** The refusal is temporary: the same token may be accepted at another time. */
   readonly isForNow?: boolean
 }
 
@@ -105,7 +104,7 @@ export function fullType(type: string): string {
   return lower.includes('/') ? lower : `application/${lower}`
 }
 
-/** Is it an issuer whose tokens are believed? */
+/** Builds a check for trusted issuers. */
 export function createIssuerTest(rules: Pick<TokenRules, 'issuers' | 'issuerPatterns'>): (issuer: unknown) => boolean {
   const issuers = new Set(rules.issuers)
   const patterns = rules.issuerPatterns.map(compile)
@@ -122,7 +121,7 @@ async function findKey(keys: Pick<KeySet, 'find'>, header: { readonly kid?: unkn
   return key
 }
 
-/** In our own words: what a library says of hostile input belongs into no answer. */
+/** Returns our own message, because a library's message about hostile input must not appear in a response. */
 export function reasonOf(error: unknown): string {
   if (error instanceof UnknownKey) return 'the key of the token is not known'
   if (error instanceof errors.JWTExpired) return 'the token has expired'
@@ -132,7 +131,7 @@ export function reasonOf(error: unknown): string {
   return 'the token is malformed'
 }
 
-/** Its time has not come, or the key that it was signed with could not be fetched. */
+/** Checks for a temporary failure: the token is not valid yet, or its signing key could not be fetched. */
 function isForNow(error: unknown): boolean {
   return error instanceof UnknownKey || (error instanceof errors.JWTClaimValidationFailed && error.claim === 'nbf')
 }
