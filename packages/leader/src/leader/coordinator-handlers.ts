@@ -40,9 +40,9 @@ import type { Leader } from './leader.ts'
 import { toSessionStream } from './session-stream.ts'
 
 /**
- * Offers the leader to the routers, over gRPC.
+ * Creates the gRPC handlers through which routers call the leader.
  *
- * @param current the leader, when it is this node; else throws `WTR_NOT_LEADER`
+ * @param current returns the leader if this node leads, and throws `WTR_NOT_LEADER` otherwise
  */
 export function createCoordinatorHandlers(current: () => Leader, log: Logger): CoordinatorServiceServer {
   const unary = async <Response>(callback: sendUnaryData<Response>, work: () => Promise<Response>): Promise<void> => {
@@ -169,7 +169,7 @@ function takeNeed(leader: Leader, session: RouterSession, need: ServiceNeeded): 
   leader.need(definition, parseSourceTokens(need.sourceTokensJson), session)
 }
 
-/** One router's stream: hello first, then reports, needs and acknowledgements. */
+/** Serves one router's stream: a hello first, then reports, needs and acknowledgements. */
 function serveRouter(
   current: () => Leader,
   call: ServerDuplexStream<AttachRequest, AttachResponse>,
@@ -188,9 +188,9 @@ function serveRouter(
       session = leader.attach(message.value, toSessionStream(call))
       return
     }
-    // It has another session, or has ended: what is still on its way from it says nothing about the present.
+    // The router has reconnected or exited, so messages still in flight on this stream are stale.
     if (session?.isClosed) return
-    // A later version may say more than this one understands.
+    // A later release may send message types that this one does not know.
     if (message === undefined) return
     if (leader === undefined || session === undefined) {
       log.warn({ message: message.$case }, 'a stream did not begin with hello; closing it')
@@ -239,7 +239,7 @@ function serveRouter(
         call.emit('error', toServiceError(error))
         return
       }
-      // A router of another version, perhaps: it loses its stream, the leader must not lose its footing.
+      // The router may run another release. A bad message closes its stream and must not crash the leader.
       log.error(
         { err: error, routerId: session?.routerId },
         'a message of a router could not be read; closing its stream',

@@ -9,7 +9,7 @@ const START_SECONDS = [0.1, 0.3, 1, 3, 10, 30, 100, 300]
 type Known = ReadonlyMap<string, InstanceRecord>
 
 interface Counted extends InstanceCounts {
-  /** Failed instances for which no other one has started yet. */
+  /** The number of failed instances that have not been replaced yet. */
   unreplaced: number
 }
 

@@ -33,15 +33,15 @@ import { RouterReports } from './router-reports.ts'
 import { SchedulerFeed } from './scheduler-feed.ts'
 import { ServiceLifecycle } from './service-lifecycle.ts'
 
-/** A service deleted on request gets this long to finish what runs. */
+/** When a user deletes a service, its in-flight requests get this long to finish. */
 const DELETE_DRAIN_MS = 5_000
 
 /**
- * Decides for the whole cluster. It takes the reports of routers and scheduler, scales every service, and assigns the
- * slots of instances to routers.
+ * Makes the decisions for the whole cluster. It takes the reports of the routers and the scheduler, scales every
+ * service, and assigns the slots of instances to routers.
  *
- * News only mark services as touched; at the end of the turn each touched service is reviewed once
- * (`ServiceReviewer`). Between news, a service is reviewed when something about it depends on time; an idle service
+ * Events only mark services as touched. At the end of the event loop turn, each touched service is reviewed once
+ * (`ServiceReviewer`). Between events, a service is reviewed only when one of its timers is due, so an idle service
  * costs nothing.
  */
 export class Leader {
@@ -54,9 +54,9 @@ export class Leader {
   readonly #instances: InstanceCommands
   readonly #feed: SchedulerFeed
   readonly #stopped = new AbortController()
-  /** Resolves with `stop`. */
+  /** Resolves when `stop` is called. */
   readonly #deposed = new Promise<void>(resolve => this.#stopped.signal.addEventListener('abort', () => resolve()))
-  /** Resolves when the scheduler has listed what runs. */
+  /** Resolves when the scheduler has listed the running services. */
   readonly listed: Promise<void>
 
   constructor(options: LeaderOptions) {
@@ -99,13 +99,13 @@ export class Leader {
     this.#routers.detach(session)
   }
 
-  /** A router is to be left out: its slots go to the others; or serves again. */
+  /** Starts or ends the draining of a router. The slots of a draining router go to the other routers. */
   setDraining(session: RouterSession, isDraining: boolean): void {
     if (isDraining) this.#routers.drain(session)
     else this.#routers.serve(session)
   }
 
-  /** Its host saw the process of a router end. */
+  /** Handles a host's report that a router process has exited. */
   routerEnded(routerId: RouterId): void {
     this.#routers.ended(routerId)
   }
@@ -118,7 +118,7 @@ export class Leader {
 
   acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {
     this.#reports.takeUse(session, streamVersion, rows)
-    // After its rows: they tell what the router still runs on slots that the dead one lent.
+    // Acknowledge after applying the rows, because they list the requests still running on a dead router's slots.
     this.#routers.acknowledged(session, streamVersion)
   }
 
@@ -171,14 +171,14 @@ export class Leader {
     return [...this.#state.services.keys()]
   }
 
-  /** @param serviceId of one that is known */
+  /** @param serviceId the id of a known service */
   viewService(serviceId: ServiceId): ServiceView {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) throw new RangeError(`the leader does not know the service ${serviceId}`)
     return viewOf(service, this.#state.clock)
   }
 
-  /** Who leads, and whom. */
+  /** Describes the leader and its routers. */
   viewLeader(): Omit<ClusterView, 'services'> {
     return {
       term: this.#state.options.term,
@@ -196,7 +196,7 @@ export class Leader {
     }))
   }
 
-  /** Lets running requests finish for a moment, then stops every instance. Resolves when it is gone. */
+  /** Drains the service briefly, then stops every instance. Resolves when the service is deleted. */
   async delete(serviceId: ServiceId): Promise<boolean> {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return false
@@ -219,7 +219,7 @@ export class Leader {
     return this.#instances.signal(signal)
   }
 
-  /** Asks every attached router. */
+  /** Sends a question to every attached router and collects the responses. */
   async askRouters(question: { topic: string; argumentJson: string }, timeoutMs: number): Promise<GatheredAnswers> {
     return await this.#questions.ask(this.#state.sessions.values(), question, timeoutMs)
   }
@@ -228,7 +228,7 @@ export class Leader {
     this.#questions.answered(session, questionId, answerJson)
   }
 
-  /** Takes what instances of bypass services say of their load. @returns true when any of it is news */
+  /** Applies the load that instances of bypass services report. @returns true if any report was new */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): boolean {
     let isUsed = false
     for (const row of rows) {
@@ -244,7 +244,7 @@ export class Leader {
     return this.#lifecycle.autoscaler.demand.read(token, seconds)
   }
 
-  /** Tells which instances are healthy: all at once, then what changes. @returns what ends the watch */
+  /** Streams the healthy instances: a full list, then changes. @returns a function that ends the watch */
   watchInstances(watcher: InstanceWatcher): () => void {
     return this.#state.watchers.add(watcher)
   }

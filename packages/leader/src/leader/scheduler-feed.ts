@@ -4,10 +4,10 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { InstanceCounters } from './instance-counters.ts'
 import type { ServiceLifecycle } from './service-lifecycle.ts'
 
-/** A lost scheduler watch is opened anew after this. */
+/** The delay before a broken scheduler watch is reopened. */
 const WATCH_RETRY_MS = 1_000
 
-/** Follows the scheduler: what runs, and what it was asked for. */
+/** Watches the scheduler for running instances and requested instance counts. */
 export class SchedulerFeed {
   readonly counters: InstanceCounters = new InstanceCounters()
   readonly #state: LeaderState
@@ -18,7 +18,7 @@ export class SchedulerFeed {
     this.#lifecycle = lifecycle
   }
 
-  /** Until the signal: a watch that breaks is opened anew. */
+  /** Watches until the signal aborts, and reopens the watch when it breaks. */
   async run(signal: AbortSignal): Promise<void> {
     const { scheduler, log, clock } = this.#state
     while (!signal.aborted) {

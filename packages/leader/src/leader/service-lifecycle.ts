@@ -32,7 +32,7 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #overrides: StoreMirror<OverridesRecord>
   readonly #versions: ServiceVersions
   readonly #busy: BusyInstances
-  /** Needs that came before the scheduler's first listing. */
+  /** Start requests that arrived before the scheduler's first listing. */
   readonly #early: {
     readonly definition: ServiceDefinition
     readonly sourceTokens: readonly SourceToken[]
@@ -63,7 +63,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#busy = new BusyInstances(state.scheduler)
   }
 
-  /** Resolves when the scheduler has listed what runs. */
+  /** Resolves when the scheduler has listed the running services. */
   get listed(): Promise<void> {
     return this.#firstListing.promise
   }
@@ -109,7 +109,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state.touch(service)
   }
 
-  /** A newer version of a token is to take over from an older one (`SuccessionController`). */
+  /** Starts the rollout of a token's new version (see `SuccessionController`). */
   succeed(request: SuccessionRequest, session?: RouterSession): void {
     const predecessor = this.#state.services.get(request.predecessorId)
     if (!this.#isListed || predecessor === undefined) {
@@ -131,7 +131,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#versions.addReference(successor, request.sourceTokens, known === undefined)
   }
 
-  /** Routers reached services in ways that they had not met before. */
+  /** Records new token references through which routers have reached services. */
   reference(rows: readonly ReferenceRow[]): void {
     for (const { serviceId, sourceTokens } of rows) {
       const service = this.#state.services.get(serviceId)
@@ -146,7 +146,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#busy.observe(record)
   }
 
-  /** The scheduler has listed what runs. After the first listing, new services may start. */
+  /** Handles a complete listing from the scheduler. New services may start only after the first one. */
   onListed(hasAdopted: boolean): void {
     if (this.#isListed) {
       if (hasAdopted) void this.#versions.restore()
@@ -160,8 +160,8 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   /**
-   * @param expected routers that may still use it; absent for a new service
-   * @param sourceTokens what leads to it, if that is known: its definition depends on them
+   * @param expected routers that may still use the service; absent for a new service
+   * @param sourceTokens the tokens that refer to the service, if known; its definition depends on them
    */
   #adopt(
     definition: ServiceDefinition,
@@ -176,7 +176,7 @@ export class ServiceLifecycle implements ServiceCommands {
     return service
   }
 
-  /** Overrides, and what was learnt of its health checks, apply to what runs: neither the id nor any instance changes. */
+  /** Applies overrides and the detected status page to a running service. Its id and instances do not change. */
   redefine(serviceId: ServiceId): void {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return
@@ -206,7 +206,7 @@ export class ServiceLifecycle implements ServiceCommands {
     if (scaler.choice !== before || service.requested === 0) this.#state.touch(service)
   }
 
-  /** Routers that are missing may use it from before. */
+  /** Adopts a service that already runs. Routers that have not attached yet may still be using it. */
   adoptRunning(definition: ServiceDefinition): ManagedService {
     for (const routerId of this.#routers.lostIds) this.#subscriptions.expect(routerId)
     return this.#adopt(definition, { expected: this.#subscriptions.expected })
@@ -233,7 +233,7 @@ export class ServiceLifecycle implements ServiceCommands {
     if (service.isWantedAgain) this.#revive(service)
   }
 
-  /** Starts it anew, with what is known of it: routers report a figure again only when it changes. */
+  /** Recreates a deleted service with its last known state, because routers report a value only when it changes. */
   #revive(former: ManagedService): void {
     this.#versions.needAgain(former)
     const service = this.#state.services.get(former.id)

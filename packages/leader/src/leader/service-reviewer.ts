@@ -12,18 +12,18 @@ import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
 
 const MS_PER_SECOND = 1_000
-/** A service that the scheduler refused is offered again after this. */
+/** The retry delay after the scheduler has refused a service. */
 const REFUSED_RETRY_MS = 5_000
-/** An idle service that is collected has nothing in flight; a router that does not acknowledge is waited for this long. */
+/** How long the deletion of an idle service waits for routers to acknowledge. No requests are in flight by then. */
 const COLLECT_DRAIN_MS = 60_000
 /** Ongoing use is reported at least this often, well before the scheduler considers a service unused (30 s). */
 const USE_MS_MAX = 10_000
-/** So long before an instance is stopped with requests under way, its WebSockets get a close frame: time for an answer. */
+/** WebSockets get a close frame this long before their instance is stopped, so that peers have time to reply. */
 const GOODBYE_MS = 3_000
 
 /**
- * Looks at one service and does what is due: shares its slots out, scales it, stops what is released, deletes it when
- * it is unused. The decisions themselves are pure (`@waiter/scaling`, `@waiter/slots`); this is where they act.
+ * Reconciles one service: assigns its slots, scales it, stops released instances, and deletes it when it is unused. The
+ * decisions are pure functions in `@waiter/scaling` and `@waiter/slots`; this class carries them out.
  */
 export class ServiceReviewer {
   readonly #state: LeaderState
@@ -45,7 +45,7 @@ export class ServiceReviewer {
     this.#autoscaler = autoscaler
   }
 
-  /** Starts a service that does not run yet; at least one instance, at once, whatever the smoothing would say. */
+  /** Starts a new service with at least one instance immediately, regardless of smoothing. */
   create(service: ManagedService, countMin = 0): void {
     const { clock, scheduler, fence, log } = this.#state
     const count = this.#autoscaler.decideFirst(service, countMin)
@@ -64,10 +64,9 @@ export class ServiceReviewer {
   }
 
   /**
-   * Offers a service to the scheduler again after a failed call, or after a refusal once a request comes for the
-   * service.
+   * Retries creating a service after a failed call, or after a refusal once a request arrives for it.
    *
-   * @returns when it wants to do so
+   * @returns when the next retry is due
    */
   #createAgain(service: ManagedService, nowMs: number): number {
     if (service.isCreated || service.isScaling) return Number.POSITIVE_INFINITY
@@ -87,17 +86,17 @@ export class ServiceReviewer {
     service.reviewsLoadAbove = service.lastDecision?.to ? calmLoadMaxOf(service) : 0
   }
 
-  /** When figures of its load that have just come matter: what they can change is, above all, the next decision. */
+  /** Returns when a new load report needs a review. This is usually the time of the next scaling decision. */
   #loadReviewAtMs(service: ManagedService, nowMs: number): number {
     const { lastDecision, isCreated, isScaling, deletion, successions } = service
     if (deletion !== undefined || successions.size > 0) return nowMs
-    // The end of that call is what to wait for.
+    // The pending scheduler call triggers a review when it ends.
     if (isScaling) return Number.POSITIVE_INFINITY
     if (lastDecision === undefined || !isCreated) return nowMs
     return this.#autoscaler.earliestDecisionMs(service, lastDecision, nowMs)
   }
 
-  /** @returns when the service wants to be reviewed again if nothing happens */
+  /** @returns when the next review is due if no event comes first */
   review(service: ManagedService, nowMs: number): number {
     const { settings, sessions } = this.#state
     const nextUseMs = this.#noteUse(service, nowMs)
@@ -129,7 +128,7 @@ export class ServiceReviewer {
     }
     this.#share(service, nowMs)
     this.#deleteWhenReleased(service, nowMs)
-    // While the scheduler is busy with this service, the end of that call is what to wait for.
+    // A pending scheduler call triggers a review when it ends, so no timer is needed.
     const isWaiting = service.deletion.isStarted || service.isScaling
     if (isWaiting) return Number.POSITIVE_INFINITY
     const { drainUntilMs, isClosing } = service.deletion
@@ -158,7 +157,7 @@ export class ServiceReviewer {
     this.#state.publishIfUsed(service, others)
   }
 
-  /** Once for a row of failures; what instances wrote stays out of the log. */
+  /** Logs once per series of failed starts. The output of instances is not logged. */
   #logFailure(service: ManagedService): void {
     const { startFailure: reason, healthyCount: healthy } = service
     if ((reason !== null) === service.isFailureLogged) return
@@ -169,15 +168,15 @@ export class ServiceReviewer {
   /** The scheduler checks unused services less often. @returns when to report ongoing use again */
   #noteUse(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
-    // By this clock, which is not that of the routers.
+    // Use the leader's clock, because the routers' clocks may differ.
     if (outstanding > 0 || nowMs - service.lastModifiedMs < USE_MS_MAX) this.#state.scheduler.noteUse?.(service.id)
     return outstanding > 0 ? nowMs + USE_MS_MAX : Number.POSITIVE_INFINITY
   }
 
   /**
-   * Shares the healthy instances out among the routers and tells those whose share changed.
+   * Distributes the slots of healthy instances among the routers, and notifies routers whose share changed.
    *
-   * @returns when the lenders, or the instances on lost hosts, need another look
+   * @returns when the lenders, or the instances on lost hosts, must be checked again
    */
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
@@ -218,7 +217,7 @@ export class ServiceReviewer {
       scheduler.kill(request, fence).then(
         result => {
           if (result.kind === 'no-such-instance') {
-            // It ended by itself, or is unknown: the scheduler has lowered nothing.
+            // The instance has already exited or is unknown, so the scheduler has not lowered its requested count.
             service.requested += 1
             service.endRemoval(instanceId)
           }
@@ -243,7 +242,7 @@ export class ServiceReviewer {
     this.#state.publish(service)
   }
 
-  /** @returns when the service will have been unused, or broken, for long enough */
+  /** @returns when the service will have been idle or broken for long enough to be deleted */
   #considerGarbage(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
     const { effective } = service.definition
@@ -314,13 +313,13 @@ export class ServiceReviewer {
   }
 }
 
-/** Seconds, for the ledger: other services' begin at other moments, so that not all are looked at in the same one. */
+/** Returns the ledger's turn number, in seconds. Each service has its own offset, which spreads the reviews out. */
 function turnOf({ hash }: ManagedService, nowMs: number): number {
   const TURNS_SPREAD_MS = SMALL_LACK_TURNS * MS_PER_SECOND
   return Math.floor((nowMs + (hash % TURNS_SPREAD_MS)) / MS_PER_SECOND)
 }
 
-/** When removals want to be looked at again: their routers may have let go, or their time may be over. */
+/** Returns when to check draining instances again: routers may have released them, or the drain may have timed out. */
 function nextDrainOf(service: ManagedService, nowMs: number): number {
   let nextMs = Number.POSITIVE_INFINITY
   for (const [instanceId, { isStopping, drainUntilMs }] of service.removals) {

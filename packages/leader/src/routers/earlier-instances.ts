@@ -3,12 +3,12 @@ import type { InstanceRef } from '@waiter/schedulers'
 import type { LeaderState } from '../state/leader-state.ts'
 
 const CHECK_MS = 1_000
-/** A silent host is given up well within this many checks. */
+/** A silent host is declared lost well within this many checks. */
 const CHECKS_MAX = 30
 
 /**
- * Finds the unreachable instances among those that an attaching router has, and tells all routers of them. The router may
- * have missed the news, or the host was lost before this leader could list its instances.
+ * Finds the unreachable instances among those that an attaching router reports, and notifies all routers. The router
+ * may have missed the event, or the host was lost before this leader could list its instances.
  */
 export function checkEarlierInstances(state: LeaderState, beliefs: readonly ServiceBeliefRow[]): void {
   const instances = beliefs.flatMap(({ serviceId, instances }) =>

@@ -2,11 +2,11 @@ import type { RouterId } from '@waiter/base'
 import type { LeaderClock } from '@waiter/protocol'
 import { isSameSeat, type Seat } from './router-registry.ts'
 
-/** Of a router that we know from others only. */
+/** The placeholder seat for a router that only other routers have reported. */
 const NO_SEAT: Seat = { nodeId: '', worker: 0 }
 /** A router that others still reach counts as alive for at most this many times `deadAfterMs`. */
 const REACHABLE_FACTOR_MAX = 6
-/** A second opinion that takes longer comes too late. */
+/** The timeout for asking other routers whether they can reach a lost router. */
 export const OPINION_MS_MAX = 1_000
 
 export interface LostRoutersOptions {
@@ -44,8 +44,8 @@ export class LostRouters {
   }
 
   /**
-   * @param wasAttached to this leader: no other router waits for it. One that a new leader expects holds back all
-   * slots.
+   * @param wasAttached true if the router was attached to this leader, so no other router waits for it. A router that a
+   * new leader still expects blocks all slot assignments.
    */
   add(routerId: RouterId, seat: Seat = NO_SEAT, wasAttached = false): void {
     const lost: Lost = { seat, wasAttached, cancel: () => undefined }
@@ -53,13 +53,13 @@ export class LostRouters {
     this.#watch(routerId, lost, REACHABLE_FACTOR_MAX)
   }
 
-  /** It is back, or its end is certain. */
+  /** Stops tracking a router that has reconnected or is known to be dead. */
   remove(routerId: RouterId): void {
     this.#lost.get(routerId)?.cancel()
     this.#lost.delete(routerId)
   }
 
-  /** Those that ran at this seat. */
+  /** Returns the lost routers that ran at this seat. */
   at(seat: Seat): readonly RouterId[] {
     return [...this.#lost].filter(([, lost]) => isSameSeat(lost.seat, seat)).map(([routerId]) => routerId)
   }
@@ -69,7 +69,9 @@ export class LostRouters {
     this.#lost.clear()
   }
 
-  /** Declares it dead after `deadAfterMs`. If others still reach it shortly before, the time starts again. */
+  /**
+   * Declares the router dead after `deadAfterMs`. The timeout restarts if other routers still reach it shortly before.
+   */
   #watch(routerId: RouterId, lost: Lost, roundsLeft: number): void {
     const { clock, deadAfterMs, isReachable, onDead } = this.#options
     if (isReachable === undefined || !lost.wasAttached || roundsLeft === 1) {

@@ -35,7 +35,7 @@ export class PendingDeaths {
     return true
   }
 
-  /** Some router has not acknowledged its death yet. */
+  /** Returns true while any surviving router has not acknowledged this router's death. */
   isPending(routerId: RouterId): boolean {
     return this.#waitingFor.has(routerId)
   }

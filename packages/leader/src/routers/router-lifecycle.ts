@@ -47,7 +47,7 @@ export class RouterLifecycle implements SessionSource {
     return this.#lost.ids
   }
 
-  /** Routers that may have slots, and are not to be asked for any: lost ones, and those that are not introduced yet. */
+  /** Routers that may hold slots but must not be asked to lend: lost routers and those not yet announced to peers. */
   get awaitedRouterIds(): readonly RouterId[] {
     const newcomers = [...this.#state.sessions.values()].filter(({ isIntroduced }) => !isIntroduced)
     const lostIds = [...this.#lost.ids].filter(routerId => this.#registry.has(routerId))
@@ -94,7 +94,7 @@ export class RouterLifecycle implements SessionSource {
     }
   }
 
-  /** A router is to be left out: its slots go to the others. */
+  /** Drains a router: its slots move to the other routers. */
   drain(session: RouterSession): void {
     if (session.isDraining) return
     session.isDraining = true
@@ -105,7 +105,7 @@ export class RouterLifecycle implements SessionSource {
     }
   }
 
-  /** It serves again. */
+  /** Ends the draining of a router, so that it gets slots again. */
   serve(session: RouterSession): void {
     if (!session.isDraining) return
     session.isDraining = false
@@ -117,7 +117,7 @@ export class RouterLifecycle implements SessionSource {
   }
 
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
-    // Deposed, and not replaced yet: nothing would ever close this session.
+    // This leader was deposed and has no successor yet. Nothing would ever close a new session.
     if (this.#state.isStopped) throw notLeader('')
     const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
     // Until all routers have acknowledged its death, they disagree about which of the slots lent to it are free. No
@@ -148,7 +148,7 @@ export class RouterLifecycle implements SessionSource {
     checkEarlierInstances(this.#state, beliefs)
     session.begin(leaderId)
     session.reportPlatforms(this.#platforms)
-    // It may hold slots only when a later leader would know that.
+    // The router may hold slots only after the store has recorded it, so that a later leader waits for it.
     this.#registry.register(router, () => session.allow())
     this.#state.log.info({ routerId, httpUrl }, 'a router attached')
     return session
@@ -172,7 +172,7 @@ export class RouterLifecycle implements SessionSource {
     this.#lost.add(routerId, session, true)
   }
 
-  /** Its host saw its process end. */
+  /** Handles a host's report that the router's process has exited. */
   ended(routerId: RouterId): void {
     const session = this.#state.sessions.get(routerId)
     if (session === undefined && !this.#lost.has(routerId)) return
@@ -180,7 +180,7 @@ export class RouterLifecycle implements SessionSource {
     this.#end(routerId, session)
   }
 
-  /** A router works from this stream version: it may know by now that others are dead. */
+  /** Handles a router's acknowledgement of a stream version, which also confirms the deaths sent up to that version. */
   acknowledged(session: RouterSession, streamVersion: number): void {
     if (!session.isIntroduced) {
       session.introduce()
@@ -202,7 +202,7 @@ export class RouterLifecycle implements SessionSource {
     for (const session of this.#state.sessions.values()) session.close()
   }
 
-  /** From now on they may ask it for slots, and lend it some. */
+  /** Announces a router to its peers, so that they can borrow slots from it and lend slots to it. */
   #introduceToOthers({ routerId }: RouterSession): void {
     for (const other of this.#state.sessions.values()) if (other.routerId !== routerId) other.markPeer(routerId)
   }
@@ -212,12 +212,12 @@ export class RouterLifecycle implements SessionSource {
     this.#questions.left(session)
   }
 
-  /** It is attached, lost, or already declared dead. */
+  /** Returns true if the router is attached, lost, or already declared dead. */
   #isKnown(routerId: RouterId): boolean {
     return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#deaths.isPending(routerId)
   }
 
-  /** The seat's new router is the proof that its former one has ended: no need to wait for that one's slots. */
+  /** A new router at a seat proves that the previous one has exited, so its slots can be freed without waiting. */
   #endPredecessors(router: RouterIntroduction): void {
     for (const session of [...this.#state.sessions.values()]) {
       if (!isSameSeat(session, router) || session.routerId === router.routerId) continue
@@ -226,7 +226,7 @@ export class RouterLifecycle implements SessionSource {
     for (const lostId of this.#lost.at(router)) this.#end(lostId, undefined)
   }
 
-  /** Its process is gone: there is nothing to wait for. */
+  /** Declares a router dead immediately, because its process has exited. */
   #end(routerId: RouterId, session: RouterSession | undefined): void {
     if (session !== undefined) {
       if (session.isDraining) this.#departed.add(routerId)
@@ -247,7 +247,7 @@ export class RouterLifecycle implements SessionSource {
     this.#subscriptions.died(routerId)
     for (const service of this.#state.services.values()) {
       if (!service.subscribers.has(routerId)) continue
-      // Its clients come again through another router: the time without requests begins now, not with the last one.
+      // The router's clients will retry through another router, so the idle period starts now.
       if ((service.loads.of(routerId)?.outstanding ?? 0) > 0) service.lastModifiedMs = this.#state.clock.nowMs()
       service.loads.drop(routerId)
       this.#state.publishWaiting(service)

@@ -2,12 +2,12 @@ import { type RouterId, WaiterError } from '@waiter/base'
 import type { LeaderClock } from '@waiter/protocol'
 import type { RouterSession } from '../state/router-session.ts'
 
-/** Questions under way at once: people ask them, so there are few. */
+/** The limit on pending questions. Users trigger them, so there are few. */
 const OPEN_MAX = 1_000
 /** The longest wait for answers. */
 const TIMEOUT_MS_MAX = 330_000
 
-/** What routers said to one question, as they wrote it. */
+/** The routers' unparsed responses to one question. */
 export interface GatheredAnswers {
   readonly answers: readonly { readonly routerId: RouterId; readonly answerJson: string }[]
   readonly silentRouterIds: readonly RouterId[]
@@ -20,7 +20,7 @@ interface OpenQuestion {
   settle(): void
 }
 
-/** Puts questions to all routers and gathers what they answer. A router that leaves, or is late, counts as silent. */
+/** Sends questions to all routers and collects the responses. A router that disconnects or is late counts as silent. */
 export class RouterQuestions {
   readonly #clock: LeaderClock
   readonly #open = new Map<number, OpenQuestion>()
@@ -72,7 +72,7 @@ export class RouterQuestions {
     this.#done(open, session)
   }
 
-  /** That router's stream is gone: it answers nothing any more. */
+  /** Stops waiting for responses from a router whose stream has closed. */
   left(session: RouterSession): void {
     for (const open of [...this.#open.values()]) {
       if (open.waitingFor.get(session.routerId) !== session) continue
@@ -81,7 +81,7 @@ export class RouterQuestions {
     }
   }
 
-  /** The leader goes. */
+  /** Ends all pending questions when the leader stops. */
   stop(): void {
     for (const open of [...this.#open.values()]) open.settle()
   }

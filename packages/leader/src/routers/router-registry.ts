@@ -3,72 +3,74 @@ import type { ServiceBeliefRow, Turns } from '@waiter/protocol'
 import type { KeyValueStore, Version } from '@waiter/store'
 import type { HostStart } from '../state/leader-options.ts'
 
-/** A store that does not answer is asked again after this. */
+/** The retry delay after a failed store call. */
 const STORE_RETRY_MS = 200
 
-/** Where the store keeps which routers are attached. */
+/** The key prefix of the records of attached routers. */
 export const ROUTER_PREFIX = 'routers/'
 
-/** Where a router runs, and which one runs there now. */
+/** A router's id and the seat (node and worker) where it runs. */
 export interface RegisteredRouter {
   readonly routerId: RouterId
   readonly nodeId: string
   readonly worker: number
 }
 
-/** How a router introduces itself. A node starts a worker only after its former has ended. */
+/** The data in a router's hello. A node starts a worker only after the previous worker at that seat has exited. */
 export interface RouterIntroduction extends RegisteredRouter {
   readonly httpUrl: string
-  /** Where it runs, and which start of that host: when it starts, all routers of its former start have ended. */
+  /** The router's host and that host's start id. A host restart ends all routers of its previous start. */
   readonly hostId?: string
   readonly startId?: string
-  /** Where it lends slots to other routers; empty: nowhere. */
+  /** The address at which the router lends slots. Empty if it lends none. */
   readonly peerAddress?: string
-  /** Where it gossips; empty: it does not. */
+  /** The router's gossip address. Empty if it does not gossip. */
   readonly gossipAddress?: string
-  /** Routers with which it has slots lent or borrowed. */
+  /** The routers that this router has lent slots to or borrowed slots from. */
   readonly relatedRouterIds?: readonly RouterId[]
-  /** It understands assignments that come in pieces. */
+  /** True if the router accepts assignments that are split into several messages. */
   readonly joinsPieces?: boolean
   readonly beliefs: readonly ServiceBeliefRow[]
 }
 
-/** Where a router runs: one process at a time. */
+/** The node and worker number of a router. A seat holds one process at a time. */
 export type Seat = Pick<RegisteredRouter, 'nodeId' | 'worker'>
 
 export function isSameSeat(one: Seat, other: Seat): boolean {
   return one.nodeId === other.nodeId && one.worker === other.worker
 }
 
-/** A record as it is stored: one for each seat, so that their number is bounded by the machines there are. */
+/** The stored record of a router. There is one per seat, so the number of machines bounds the number of records. */
 interface SeatRecord {
   readonly 'router-id': RouterId
   readonly node: string
   readonly worker: number
-  /** The host, and which start of it. */
+  /** The router's host and that host's start id. */
   readonly host?: string
   readonly start: string
-  /** Of the leader that wrote it; absent: older than that. No leader touches what a later one wrote. */
+  /**
+   * The term of the leader that wrote the record; absent in older records. No leader overwrites a later term's record.
+   */
   readonly term?: Term
-  /** Its death is being announced. It keeps its slots as long as the record exists. */
+  /** Set while the router's death is being announced. The router keeps its slots as long as the record exists. */
   readonly 'given-up'?: true
 }
 
 export interface RouterRegistryOptions {
-  /** What a deposed leader writes there does not count: it would be what a later one believes. */
+  /** The store must discard a deposed leader's writes, because a later leader would trust them. */
   readonly store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
-  /** This host: routers of its other starts are gone. */
+  /** This host's current start. Routers from its earlier starts have exited. */
   readonly own: HostStart
   readonly term: Term
   readonly clock: Turns
   readonly log: Logger
 }
 
-/** What is to be written at a seat, and who waits for it. */
+/** A pending write of a router's record, with its callbacks. */
 interface Wanted {
   readonly record: SeatRecord | undefined
   readonly onWritten: () => void
-  /** Routers that this ends the record of, and who waits for that. */
+  /** The routers whose records this write removes, each with its callback. */
   readonly endings: Map<RouterId, () => void>
 }
 
@@ -79,7 +81,7 @@ interface Wanted {
  */
 export class RouterRegistry {
   readonly #options: RouterRegistryOptions
-  /** What the store has, by key. Only the current leader writes there. */
+  /** The cached records of the store, by key. Only the current leader writes them. */
   readonly #known = new Map<string, { readonly record: SeatRecord | undefined; readonly version: Version }>()
   readonly #keys = new Map<RouterId, string>()
   readonly #wanted = new Map<string, Wanted>()
@@ -91,10 +93,10 @@ export class RouterRegistry {
   }
 
   /**
-   * Takes the registry over from an earlier leader. A store that does not answer is asked again: without knowing whom to wait
-   * for, a leader can give nothing away.
+   * Takes the registry over from the previous leader. Store calls are retried, because a leader cannot assign slots
+   * until it knows which routers to wait for.
    *
-   * @returns routers of this start of this host and of other hosts
+   * @returns the routers of this host's current start and of other hosts
    */
   async takeOver(signal: AbortSignal): Promise<readonly RegisteredRouter[]> {
     const { clock, log } = this.#options
@@ -113,8 +115,7 @@ export class RouterRegistry {
   }
 
   /**
-   * @param onRegistered called, at once if possible, when the store has it; not if it is declared dead or replaced
-   * first
+   * @param onRegistered called as soon as the record is stored, unless the router is declared dead or replaced first
    */
   register(router: RegisteredRouter & Partial<HostStart>, onRegistered: () => void): void {
     const { routerId, nodeId, worker, hostId, startId } = router
@@ -125,19 +126,19 @@ export class RouterRegistry {
     this.#want(key, { 'router-id': routerId, node: nodeId, worker, host, start, term }, onRegistered)
   }
 
-  /** Whether it may hold slots: it is registered, and is not being removed. */
+  /** Returns true if the router may hold slots: it is registered, and is not being removed. */
   has(routerId: RouterId): boolean {
     return this.#keys.has(routerId)
   }
 
-  /** @param onMarked called when the store says that this leader gives the router up, and so that it does lead */
+  /** @param onMarked called when the mark is stored, which also proves that this node still leads */
   markDead(routerId: RouterId, onMarked: () => void): void {
     const { key, record } = this.#find(routerId)
     if (record === undefined) onMarked()
     else this.#want(key, { ...record, term: this.#options.term, 'given-up': true }, onMarked)
   }
 
-  /** @param onRemoved called when no later leader will wait for it, nor believe it; not if it comes back before */
+  /** @param onRemoved called once no later leader will wait for or trust the router, unless it reconnects first */
   remove(routerId: RouterId, onRemoved: () => void): void {
     const { key, record } = this.#find(routerId)
     this.#keys.delete(routerId)
@@ -151,7 +152,7 @@ export class RouterRegistry {
     this.#wanted.clear()
   }
 
-  /** The record of a router, or of what is to be written of it; none if its seat has another one by now. */
+  /** Finds a router's stored or pending record. Returns undefined if another router has taken its seat. */
   #find(routerId: RouterId): { readonly key: string; readonly record: SeatRecord | undefined } {
     const key = this.#keys.get(routerId) ?? ''
     const record = this.#wanted.has(key) ? this.#wanted.get(key)?.record : this.#known.get(key)?.record
@@ -173,11 +174,11 @@ export class RouterRegistry {
     if (!this.#writing.has(key)) void this.#write(key)
   }
 
-  /** Until the store has what is wanted at the end of it. */
+  /** Writes the seat's record, retrying until the store has the latest pending value. */
   async #write(key: string): Promise<void> {
     this.#writing.add(key)
     const { log, clock } = this.#options
-    // What one turn wants of a seat is one write.
+    // Batch all changes to this seat in the current turn into one write.
     await Promise.resolve()
     for (let wanted = this.#wanted.get(key); wanted !== undefined; wanted = this.#wanted.get(key)) {
       try {
@@ -197,7 +198,7 @@ export class RouterRegistry {
     this.#writing.delete(key)
   }
 
-  /** @returns false: there was something else than expected */
+  /** @returns false if the compare-and-set met a conflict */
   async #put(key: string, record: SeatRecord | undefined): Promise<boolean> {
     const { store, term } = this.#options
     const known = this.#known.get(key)
@@ -211,7 +212,7 @@ export class RouterRegistry {
     const { current } = outcome
     const found = current === undefined ? undefined : (JSON.parse(current.value) as SeatRecord)
     this.#known.set(key, { record: found, version: current?.version ?? NO_VERSION })
-    // A later leader is there: nothing that this one decides counts any more.
+    // A leader of a later term exists, so this one must stop writing.
     if ((found?.term ?? 0) > term) this.stop()
     return false
   }

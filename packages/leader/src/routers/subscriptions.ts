@@ -27,7 +27,7 @@ export class Subscriptions {
     this.#join(routerId)
   }
 
-  /** A service becomes known. */
+  /** Sets up the subscriptions of a newly added service. */
   admit(service: ManagedService): void {
     this.#settle(service)
   }
@@ -77,7 +77,7 @@ export class Subscriptions {
     this.#stopExpecting(routerId)
   }
 
-  /** A router is asked for a service, or wants to know of it. */
+  /** Subscribes a router that has a request for the service or has asked for its state. */
   follow(service: ManagedService, routerId: RouterId): void {
     if (!service.subscribers.note(routerId, this.#state.clock.nowMs())) {
       service.ledger.routerStays(routerId)
@@ -93,11 +93,11 @@ export class Subscriptions {
     session.catchUp(service.id)
   }
 
-  /** Lets those go that have lost interest. @returns when to look again */
+  /** Ends expired subscriptions. @returns when the next check is due */
   review(service: ManagedService, nowMs: Millis): Millis {
     const { subscribers, ledger, loads } = service
     const { sessions } = this.#state
-    // One that is lost for the moment can acknowledge nothing; it is let go when it is back, or dead.
+    // A lost router cannot acknowledge, so it is unsubscribed when it reconnects or is declared dead.
     for (const routerId of subscribers.lapsed(nowMs, id => (loads.of(id)?.outstanding ?? 0) > 0))
       if (sessions.has(routerId)) ledger.routerLeaving(routerId)
       else subscribers.note(routerId, nowMs)

@@ -60,7 +60,7 @@ export class Autoscaler {
     this.#platformShares.forget(service)
   }
 
-  /** Decisions keep a distance, except that a cold start never waits. */
+  /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
   earliestDecisionMs(service: ManagedService, last: LoggedDecision, nowMs: Millis): Millis {
     const isColdStart = last.to === 0 && service.shortage === null && isAskedFor(service, nowMs)
     return isColdStart ? nowMs : nextDecisionAtMs(service, last.atMs, this.#state.settings)
@@ -80,7 +80,7 @@ export class Autoscaler {
     scaler.isTakingOver = floor > 0
     const traffic = this.#measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
-    // Before the bounds themselves, so that no change falls between the two.
+    // Read this before the bounds, so that no change is missed between the two reads.
     const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
     const spec = scaleSpecFor(service, floor, clock)
     // After a change of leader, a policy without history would take a service at zero for a new one, and start it.

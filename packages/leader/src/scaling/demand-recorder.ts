@@ -8,7 +8,7 @@ export const DEMAND_LIMITS = {
   hours: 24,
   tokens: 10_000,
   intervalsPerToken: 8_192,
-  /** Of all tokens together: about 25 MB. */
+  /** The limit for all tokens together, about 25 MB. */
   intervals: 1_000_000,
 } as const
 const KEPT_MS = DEMAND_LIMITS.hours * 3_600_000
@@ -19,7 +19,7 @@ const SWEEP_MS = 600_000
 export class DemandRecorder {
   readonly #clocks: Clocks
   readonly #startedAtMs: Millis
-  /** The one that was swept longest ago comes first. */
+  /** Ordered by the time of the last sweep, oldest first. */
   readonly #series = new Map<string, DemandSeries>()
   #sweptAtMs: Millis = 0
 

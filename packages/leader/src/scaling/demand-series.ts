@@ -14,7 +14,7 @@ export class DemandSeries {
   #startsMs: Millis[] = []
   #arrivals: number[] = []
   #busyMs: number[] = []
-  /** The work on requests that have not ended yet. */
+  /** The time spent so far on requests that have not ended. */
   #unfinishedMs = 0
 
   get length(): number {
@@ -67,7 +67,9 @@ export class DemandSeries {
     this.#busyMs[this.length - 1]! += busyMs
   }
 
-  /** Books work where its requests arrived. It assumes that the newest arrivals are the outstanding ones. */
+  /**
+   * Attributes work to the intervals in which its requests arrived. Assumes that the newest arrivals are outstanding.
+   */
   #credit(answers: number, eachMs: number, outstanding: number): void {
     const first = Math.max(0, this.length - LOOK_BACK_MAX)
     let toSkip = outstanding

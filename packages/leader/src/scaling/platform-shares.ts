@@ -23,7 +23,7 @@ type Place = FullPlatform<ManagedService, PlatformResource>
 export class PlatformShares {
   readonly #state: LeaderState
   readonly #places = new Map<string, Place>()
-  /** What each member of a place wants. */
+  /** The number of instances that each service on a full platform wants. */
   readonly #wanted = new Map<ManagedService, number>()
   #isUpdateDue = false
 

@@ -13,10 +13,10 @@ import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { countPlaced, noRoomOf } from './share-inputs.ts'
 
-/** After the scheduler failed a call, the service is looked at again after this. */
+/** The retry delay after a failed scheduler call. */
 export const RETRY_MS = 1_000
 
-/** Takes the step towards a decision that is allowed now. */
+/** Carries out as much of a scaling decision as the limits allow now. */
 export function carryOut(
   state: LeaderState,
   service: ManagedService,
@@ -48,7 +48,7 @@ export function carryOut(
   else if (action.kind === 'kill') remove(state, service, candidates, action)
 }
 
-/** Takes instances back that were about to go, then starts new ones. */
+/** Cancels pending removals first, then starts new instances. */
 function scaleUp(state: LeaderState, service: ManagedService, to: number, reason: string): void {
   const { scheduler, fence, log } = state
   const wanted = to + service.pendingRemovals
@@ -67,7 +67,7 @@ function scaleUp(state: LeaderState, service: ManagedService, to: number, reason
   })
 }
 
-/** What is requested and does not run is not needed any more. */
+/** Lowers the requested count to drop instances that have not started and are no longer needed. */
 function lowerRequest(state: LeaderState, service: ManagedService, to: number, reason: string): void {
   const { scheduler, fence, log } = state
   changeRequested(state, service, 'lower', async () => {
@@ -113,7 +113,7 @@ function withoutAsync(
   return instances.filter(({ instanceId, isExpired }) => isExpired || !held.has(instanceId))
 }
 
-/** One change of the requested count at a time; the next decision waits for it. */
+/** Changes the requested count. Only one change runs at a time, and the next decision waits for it. */
 export function changeRequested(
   state: LeaderState,
   service: ManagedService,

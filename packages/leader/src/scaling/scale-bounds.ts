@@ -21,7 +21,7 @@ export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clo
   return { ...spec, ...rate, minInstances: Math.min(spec.maxInstances, Math.max(least, floor, held)) }
 }
 
-/** When time alone changes these limits. */
+/** Returns when these limits next change without any event. */
 export function nextBoundsChangeMs({ scaler, hold }: ManagedService, nowMs: Millis, wallMs: Millis): Millis {
   const ahead = (atMs: Millis): Millis => (atMs > nowMs ? atMs : Number.POSITIVE_INFINITY)
   const rolloutEndMs = nowMs + scaler.choice.keepsOneUntilMs - wallMs

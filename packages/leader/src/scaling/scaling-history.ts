@@ -15,7 +15,7 @@ const RETRY_MS = 5_000
 
 interface HistoryRecord {
   readonly learned: readonly number[]
-  /** By the wall clock. */
+  /** When the service was last used, by the wall clock. */
   readonly 'used-at': Millis
 }
 
@@ -23,9 +23,9 @@ interface HistoryRecord {
 export class ScalingHistory {
   readonly #state: LeaderState
   readonly #store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
-  /** In the order of their writes. */
+  /** The stored histories, in the order in which they were written. */
   readonly #stored = new Map<ServiceId, { readonly value: string; readonly version: number }>()
-  /** When each is due, the earliest first. */
+  /** The services with unsaved history and when each write is due, earliest first. */
   readonly #unsaved = new Map<ManagedService, Millis>()
   /** Nothing is written before the store has been read, or during another write. */
   #isBusy = true

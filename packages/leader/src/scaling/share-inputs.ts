@@ -13,7 +13,7 @@ const IDLE_AFTER_MS = 10_000
 /** How many instances a service may have now. */
 export interface Grant {
   readonly count: number
-  /** Why that is fewer than it wants; null if it is not. */
+  /** The reason why the service gets fewer instances than it wants, or null. */
   readonly shortage: string | null
 }
 

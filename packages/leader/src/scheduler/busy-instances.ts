@@ -8,11 +8,11 @@ const NEWS_MS = 1_000
 /** It is also reported again after this long, because a report may be lost. */
 const AGAIN_MS = 5_000
 
-/** A busy time that is longer than this is cut to it when its requests end, or a hung instance would stay for as long. */
+/** When an instance's requests end, its remaining busy time is capped at this, so that a hung instance is detected. */
 const LEFT_OVER_MS_MAX = 60_000
 
 interface Sent {
-  /** Until when it takes the instance for busy. */
+  /** The scheduler treats the instance as busy until this time. */
   readonly untilMs: Millis
   readonly atMs: Millis
 }
@@ -20,8 +20,8 @@ interface Sent {
 const NOTHING: Sent = { untilMs: 0, atMs: 0 }
 
 /**
- * Tells the scheduler which instances leave health checks unanswered because requests run there. Schedulers do the checks,
- * routers know what runs. Nothing is said of an instance that answers.
+ * Tells the scheduler which instances miss health checks because they are busy with requests. The scheduler runs the
+ * checks, but only routers know about requests. Instances that respond to checks are not reported.
  */
 export class BusyInstances {
   readonly #scheduler: Scheduler
@@ -32,7 +32,7 @@ export class BusyInstances {
     this.#scheduler = scheduler
   }
 
-  /** Takes an instance's news. */
+  /** Handles an update of an instance's record. */
   observe({ serviceId, instanceId, endedAtMs, findings }: InstanceRecord): void {
     const known = this.#silent.get(serviceId)
     if (endedAtMs === null && findings?.check?.problem === 'timeout') {
@@ -45,7 +45,7 @@ export class BusyInstances {
     this.#silent.delete(serviceId)
   }
 
-  /** To be called when anything about the service has changed: its load, or its instances. */
+  /** Call this whenever the service's load or instances have changed. */
   review({ id: serviceId, loads }: ManagedService, nowMs: Millis): void {
     const silent = this.#silent.get(serviceId)
     if (silent === undefined) return

@@ -8,7 +8,7 @@ import { mergeOutput } from './merge-output.ts'
 /** Hosts answer within milliseconds. A slower log must not delay the others of a probe. */
 const PROBE_MS_MAX = 250
 
-/** What people want of single instances: that they go, and what they have written. */
+/** Handles user commands for single instances: stopping them and reading their output. */
 export class InstanceCommands {
   readonly #state: LeaderState
 
@@ -63,7 +63,7 @@ export class InstanceCommands {
     return outputs.map(output => (output?.chunks.length === 0 ? output : null))
   }
 
-  /** Ended ones that are remembered count as well. */
+  /** Throws unless the instance is known. Recently ended instances count as known. */
   #requireInstance(serviceId: ServiceId, instanceId: InstanceId): void {
     if (this.#state.services.get(serviceId)?.instances.has(instanceId)) return
     throw new WaiterError(`no such instance: ${instanceId}`, { code: 'WTR_NO_SUCH_INSTANCE', status: 404 })

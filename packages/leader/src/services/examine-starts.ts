@@ -15,11 +15,11 @@ import { describeProblem } from './service-problem.ts'
 export interface ExamineStartsInput {
   readonly definition: ServiceDefinition
   readonly instances: ReadonlyMap<InstanceId, InstanceRecord>
-  /** Running ones that are not on their way out. */
+  /** The running instances that are not being removed. */
   readonly staying: readonly InstanceRecord[]
-  /** Of these. */
+  /** How many of the `staying` instances are healthy. */
   readonly healthy: number
-  /** When any was seen healthy last; 0: never. */
+  /** When an instance was last seen healthy, or 0 if none ever was. */
   readonly hadHealthyAtMs: Millis
   readonly refusal: ServiceProblem | null
   readonly startError: StartError | null
@@ -27,19 +27,19 @@ export interface ExamineStartsInput {
   readonly nowMs: Millis
 }
 
-/** What is known of a service's starts. */
+/** The diagnosis of a service's instance starts. */
 export interface StartReview {
-  /** Nothing comes up, and will not. */
+  /** Set if no instance can start. */
   readonly problem: ServiceProblem | null
-  /** Nothing has come up yet: what is known meanwhile. */
+  /** Describes the progress while no instance is healthy yet. */
   readonly progress: string | null
-  /** Some instances run, and all further ones fail to start: why. */
+  /** The reason why further instances fail to start while some are running. */
   readonly failing: string | null
-  /** What a failed instance wrote about it. */
+  /** The most relevant output line of a failed instance. */
   readonly output: string | null
-  /** An instance that served has failed lately: how. */
+  /** Describes the recent failure of an instance that had been serving. */
   readonly recentFailure: string | null
-  /** When time alone changes that. */
+  /** When this diagnosis next changes without any event. */
   readonly nextMs: Millis
 }
 
@@ -52,7 +52,7 @@ export const NOTHING_KNOWN: StartReview = {
   nextMs: Number.POSITIVE_INFINITY,
 }
 
-/** Looks at a service's instances for a reason why it does not start, or not further. */
+/** Diagnoses why a service's first or further instances fail to start. */
 export function examineStarts(input: ExamineStartsInput): StartReview {
   if (isUneventful(input)) return NOTHING_KNOWN
   const { definition, instances, nowMs } = input
@@ -90,7 +90,7 @@ function examineFirstStarts(input: ExamineStartsInput): StartsReview {
   return { progress: text, output, nextMs: untilMs }
 }
 
-/** It answers in a way that makes it healthy in a moment. */
+/** Returns true if the instance's health check status will soon make it healthy. */
 function isSettling({ healthCheckStatus: status }: InstanceRecord, definition: ServiceDefinition): boolean {
   return status !== null && judgeHealthStatus(status, definition) !== 'failed'
 }
@@ -106,7 +106,7 @@ function failedStartsSince({ instances }: ExamineStartsInput, sinceMs: Millis): 
   return [...instances.values()].filter(isFailedStart)
 }
 
-/** When an instance became healthy last; 0: none ever did. */
+/** Returns when an instance last became healthy, or 0 if none ever did. */
 function lastSuccessOf({ instances }: ExamineStartsInput): Millis {
   let lastMs = 0
   for (const { healthyAtMs } of instances.values()) lastMs = Math.max(lastMs, healthyAtMs ?? 0)

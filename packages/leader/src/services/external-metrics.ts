@@ -3,10 +3,10 @@ import type { ExternalMetricsRow } from '@waiter/protocol'
 import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
-/** Reports that were overtaken on their way have arrived by then. */
+/** Reports that arrive out of order are delayed by at most this long. */
 const FUTURE_REPORT_MS = 60_000
 
-/** Takes what an instance says of its load itself. @returns false when that is no news of an instance that runs */
+/** Applies an instance's own load report. @returns false if the report is stale or the instance is not running */
 export function applyExternalMetrics(service: ManagedService, row: ExternalMetricsRow, clocks: Clocks): boolean {
   const record = service.instances.get(row.instanceId)
   if (record === undefined || isEnded(record)) return false

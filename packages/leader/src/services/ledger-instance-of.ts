@@ -1,7 +1,7 @@
 import type { LedgerInstance } from '@waiter/slots'
 import type { TrackedInstance } from './tracked-instance.ts'
 
-/** An instance as its slots are shared out; what the ledger knows already is given again, so that there is one of it. */
+/** Converts an instance for the slot ledger. Reuses the ledger's object if it is unchanged. */
 export function ledgerInstanceOf(
   // Routers get the same start time from every leader.
   { instanceId, host, port, reported: { startedAtMs } }: TrackedInstance,

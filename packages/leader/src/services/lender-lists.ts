@@ -2,7 +2,7 @@ import type { Millis, RouterId } from '@waiter/base'
 import { chooseLenders, LENDERS_MAX, type SlotLedger } from '@waiter/slots'
 import type { Subscribers } from './subscribers.ts'
 
-/** Among very many routers, who has slots is looked at once in so long, to say whom to ask for some. */
+/** With many routers, the list of slot holders that borrowers may ask is recomputed at most this often. */
 const HOLDERS_FLOOR_MS = 1_000
 const NOBODY: readonly RouterId[] = []
 
@@ -11,7 +11,7 @@ export class LenderLists {
   readonly #ledger: SlotLedger
   readonly #subscribers: Subscribers
   #arrivals = 0
-  /** Routers that have slots, or are about to; as of when. */
+  /** The routers that hold slots or are about to, and when that list was computed. */
   #holders: readonly RouterId[] = []
   #holdersRevision = -1
   #holdersAtMs: Millis = 0
@@ -29,7 +29,7 @@ export class LenderLists {
     return this.#holders.includes(routerId)
   }
 
-  /** When it is time to look who has slots; `Infinity`: nothing has changed. */
+  /** When the slot holders must be recomputed, or `Infinity` if nothing has changed. */
   get dueMs(): Millis {
     if (this.#ledger.holdersRevision === this.#holdersRevision) return Number.POSITIVE_INFINITY
     return this.#holders.length > LENDERS_MAX + 1 ? this.#holdersAtMs + HOLDERS_FLOOR_MS : 0

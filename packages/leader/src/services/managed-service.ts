@@ -39,7 +39,7 @@ import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
 import { isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 
-/** Ended instances that are remembered for people. */
+/** How many ended instances are kept for display. */
 const FAILED_MAX = 10
 const KILLED_MAX = 12
 
@@ -47,7 +47,7 @@ const GETTING_ROOM = 'The platform is full. Other services make room when their 
 
 const NO_HOLD = { untilMs: 0, size: 0 }
 
-/** Instances that are to be replaced, and when the next one will be. */
+/** The instances that must be replaced, and when the next one expires. */
 export interface Expired {
   readonly ids: ReadonlySet<InstanceId>
   readonly nextMs: Millis
@@ -61,9 +61,7 @@ export interface Usage {
   readonly lastRequestMs: Millis
 }
 
-/**
- * What the leader knows of one service. Holds state and derives views of it; decides nothing and acts on nothing.
- */
+/** The leader's state of one service, with derived views. This class makes no decisions and has no side effects. */
 export class ManagedService {
   readonly id: ServiceId
   #definition: ServiceDefinition
@@ -83,26 +81,26 @@ export class ManagedService {
   readonly lenders: LenderLists
   #instances = new Map<InstanceId, TrackedInstance>()
   #removals: ReadonlyMap<InstanceId, Removal> = NO_ENTRIES
-  /** Started under this leader, and unknown to all before. */
+  /** Instances that started under this leader, so no earlier leader has assigned them. */
   #fresh: ReadonlySet<InstanceId> = NO_MEMBERS
   #expireRequests: ReadonlySet<InstanceId> = NO_MEMBERS
-  /** What instances of a bypass service say of themselves. */
+  /** The load that each instance of a bypass service has reported. */
   externalMetrics: ReadonlyMap<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = NO_ENTRIES
   readonly references: ServiceReferences = new ServiceReferences()
   readonly journal: ServiceJournal = new ServiceJournal()
-  /** Set by the leader: nothing leads to it any more. */
+  /** Set by the leader when no token refers to the service any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
   /** When it began to start, or last lost a healthy instance, by the wall clock. 0 while it is scaled to zero. */
   startingSinceMs: Millis = 0
-  /** The log says that it does not start, or not further. */
+  /** True once the current series of failed starts has been logged. */
   isFailureLogged = false
   readonly traffic: TrafficTotals = new TrafficTotals()
-  /** Versions that it takes over from, by their id. */
+  /** The rollouts in which this service replaces an older version, by the older version's id. */
   successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
-  /** So many instances stay until then, in case that everything comes back. */
+  /** The service keeps `size` instances until `untilMs`, in case its successor is rolled back. */
   hold: { readonly untilMs: Millis; readonly size: number } = NO_HOLD
-  /** When its successor was looked for last. */
+  /** When the leader last checked for this service's successor. */
   succeededAtMs: Millis = 0
   #requested = 0
   readonly scaler: ServiceScaler
@@ -111,11 +109,11 @@ export class ManagedService {
   lastModifiedMs: Millis
   /** When this leader last learned that a request began or ended. 0 if none has. */
   lastUsedMs: Millis = 0
-  /** What is known of its starts, as of the last review. */
+  /** The diagnosis of instance starts from the last review. */
   #starts: StartReview = NOTHING_KNOWN
   /** The scheduler knows the service: it listed it, or `create` succeeded. Until then it cannot be scaled. */
   isCreated = false
-  /** Why the scheduler refuses to run it at all, for example because it asks for an image; and when it said so. */
+  /** The scheduler's reason for refusing the service, such as an unsupported image, and the time of the refusal. */
   #refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null = null
   /** Why the scheduler cannot start instances at present, though it keeps trying. */
   #startTrouble: string | null = null
@@ -129,10 +127,10 @@ export class ManagedService {
   isScaling = false
   /** Set from the decision to delete until the scheduler has done it. */
   #deletion: Deletion | undefined
-  /** A request came for it meanwhile: it is created anew as soon as it is gone. */
+  /** A request arrived during the deletion, so the service is recreated as soon as it is deleted. */
   isWantedAgain = false
   #hadHealthyAtMs: Millis = 0
-  /** For how long nothing but failures has been seen, and on how many hosts at most. */
+  /** Since when the service has had only failures, and the highest number of hosts with failures. */
   #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
   readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
@@ -146,7 +144,7 @@ export class ManagedService {
   #ledgerKey: unknown
   #gone: PromiseWithResolvers<void> | undefined
 
-  /** @param expected routers that may use it from before and have not attached; absent: it is new */
+  /** @param expected unattached routers that may still use the service; absent for a new service */
   constructor(definition: ServiceDefinition, nowMs: Millis, expected?: ExpectedRouters) {
     this.id = definition.id
     this.hash = hashText(definition.id)
@@ -163,7 +161,7 @@ export class ManagedService {
     return this.#definition
   }
 
-  /** Takes changed overrides, and what was learnt of its status page. @returns false when nothing follows from them */
+  /** Applies changed overrides and the detected status page. @returns false if the definition is unchanged */
   redefine(effective: EffectiveDescription, statusPage: StatusPage | undefined): boolean {
     const { id, core, ...known } = this.#definition
     const isSame = isSameDescription(effective, known.effective)
@@ -203,7 +201,7 @@ export class ManagedService {
     return this.decisions.last
   }
 
-  /** Why a full cluster or a quota holds it back. */
+  /** The reason why a full cluster or a quota limits the service. */
   get shortage(): string | null {
     return this.#shortage
   }
@@ -247,7 +245,7 @@ export class ManagedService {
     return this.deletion === undefined
   }
 
-  /** Has one instance taken away from the routers, then stopped. */
+  /** Starts removing an instance: it is withdrawn from the routers, then stopped. */
   beginRemoval(instanceId: InstanceId, removal: Removal): void {
     // Earlier failures of other instances must not count against a service that scales to zero.
     if (this.#instances.get(instanceId)?.state === 'healthy') this.#hadHealthyAtMs = removal.sinceMs
@@ -255,7 +253,7 @@ export class ManagedService {
     this.#change()
   }
 
-  /** It stays after all, or there is nothing to stop. */
+  /** Ends a removal because the instance is needed again or has already stopped. */
   endRemoval(instanceId: InstanceId): void {
     this.#removals = withoutEntry(this.#removals, instanceId)
     this.#change()
@@ -266,12 +264,12 @@ export class ManagedService {
     this.#change()
   }
 
-  /** A figure that routers get has changed. */
+  /** Records that a value that is sent to routers has changed. */
   #changeFigures(): void {
     this.#revision += 1
   }
 
-  /** So did the instances, or what is to become of them. */
+  /** Records that the instances or their pending removals have changed, which routers must also be told. */
   #change(): void {
     this.#changeFigures()
     this.#instancesRevision += 1
@@ -289,7 +287,7 @@ export class ManagedService {
     this.#gone.resolve()
   }
 
-  /** Requests have come, or ended. */
+  /** Records that requests have arrived or ended. */
   noteUse(nowMs: Millis): void {
     this.lastModifiedMs = nowMs
     this.lastUsedMs = nowMs
@@ -308,7 +306,7 @@ export class ManagedService {
     return count
   }
 
-  /** The scheduler lists its instances anew. */
+  /** Replaces all instances with the scheduler's new listing. */
   listInstances(records: readonly InstanceRecord[], clocks: Clocks): void {
     const before = this.#instances
     this.#instances = new Map()
@@ -380,12 +378,15 @@ export class ManagedService {
     return count
   }
 
-  /** A removal leads nowhere when its instance is gone: nothing of it is left to stop. */
+  /** Drops the removals of instances that no longer exist. */
   dropObsoleteRemovals(): void {
     for (const instanceId of this.#removals.keys()) if (!this.#instances.has(instanceId)) this.endRemoval(instanceId)
   }
 
-  /** Failed hosts since the service was healthy last, and since when that is so; undefined: it is not in trouble. */
+  /**
+   * Returns how many hosts have had failures since the service was last healthy, and since when. Returns undefined if
+   * the service is not failing.
+   */
   observeBroken(nowMs: Millis): { readonly failedHosts: number; readonly sinceMs: Millis } | undefined {
     if (this.healthyCount > 0) {
       this.#broken = undefined
@@ -416,7 +417,7 @@ export class ManagedService {
     const { waiting, total } = this.loads
     let { outstanding, lastRequestMs } = this.loads
     if (this.#isBypass) {
-      // Its requests do not come through routers; those that wait here for it to start count as well.
+      // Requests of a bypass service do not pass through routers, except those that wait for it to start.
       outstanding = waiting
       for (const row of this.externalMetrics.values()) {
         outstanding += row.activeRequests
@@ -426,7 +427,7 @@ export class ManagedService {
     return { outstanding, waiting, total, lastRequestMs }
   }
 
-  /** Which instances are to be replaced, and when the next one will be. */
+  /** Returns the instances that must be replaced, and when the next one expires. */
   expired(nowMs: Millis, suspectAfterFailures: number): Expired {
     const known = this.#expiredNow
     const revision = this.#instancesRevision
@@ -447,7 +448,7 @@ export class ManagedService {
     return this.#expiredNow
   }
 
-  /** What the scheduler says of the number of instances. */
+  /** Applies the instance counts that the scheduler reports. */
   setRequested(state: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     const { requested, startTrouble, startError, noRoom, placed = 0 } = state
     this.requested = requested
@@ -458,7 +459,7 @@ export class ManagedService {
     this.#changeFigures()
   }
 
-  /** Gives the ledger the healthy instances to share out among routers, if they are others than before. */
+  /** Passes the healthy instances to the slot ledger if they have changed. */
   shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
     if (this.#ledgerKey === key && this.lost.isEmpty) return
@@ -499,12 +500,12 @@ export class ManagedService {
     return urgency
   }
 
-  /** Why nothing of it comes up, though it is tried. */
+  /** The reason why no instance of the service can start. */
   get problem(): ServiceProblem | null {
     return this.#starts.problem
   }
 
-  /** Why nothing of it starts, or nothing further; null: nothing of that. */
+  /** The reason why the first or further instances fail to start, or null. */
   get startFailure(): string | null {
     const { problem, failing } = this.#starts
     return problem === null ? failing : [problem.message, problem.details.cause].filter(Boolean).join(': ')

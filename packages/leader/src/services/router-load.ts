@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { InstanceLoadRow, ServiceLoadRow } from '@waiter/protocol'
 
-/** A row of a load report, without what concerns only its service. */
+/** A row of a load report, without the service id and the time of the last request. */
 export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
 
 type InstanceLoad = { -readonly [Key in keyof InstanceLoadRow]: InstanceLoadRow[Key] }

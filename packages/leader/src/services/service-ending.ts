@@ -1,28 +1,28 @@
 import type { Millis } from '@waiter/base'
 
-/** An instance on its way out: taken away from routers, then stopped. */
+/** The removal of an instance, which is first withdrawn from the routers and then stopped. */
 export interface Removal {
   readonly reason: string
   readonly sinceMs: Millis
   isStopping: boolean
-  /** A user wants exactly this instance gone: returning load does not bring it back. */
+  /** A user asked to stop this instance, so rising load does not cancel the removal. */
   readonly isFinal?: boolean
-  /** Until then what runs there may go on; absent: as long as the settings say. */
+  /** The deadline for in-flight requests. If absent, the configured drain timeout applies. */
   readonly drainUntilMs?: Millis
   /** Routers were notified that its drain time is nearly over. */
   isClosing?: boolean
-  /** It goes only to save cost, so its requests may take as long as they need. A shortage of room ends that. */
+  /** The removal only saves cost, so requests may take as long as they need, unless capacity runs short. */
   isPatient?: boolean
   /** Stopped without a grace period. */
   readonly isHard?: boolean
 }
 
-/** A service on its way out: taken away from routers, then deleted. */
+/** The deletion of a service, which is first withdrawn from the routers and then deleted. */
 export interface Deletion {
   readonly reason: string
-  /** Until then requests that run may finish. */
+  /** The deadline for in-flight requests. */
   readonly drainUntilMs: Millis
-  /** A request that comes in time keeps the service. */
+  /** True if a new request cancels the deletion. */
   readonly isRevocable: boolean
   /** Routers were notified that its drain time is nearly over. */
   isClosing?: boolean

@@ -7,7 +7,7 @@ import type { Subscriber } from './subscriber.ts'
 
 const NO_INSTANCES: readonly InstanceId[] = []
 
-/** What one router is to work from. */
+/** Builds one router's assignment for a service. */
 export function leasesOf(
   service: ManagedService,
   { routerId, lenderIds = [] }: Subscriber,

@@ -6,12 +6,12 @@ import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
 
 /**
- * What routers report of one service, and the sums of that: kept up to date with every row, because they are asked for
- * far more often than any row is looked at.
+ * The routers' load reports for one service, and their sums. The sums are updated with every row, because they are read
+ * far more often than the rows.
  */
 export class ServiceLoads {
   readonly #rows = new Map<RouterId, RouterLoad>()
-  /** Routers with an instance that failed the last time. */
+  /** The routers whose last request to some instance failed. */
   #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
   #failingRevision = 0
@@ -28,7 +28,7 @@ export class ServiceLoads {
     return this.#waiting
   }
 
-  /** Requests so far; those of routers that are gone stay counted. */
+  /** The total number of requests, including those of routers that have left. */
   get total(): number {
     return this.#total
   }
@@ -37,12 +37,12 @@ export class ServiceLoads {
     return this.#lastRequestMs
   }
 
-  /** Changes when `suspects` may answer something else. */
+  /** Changes whenever the result of `suspects` may have changed. */
   get failingRevision(): number {
     return this.#failingRevision
   }
 
-  /** How long the slowest request took that ended well lately. */
+  /** The duration of the slowest recent successful request. */
   get slowestSuccessMs(): number {
     let slowestMs = 0
     for (const row of this.#rows.values()) slowestMs = Math.max(slowestMs, row.slowestSuccessMs)
@@ -50,8 +50,8 @@ export class ServiceLoads {
   }
 
   /**
-   * For how long requests have run on an instance without an answer to any of them, or a part of one; undefined: none runs there.
-   * A router that uses the slot of another one has no request there by its own count, but sees what comes.
+   * Returns how long an instance has had requests without sending any part of a response, or undefined if it has none.
+   * A router that borrows a slot reports no request in use there, but it does report the responses.
    */
   unansweredMs(instanceId: InstanceId, nowMs: Millis): number | undefined {
     let longestMs: number | undefined
@@ -78,7 +78,7 @@ export class ServiceLoads {
     return this.#rows.entries()
   }
 
-  /** Takes a router's newest row. What `of` answered before changes: rows come by the ten thousand, and are not kept. */
+  /** Applies a router's latest row. Updates the object returned by `of` in place, because rows are too many to keep. */
   set(routerId: RouterId, row: Omit<ServiceLoadRow, 'serviceId'>, clocks: Clocks): void {
     const nowMs = clocks.nowMs()
     const known = this.#rows.get(routerId)
@@ -101,7 +101,7 @@ export class ServiceLoads {
     return this.#meter.take(this, nowMs)
   }
 
-  /** A router has nothing to do with the service any more. Its requests have ended, one way or another. */
+  /** Removes a router's load when it stops following the service. Its requests count as ended. */
   drop(routerId: RouterId): void {
     const row = this.#rows.get(routerId)
     if (row === undefined) return
@@ -128,7 +128,7 @@ export class ServiceLoads {
     return ids
   }
 
-  /** Instances that failed some router so often in a row. */
+  /** Returns the instances that have failed at least `afterFailures` times in a row at some router. */
   suspects(afterFailures: number): ReadonlySet<InstanceId> {
     if (this.#failing === undefined) return NO_SUSPECTS
     const suspects = new Set<InstanceId>()

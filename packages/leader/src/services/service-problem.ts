@@ -1,7 +1,7 @@
 import type { ServiceProblem } from '@waiter/protocol'
 import type { DeploymentError } from '@waiter/scaling'
 
-/** Why nothing of a service comes up, for those who ask for it: what was found out, else why the scheduler refused it. */
+/** Returns the error for clients of a service that cannot start: the diagnosis, or else the scheduler's refusal. */
 export function describeProblem(
   found: DeploymentError | undefined,
   refusal: ServiceProblem | null,

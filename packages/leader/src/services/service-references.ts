@@ -12,7 +12,7 @@ export class ServiceReferences {
   readonly #sourceTokens = new Map<string, readonly SourceToken[]>()
   #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
   #tokenNames: readonly string[] | undefined
-  /** Reached without any token at least once. */
+  /** True if a request has reached the service without a token. */
   isOnTheFly = false
   /**
    * Tokens of earlier runs, and the service's own id. They are only shown: if they counted for staleness, an old version

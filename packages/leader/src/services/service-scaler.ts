@@ -73,7 +73,7 @@ export class ServiceScaler {
     this.#decidedAtMs = nowMs
   }
 
-  /** What the next leader should know. */
+  /** Returns the policy's learned values, which are stored for the next leader. */
   learned(): readonly number[] | undefined {
     return this.#memory === undefined ? undefined : POLICIES[this.policyName].learned?.(this.#memory)
   }

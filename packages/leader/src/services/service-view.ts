@@ -3,7 +3,7 @@ import type { ServiceView } from '@waiter/protocol'
 import type { ManagedService } from './managed-service.ts'
 import { recordOf } from './tracked-instance.ts'
 
-/** A service in full, with times by the wall clock. */
+/** Builds the full view of a service, with wall-clock times. */
 export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
   const { lastDecision, expireRequests, scaler } = service
   const removals = [...service.removals].map(([id, { sinceMs, drainUntilMs, ...removal }]) => [

@@ -15,10 +15,10 @@ export class Subscriber {
   /** The session to which the following fields refer. */
   #session: symbol | undefined
   #definition: ServiceDefinition | undefined
-  /** The oldest assignment version that it may work from, and the stream version that carried it. */
+  /** The oldest assignment version that the router may still use, and the stream version that carried it. */
   #version = 0
   #streamVersion = 0
-  /** Later ones, oldest first. */
+  /** The later versions that were sent, oldest first. */
   #later: SentVersion[] | undefined
 
   constructor(routerId: RouterId, nowMs: Millis) {
@@ -43,13 +43,13 @@ export class Subscriber {
       this.#setOldest(sent)
       return
     }
-    // Of one assignment version, the first stream version that carried it is enough to know.
+    // Only the first stream version that carried an assignment version needs to be recorded.
     if ((this.#later?.at(-1)?.version ?? this.#version) === sent.version) return
     if (this.#later === undefined) this.#later = [sent]
     else this.#later.push(sent)
   }
 
-  /** The assignment version that the router works from, given the stream version that it acknowledged. */
+  /** Returns the assignment version that the router uses, given the stream version that it acknowledged. */
   acknowledge(session: symbol, streamVersion: number): number | undefined {
     if (this.#session !== session) return undefined
     while (this.#later !== undefined && this.#later[0]!.streamVersion <= streamVersion) {

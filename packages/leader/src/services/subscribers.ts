@@ -51,7 +51,7 @@ export class Subscribers {
     return this.#byRouter.keys()
   }
 
-  /** The service is asked for at this router. @returns true when it did not follow it before */
+  /** Records a request for the service at this router. @returns true if the router is a new subscriber */
   note(routerId: RouterId, nowMs: Millis): boolean {
     const known = this.#byRouter.get(routerId)
     if (known === undefined) this.#byRouter.set(routerId, new Subscriber(routerId, nowMs))
@@ -62,10 +62,10 @@ export class Subscribers {
   }
 
   /**
-   * Those that were homes before lose interest in time.
+   * Replaces the home routers. The subscriptions of former homes expire normally.
    *
-   * @param isHere is the router attached? One that is not begins to follow when it is
-   * @returns homes that did not follow it before
+   * @param isHere returns whether a router is attached; an unattached home subscribes when it attaches
+   * @returns the homes that are new subscribers
    */
   setHomes(homes: readonly RouterId[], isHere: (routerId: RouterId) => boolean, nowMs: Millis): readonly RouterId[] {
     const former = this.#homes
@@ -79,9 +79,9 @@ export class Subscribers {
   }
 
   /**
-   * Looks who has lost interest; they still follow until they are removed.
+   * Returns the routers whose subscription has expired. They stay subscribed until they are removed.
    *
-   * @param isBusy has the router requests of the service now?
+   * @param isBusy returns whether a router has requests for the service now
    */
   lapsed(nowMs: Millis, isBusy: (routerId: RouterId) => boolean): readonly RouterId[] {
     if (nowMs < this.#dueAtMs) return []

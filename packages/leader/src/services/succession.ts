@@ -10,13 +10,13 @@ import {
 } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
-/** What a deployment decides about versions that take over (docs/versions.md). */
+/** The cluster's settings for rollouts of new versions (docs/versions.md). */
 export interface SuccessionSettings {
   readonly takeover: TakeoverConfig
   readonly judge: JudgeConfig
-  /** For so long after it took over, a version is judged by its predecessor. */
+  /** For this long after a takeover, the new version is compared with its predecessor. */
   readonly probationMs: number
-  /** For so long the predecessor keeps its size, should everything have to go back. */
+  /** For this long, the predecessor keeps its size in case of a rollback. */
   readonly holdMs: number
 }
 
@@ -26,14 +26,14 @@ export interface Takeover extends Omit<SuccessionRequest, 'definition'> {
   readonly atMs: Millis
 }
 
-/** Looks at a version that waits or is on probation this often, whatever else happens. */
+/** A version that is pending or on probation is reviewed at least this often. */
 const LOOK_EVERY_MS = 250
 /** Samples of begun requests: enough to look back for two minutes. */
 const SAMPLES_MAX = 512
 
 /**
- * One version on its way to take over from another: first it grows to the size that it needs, then it serves, on
- * probation. Holds state and asks the pure rules; `SuccessionController` acts.
+ * The rollout of one version over another. The new version first grows to the required size, then serves on probation.
+ * This class holds the state and calls the pure rules; `SuccessionController` acts on the results.
  */
 export class Succession {
   request: SuccessionRequest
@@ -47,7 +47,7 @@ export class Succession {
   #readyAtMs: Millis = 0
   /** Until then, routers may still report requests from before this leader. */
   #settledAtMs: Millis = Number.NEGATIVE_INFINITY
-  /** When it took over, by the wall clock. */
+  /** When the successor took over, by the wall clock. */
   tookOverAtMs: Millis = 0
   /** The predecessor's figures while it carried the load. */
   #baseline: TrafficFigures
@@ -76,13 +76,13 @@ export class Succession {
     return this.#kind === 'withdrawn'
   }
 
-  /** Undefined unless it serves. */
+  /** The record of the takeover. Undefined unless the successor is serving. */
   get takeover(): Takeover | undefined {
     const { definition: _, ...request } = this.request
     return this.#kind === 'ready' ? { ...request, atMs: this.tookOverAtMs } : undefined
   }
 
-  /** It took over under an earlier leader. */
+  /** Resumes a takeover that happened under an earlier leader. */
   resume(readyAtMs: Millis, settledAtMs: Millis): void {
     this.#kind = 'ready'
     this.#reason = 'It took over under an earlier leader.'
@@ -90,7 +90,7 @@ export class Succession {
     this.#settledAtMs = settledAtMs
   }
 
-  /** How many instances it needs now. */
+  /** Returns how many instances the successor needs now. */
   computeWanted(): number {
     const { successor, predecessor, request } = this
     this.#wanted = computeSuccessorSize({
@@ -105,7 +105,9 @@ export class Succession {
     return this.#wanted
   }
 
-  /** A router asks (again) for it: one that cannot serve any more has to wait anew. */
+  /**
+   * Handles a router's repeated request for the rollout. A successor that can no longer serve becomes pending again.
+   */
   restart(settings: SuccessionSettings, nowMs: Millis): void {
     if (this.#kind !== 'ready' || this.successor.healthyCount > 0) return
     this.#kind = 'pending'
@@ -115,7 +117,7 @@ export class Succession {
     this.#baseline = this.predecessor.traffic.recent(settings.judge.samplesMin)
   }
 
-  /** @returns true when its state has changed, and when it wants to be looked at again */
+  /** @returns whether the state has changed, and when the next review is due */
   review(settings: SuccessionSettings, nowMs: Millis): { readonly isChanged: boolean; readonly nextMs: Millis } {
     if (this.#kind === 'withdrawn') return { isChanged: false, nextMs: Number.POSITIVE_INFINITY }
     if (this.#kind === 'pending')
@@ -202,7 +204,7 @@ export class Succession {
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift()
   }
 
-  /** Of the requests that had begun some time ago, at least so many have not ended: those that did may be any. */
+  /** Returns a lower bound on the old requests that are still running. It is unknown which requests have ended. */
   #lingering(config: JudgeConfig, nowMs: Millis) {
     const afterMs = lingeringAfterMs(this.#baseline, config)
     const sample = afterMs === undefined ? undefined : this.#samples.findLast(({ atMs }) => atMs <= nowMs - afterMs)

@@ -8,7 +8,7 @@ const INTERVAL_MS_PER_SUBSCRIBER = 150
 /** In a large crowd, a change by less than this share of the instances waits this many intervals. */
 const SMALL_CHANGE = { share: 0.1, intervals: 4 }
 
-/** `soon`: it may wait for other news to the same router. */
+/** `soon` means that the update may be batched with the next message to the same router. */
 export type Urgency = 'now' | 'soon' | 'none'
 
 /** Decides when routers get a service's summary: a new state at once, new counts of instances at a limited rate. */

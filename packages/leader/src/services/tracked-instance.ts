@@ -5,15 +5,15 @@ import type { InstanceRecord } from '@waiter/schedulers'
 type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
 
 /**
- * An instance as the leader follows it. Its times are by the leader's own clock: they can be compared with each other and with the
- * present, whatever becomes of wall clocks here and on other hosts.
+ * An instance with its times converted to the leader's monotonic clock. These times stay comparable even if wall clocks
+ * change on this or other hosts.
  */
 export interface TrackedInstance extends InstanceRecord {
   /** The record with the times of its host, for display. */
   readonly reported: InstanceRecord
 }
 
-/** @param known the instance as it was followed before: what its record says now and did not say then has happened now */
+/** @param known the previous state of the instance; changes since then are dated to the present */
 export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: TrackedInstance): TrackedInstance {
   if (known?.reported === record) return known
   const { startedAtMs, healthyAtMs, endedAtMs } = record
@@ -30,7 +30,7 @@ export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: Tr
   }
 }
 
-/** The instance for people. */
+/** Returns the instance's original record, for display. */
 export function recordOf({ reported }: TrackedInstance): InstanceRecord {
   return reported
 }

@@ -3,13 +3,13 @@ import { estimateMedianMs, LATENCY_BUCKETS, type TrafficFigures } from '@waiter/
 import type { RecentTraffic } from '@waiter/services/status'
 import type { LoadFigures } from './router-load.ts'
 
-/** Figures of a service are remembered this often, for as long: what "recently" means when versions are compared. */
+/** Traffic snapshots are taken at this interval. Their retention defines "recent" when versions are compared. */
 const SNAPSHOT_EVERY_MS = 5_000
 const SNAPSHOTS_MAX = 12
 /** Shared until the first latency is counted. */
 const NO_LATENCIES = new Array<number>(LATENCY_BUCKETS).fill(0)
 
-/** What came of a service's requests, summed over all routers; grows only. */
+/** Cumulative request outcomes of a service, summed over all routers. */
 export class TrafficTotals implements TrafficFigures {
   finished = 0
   failed = 0
@@ -26,7 +26,7 @@ export class TrafficTotals implements TrafficFigures {
     return this.failed + this.#refused
   }
 
-  /** Adds what a router's new row says beyond its former one. */
+  /** Adds the difference between a router's new row and its previous row. */
   absorb(before: LoadFigures | undefined, row: LoadFigures, nowMs: Millis): void {
     if (nowMs >= this.#nextSnapshotMs) this.#takeSnapshot(nowMs)
     this.finished += Math.max(0, row.finished - (before?.finished ?? 0))
@@ -43,7 +43,7 @@ export class TrafficTotals implements TrafficFigures {
 
   #takeSnapshot(nowMs: Millis): void {
     const last = this.#snapshots.at(-1)
-    // Where nothing has ended since, nothing has changed.
+    // Reuse the last snapshot if no request has ended since.
     const figures = last?.figures.finished === this.finished ? last.figures : this.copy()
     if (last !== undefined && figures !== last.figures)
       this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
@@ -57,7 +57,7 @@ export class TrafficTotals implements TrafficFigures {
     return { finished, failed, latencyCounts: latencyCounts === NO_LATENCIES ? latencyCounts : [...latencyCounts] }
   }
 
-  /** What has come since an earlier copy. */
+  /** Returns the traffic since an earlier snapshot. */
   since(earlier: TrafficFigures): TrafficFigures {
     return {
       finished: this.finished - earlier.finished,

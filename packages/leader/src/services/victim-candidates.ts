@@ -3,7 +3,7 @@ import type { VictimCandidate } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ManagedService } from './managed-service.ts'
 
-/** Running instances as the choice of victims sees them. */
+/** Converts running instances to candidates for a scale-down. */
 export function victimCandidatesOf(
   service: ManagedService,
   expired: ReadonlySet<InstanceId>,
@@ -16,7 +16,7 @@ export function victimCandidatesOf(
     return {
       instanceId: record.instanceId,
       inUse,
-      // Routers do not report when requests began: now protects them.
+      // Routers do not report when requests began. Assuming the present time keeps them from being cut off.
       newestRequestStartedAtMs: inUse === 0 ? null : nowMs,
       startedAtMs: record.startedAtMs,
       health: healthOf(record),

@@ -1,12 +1,12 @@
 /**
- * Remembers for many keys when each wants to be looked at next; a binary heap with lazy removal, so that ten thousand
- * services cost one timer.
+ * Tracks the next due time of many keys. It is a binary heap with lazy removal, so ten thousand services need only one
+ * timer.
  */
 export class DueQueue<K> {
   readonly #atByKey = new Map<K, number>()
   readonly #heap: { at: number; key: K }[] = []
 
-  /** Sets when `key` is due; `Infinity` forgets it. */
+  /** Sets when `key` is due. `Infinity` removes the key. */
   set(key: K, at: number): void {
     if (this.#atByKey.get(key) === at) return
     if (at === Number.POSITIVE_INFINITY) {
@@ -15,11 +15,11 @@ export class DueQueue<K> {
     }
     this.#atByKey.set(key, at)
     this.#push({ at, key })
-    // Outdated entries are dropped when they come to the top; many moves of far-off times must not pile up.
+    // Stale entries are dropped only at the top of the heap, so rebuild it before distant ones pile up.
     if (this.#heap.length > 64 + 4 * this.#atByKey.size) this.#rebuild()
   }
 
-  /** When `key` is due; undefined: never. */
+  /** Returns when `key` is due, or undefined if it is not scheduled. */
   at(key: K): number | undefined {
     return this.#atByKey.get(key)
   }

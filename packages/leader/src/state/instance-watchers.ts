@@ -9,13 +9,13 @@ type ServiceInstances = InstancesChange['services'][number]
 
 const sizeOf = (service: ServiceInstances): number => JSON.stringify(service).length
 
-/** Takes one message; false: it cannot keep up, `onDrain` tells when it can. */
+/** A consumer of instance changes. A write returns false under backpressure, and `onDrain` signals when to resume. */
 export interface InstanceWatcher {
   write(change: InstancesChange, moreFollows: boolean): boolean
   onDrain(callback: () => void): void
-  /** It understands changes that come in pieces. */
+  /** True if the watcher accepts changes that are split into several messages. */
   readonly joinsPieces: boolean
-  /** There will be no more news from here. */
+  /** Ends the watch. */
   end(): void
 }
 
@@ -28,8 +28,8 @@ interface Watching {
 }
 
 /**
- * Tells watchers which instances are healthy. News only mark services; once a turn each watcher gets the newest state of
- * what is marked, so that one that reads slowly gets less, not later and later.
+ * Tells watchers which instances are healthy. Events only mark services as changed. Once per turn, each watcher gets
+ * the latest state of the marked services, so a slow reader gets fewer updates instead of a backlog.
  */
 export class InstanceWatchers {
   readonly #services: ReadonlyMap<ServiceId, ManagedService>
@@ -44,7 +44,7 @@ export class InstanceWatchers {
     this.#soon = soon
   }
 
-  /** @returns what ends the watch */
+  /** @returns a function that ends the watch */
   add(watcher: InstanceWatcher): () => void {
     if (this.#watching.size >= WATCHERS_MAX)
       throw new WaiterError('too many watches of instances', { code: 'WTR_TOO_MANY_WATCHERS', status: 503 })

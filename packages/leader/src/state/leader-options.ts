@@ -5,21 +5,21 @@ import type { ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { LeaderSettings } from './leader-settings.ts'
 
-/** A host as of one start. */
+/** Identifies one run of a host, from its start to its exit. */
 export interface HostStart {
   readonly hostId: string
   readonly startId: string
 }
 
-/** What a leader works with. */
+/** The dependencies and settings of a leader. */
 export interface LeaderOptions {
   readonly leaderId: string
   readonly term: Term
-  /** This host. Another start of it: all its routers have ended, and none needs to be waited for. */
+  /** This host's current start. Routers of its earlier starts have exited, so the leader does not wait for them. */
   readonly host?: HostStart
   readonly scheduler: Scheduler
   readonly store: KeyValueStore
-  /** The same for what counts only while this leader leads: what it writes there reaches no later term. Absent: `store`. */
+  /** A store that is fenced by this leader's term: its writes cannot land in a later term. Defaults to `store`. */
   readonly ownStore?: Pick<KeyValueStore, 'list' | 'compareAndSet'>
   readonly services: ServicesConfig
   readonly settings: LeaderSettings

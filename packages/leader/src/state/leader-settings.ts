@@ -3,19 +3,19 @@ import type { BrokenServiceConfig, CapacityConfig, DeploymentErrorConfig, ScaleL
 
 import type { SuccessionSettings } from '../services/succession.ts'
 
-/** What a deployment decides about scaling and lifecycle. */
+/** The cluster's settings for scaling and service lifecycle. */
 export interface LeaderSettings {
-  /** After a decision the next one for the same service comes no sooner. */
+  /** The minimum time between two scaling decisions for one service. */
   readonly decisionFloorMs: number
-  /** While a service's target still moves, it is looked at this often. */
+  /** The interval between decisions while a service's target is still changing. */
   readonly decisionIntervalMs: number
-  /** A router whose stream broke may still be serving; only after this long it no longer counts. */
+  /** A disconnected router may still be serving, so it is declared dead only after this long. */
   readonly routerDeadAfterMs: number
   /** A removed instance may finish its requests for this long. */
   readonly drainTimeoutMs: number
-  /** A new leader stops nothing before this has passed: routers that live must have had time to say so. */
+  /** A new leader stops no instance for this long, so that live routers have time to report. */
   readonly settleMs: number
-  /** From SIGTERM to SIGKILL at least; a service may ask for more (`termination-grace-period-secs`). */
+  /** The minimum time from SIGTERM to SIGKILL. A service may ask for more with `termination-grace-period-secs`. */
   readonly killGraceMsMin: number
   /** Failures in a row after which an instance is replaced. */
   readonly suspectAfterFailures: number

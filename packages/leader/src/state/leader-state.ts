@@ -10,7 +10,7 @@ import type { LeaderSettings } from './leader-settings.ts'
 import { ReviewQueue } from './review-queue.ts'
 import type { RouterSession } from './router-session.ts'
 
-/** What the parts of `ServiceLifecycle` may ask of it. */
+/** The operations that `ServiceLifecycle` offers to the other parts of the leader. */
 export interface ServiceCommands {
   /** Makes sure that the service runs. */
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void

@@ -11,7 +11,7 @@ import {
 /** `counts`: only the numbers of instances have changed. `routing`: a request would need the change. */
 export type PostponedChange = 'counts' | 'routing'
 
-/** The services whose changes one router has not got yet. Each is either due or postponed. */
+/** The services whose changes have not been sent to one router yet. Each is either due or postponed. */
 export class PendingServices {
   #due: ReadonlySet<ServiceId> = NO_MEMBERS
   /** The oldest first. */

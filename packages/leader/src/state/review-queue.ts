@@ -14,8 +14,8 @@ const STRAIN = { afterMs: 100, forMs: 1_000 }
 const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
 
 /**
- * Has services reviewed: those that were touched at the end of the turn, each once, and those whose time has come. One
- * timer for all of them.
+ * Schedules service reviews with a single timer. Touched services are reviewed once at the end of the turn, and the
+ * others when they are due.
  */
 export class ReviewQueue<Service> {
   readonly #clock: LeaderClock
@@ -27,37 +27,37 @@ export class ReviewQueue<Service> {
   #cancelWake: () => void = () => undefined
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
   #lastTurnEndMs: Millis = 0
-  /** Since when each turn has left reviews undone. */
+  /** Since when every turn has ended with a backlog of reviews. */
   #behindSinceMs: Millis = Number.POSITIVE_INFINITY
   #strainedUntilMs: Millis = Number.NEGATIVE_INFINITY
   #rotaAt = 0
   #isReviewDue = false
   #isStopped = false
 
-  /** @param review answers when the service wants to be reviewed again if nothing happens */
+  /** @param review reviews a service, and returns when its next review is due */
   constructor(clock: LeaderClock, review: (service: Service, nowMs: Millis) => Millis) {
     this.#clock = clock
     this.#review = review
   }
 
-  /** Reviews have had to wait lately, so work that can wait should. */
+  /** True if reviews were delayed recently, so that non-urgent work should be postponed. */
   get isStrained(): boolean {
     return this.#clock.nowMs() < this.#strainedUntilMs
   }
 
-  /** Something about the service has changed. */
+  /** Queues a review because the service has changed. */
   touch(service: Service): void {
     this.#touched.add(service)
     this.#reviewSoon()
   }
 
-  /** Requests may wait for this change, so the service passes most others. */
+  /** Queues a review with high priority, because requests may be waiting for the change. */
   touchFirst(service: Service): void {
     this.#urgent.add(service)
     this.touch(service)
   }
 
-  /** It is to be reviewed by then, if not sooner. A time that has come: at the end of the turn. */
+  /** Schedules a review no later than `atMs`. If that time has passed, the review runs at the end of the turn. */
   touchBy(service: Service, atMs: Millis, nowMs: Millis = this.#clock.nowMs()): void {
     if (atMs <= nowMs) {
       this.#overdue.add(service)
@@ -76,7 +76,7 @@ export class ReviewQueue<Service> {
     this.#armWake()
   }
 
-  /** The service is gone. */
+  /** Cancels the reviews of a deleted service. */
   forget(service: Service): void {
     this.#urgent.delete(service)
     this.#touched.delete(service)
@@ -84,7 +84,7 @@ export class ReviewQueue<Service> {
     this.#due.delete(service)
   }
 
-  /** Nothing is reviewed any more, not even what was touched before. */
+  /** Stops all reviews, including those that are already queued. */
   stop(): void {
     this.#isStopped = true
     this.#cancelWake()

@@ -14,15 +14,15 @@ import { PendingServices, type PostponedChange } from './pending-services.ts'
 
 /** The sending half of a router's stream. */
 export interface SessionStream {
-  /** False: call `onDrain` back before writing again. */
+  /** Returns false under backpressure. The caller must then wait for `onDrain` before it writes again. */
   write(response: AttachResponse): boolean
   onDrain(callback: () => void): void
   end(): void
 }
 
-/** Where a session takes what it sends. */
+/** Provides the data that a session sends to its router. */
 export interface SessionSource {
-  /** The service as this router may use it, with the version of its assignment; undefined: it is gone. */
+  /** Returns the router's assignment for a service with its version, or undefined if the service is deleted. */
   leasesFor(
     serviceId: ServiceId,
     routerId: RouterId,
@@ -36,11 +36,11 @@ export interface SessionSource {
   readonly awaitedRouterIds: readonly RouterId[]
 }
 
-/** About what an instance takes, and the rest of an assignment. */
+/** The approximate encoded size of one instance, and of the fixed part of an assignment. */
 const INSTANCE_SIZE = 256
 const REST_SIZE = 1_024
 
-/** Characters, about: what can be large is counted. This runs for each service and router. */
+/** Estimates the size in characters from the large fields only, because this runs for every service and router. */
 function sizeOf(service: ServiceAssignment | undefined): number {
   if (service === undefined) return 0
   const { definitionJson, instances, summary } = service
@@ -63,16 +63,16 @@ const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds
  * that reads slowly gets the newest state, not a backlog.
  */
 export class RouterSession {
-  /** Tells it from other sessions of the same router. */
+  /** Distinguishes this session from other sessions of the same router. */
   readonly key: symbol = Symbol('session')
   readonly routerId: RouterId
   readonly nodeId: string
   readonly worker: number
   readonly httpUrl: string
-  /** Where it lends slots; empty: nowhere. */
+  /** The address at which the router lends slots. Empty if it lends none. */
   readonly peerAddress: string
   readonly gossipAddress: string
-  /** It is to be left out: it gets no slots. */
+  /** A draining router gets no slots. */
   isDraining = false
   /** The services with requests in or since the router's last complete report. Undefined before the first one. */
   loadedServices: Set<ServiceId> | undefined
@@ -103,12 +103,12 @@ export class RouterSession {
     readonly httpUrl: string
     readonly peerAddress: string
     readonly gossipAddress: string
-    /** It understands assignments that come in pieces. */
+    /** True if the router accepts assignments that are split into several messages. */
     readonly joinsPieces?: boolean
     readonly stream: SessionStream
     readonly source: SessionSource
     readonly term: Term
-    /** It may have been declared dead earlier, and use slots that others hold by now. */
+    /** The router may have been declared dead earlier, and may use slots that other routers now hold. */
     readonly isUnregistered?: boolean
     readonly turns: Turns
   }) {
@@ -164,7 +164,7 @@ export class RouterSession {
     this.#scheduleFlush()
   }
 
-  /** Others may know of it, and it of them: it works from what this leader gave it. */
+  /** True once the router uses this leader's assignments, so that it and its peers may be announced to each other. */
   get isIntroduced(): boolean {
     return this.#isIntroduced
   }
@@ -174,14 +174,14 @@ export class RouterSession {
     for (const { routerId } of this.#source.peersOf(this.routerId)) this.markPeer(routerId)
   }
 
-  /** Another router is dead; `acknowledgedDeaths` says when this one knows. */
+  /** Queues the notice that another router is dead. `acknowledgedDeaths` reports when this router has confirmed it. */
   markDead(routerId: RouterId): void {
     this.#freshPeers.delete(routerId)
     this.#deadPeers.add(routerId)
     this.#scheduleFlush()
   }
 
-  /** Queues the news that the requests on an instance must end. */
+  /** Queues the notice that the requests on an instance must be aborted. */
   markUnreachable(instance: InstanceRef): void {
     this.#unreachable.set(instance.instanceId, instance)
     this.#scheduleFlush()
@@ -219,7 +219,7 @@ export class RouterSession {
     this.#stream.write({ message: { $case: 'platforms', value: { platformsJson: JSON.stringify(platforms) } } })
   }
 
-  /** Its stream has ended. A later flush would overwrite what subscribers remember of the router's next session. */
+  /** Closes the session after its stream has ended. A later flush would overwrite the state of the next session. */
   abandon(): void {
     this.#isClosed = true
   }
@@ -247,8 +247,8 @@ export class RouterSession {
     if (this.#isClosed || !this.#hasNews) return
     this.#streamVersion += 1
     const services = this.#takeServices()
-    // Pieces are applied with the last one, which says what they are. A router that cannot join pieces applies each by
-    // itself.
+    // The router applies all pieces when the last one arrives. A router that cannot join pieces applies each
+    // separately.
     const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
     const unreachable = moreFollows ? NO_INSTANCES : this.#takeUnreachable()
@@ -264,7 +264,7 @@ export class RouterSession {
     })
   }
 
-  /** As many services as go into one message. */
+  /** Takes as many due services as fit into one message. */
   #takeServices(): Pick<Assignment, 'upserts' | 'removals'> {
     const removals: ServiceId[] = []
     const take = (serviceId: ServiceId): ServiceAssignment | undefined => {
@@ -290,7 +290,7 @@ export class RouterSession {
     return instances
   }
 
-  /** What there is to say of other routers. */
+  /** Takes the pending updates about other routers. */
   #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'unreachable' | 'moreFollows'> {
     const isFull = this.#isFull
     if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS

@@ -2,18 +2,18 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** One call describes and sends so many services at most, so that the leader's other work does not wait long. */
+/** The limit on services per call, so that a call does not delay the leader's other work. */
 const PAGE_ROWS_MAX = 1_000
 /** Services whose figures alone have changed take turns at this rate. It bounds the cost of a busy cluster. */
 export const FIGURE_ROWS_PER_SECOND = 200
-/** The same for services that run without a queue or new errors, at about the same load. */
+/** The lower update rate for calm services: those with steady load, no queue and no new errors. */
 export const CALM_ROWS_PER_SECOND = 20
 /** A row of this age is not calm any more, because its figures are those of the last minute. */
 const CALM_MS_MAX = 60_000
 const FIGURE_ROWS_MIN = 20
 /** The pause between two searches for changes grows with their cost: a second for 10,000 services. */
 const PAUSE_MS_PER_SERVICE = 0.1
-/** Figures of the last minute change by time alone, in such steps. */
+/** The last minute's figures age in steps of this length, even without traffic. */
 const AGING_MS = 5_000
 /** After so many removals a new feed begins, because each one leaves an entry. */
 const REMOVALS_MAX = 10_000
@@ -24,13 +24,13 @@ interface Entry {
   readonly revision: number
   /** Undefined: the service was removed. */
   readonly json: string | undefined
-  /** What the service had when it was described. */
+  /** The service's event count when this entry was rendered. */
   readonly events: number | undefined
   readonly updates: number | undefined
   readonly sources: unknown
   readonly atMs: Millis
   readonly agesAtMs: Millis
-  /** Undefined unless it was calm. */
+  /** The result of `outlineOf` when the entry was rendered. Undefined unless the service was calm. */
   readonly outline: string | undefined
 }
 
@@ -65,7 +65,7 @@ export class StatusFeed {
     return this.#removals > REMOVALS_MAX
   }
 
-  /** The service has stopped, or is forgotten. */
+  /** Marks a service that has stopped or was dropped as changed. */
   mark(id: ServiceId): void {
     this.#due.add(id)
   }
@@ -134,7 +134,7 @@ function isCalm({ state, needsAttention, waiting, successions }: ServiceStatus):
   return state === 'running' && !needsAttention && waiting === 0 && successions.length === 0
 }
 
-/** Changes with all that a viewer should see soon. The load counts only when it doubles or halves. */
+/** Returns a fingerprint of the facts that viewers should see promptly. Load counts only when it doubles or halves. */
 function outlineOf({ requested, loads, traffic, successions }: ManagedService): string {
   return `${requested} ${loads.waiting} ${Math.clz32(loads.outstanding >> 1)} ${traffic.errors} ${successions.size}`
 }

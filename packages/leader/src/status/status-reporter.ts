@@ -7,10 +7,10 @@ import { viewOf } from '../services/service-view.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { StatusFeed } from './status-feed.ts'
 
-/** So many stopped services keep their last status, and so many their history. The oldest ones are dropped. */
+/** The limits on stopped services that keep their last status and their history. The oldest are dropped first. */
 export const STOPPED_MAX = 10_000
 export const STOPPED_HISTORIES_MAX = 1_000
-/** The feed is dropped when no router has read it for so long. */
+/** The feed is dropped when no router has read it for this long. */
 const FEED_UNUSED_MS = 60_000
 const RECENT_MS = 60_000
 const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
@@ -64,7 +64,7 @@ export class StatusReporter {
     if (healthyCount > 0 && service.loads.outstanding === 0) journal.coldStarts.noteNoRequest()
   }
 
-  /** The service has stopped. */
+  /** Keeps the last status and the history of a service that has stopped. */
   retire(service: ManagedService): void {
     const { clock } = this.#state
     const cause = asSentence(service.deletion?.reason ?? 'The platform no longer has it')
@@ -118,7 +118,7 @@ export class StatusReporter {
     })
   }
 
-  /** It goes on from the service's earlier runs. */
+  /** Returns the service's history, including that of its earlier runs. */
   #historyOf(service: ManagedService): ServiceHistory {
     const { clock } = this.#state
     const { journal, instances } = service

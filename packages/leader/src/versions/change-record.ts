@@ -5,7 +5,7 @@ const CONFLICTS_MAX = 10
 
 export interface RecordChange<T> {
   readonly store: KeyValueStore
-  /** Learns of the write at once. */
+  /** The local mirror, which is updated immediately after the write. */
   readonly mirror: StoreMirror<T>
   readonly prefix: string
   readonly name: string

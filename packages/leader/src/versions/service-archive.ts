@@ -8,7 +8,7 @@ import type { Takeover } from '../services/succession.ts'
 /** Where service definitions live in the store. */
 export const SERVICE_PREFIX = 'services/'
 
-/** What is kept of a service beside what the scheduler has: which tokens led to it. */
+/** The stored record of a service. It adds what the scheduler does not keep: the tokens that refer to the service. */
 interface ArchivedService {
   readonly core: ServiceDescription
   readonly takeovers?: readonly Takeover[]
@@ -24,7 +24,7 @@ interface ArchivedService {
 export class ServiceArchive {
   readonly #store: KeyValueStore
   readonly #log: Logger
-  /** Writes one after the other, so that a service that comes back is not forgotten by its own deletion. */
+  /** Serializes writes, so that an earlier deletion cannot remove the record of a recreated service. */
   #writes: Promise<void> = Promise.resolve()
 
   constructor(store: KeyValueStore, log: Logger) {
@@ -44,7 +44,7 @@ export class ServiceArchive {
     this.#enqueue(service.id, JSON.stringify(value))
   }
 
-  /** The service is gone: descriptions come in endless variety, and the store holds only what lives. */
+  /** Removes the record of a deleted service, so that the store does not grow without limit. */
   remove(serviceId: ServiceId): void {
     this.#enqueue(serviceId, undefined)
   }
@@ -55,13 +55,13 @@ export class ServiceArchive {
       .catch(error => this.#log.warn({ err: error, serviceId }, 'could not record a service definition'))
   }
 
-  /** Gives running services back the tokens that led to them. */
+  /** Restores the token references of running services from the store. */
   async restore(
     services: ReadonlyMap<ServiceId, ManagedService>,
     onRestored: (service: ManagedService, takeovers: readonly Takeover[]) => void,
   ): Promise<void> {
     try {
-      // All at once: asking for one after the other would cost an exchange between the control nodes each.
+      // List all records at once, because each single read would cost a round trip between the control nodes.
       for await (const { key, value } of this.#store.list(SERVICE_PREFIX)) {
         const service = services.get(key.slice(SERVICE_PREFIX.length))
         if (service === undefined) continue

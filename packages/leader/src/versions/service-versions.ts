@@ -11,8 +11,8 @@ import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
 
 /**
- * Everything about services as versions of tokens: which tokens led to them, whether any still does, and which version
- * takes over from which.
+ * Tracks services as versions of tokens: which tokens refer to them, whether they are stale, and which version replaces
+ * which.
  */
 export class ServiceVersions {
   readonly successions: SuccessionController
@@ -52,12 +52,12 @@ export class ServiceVersions {
     await Promise.all([this.#knowledge.run(), this.#statusPages.run()])
   }
 
-  /** Resolves when `statusPageOf` knows what earlier leaders learnt. */
+  /** Resolves when the status page records of earlier leaders have been loaded. */
   get ready(): Promise<void> {
     return this.#statusPages.ready
   }
 
-  /** Which answers to a health check count for a service. */
+  /** Returns the status page state, which decides which health check responses count as healthy. */
   statusPageOf(service: ManagedService): StatusPage | undefined {
     return this.#statusPages.find(service)
   }
@@ -69,7 +69,7 @@ export class ServiceVersions {
     return tokens.length === 0 ? undefined : tokens
   }
 
-  /** Takes an instance's news. */
+  /** Handles an update of an instance's record. */
   observe(service: ManagedService, record: InstanceRecord): void {
     this.#statusPages.observe(service, record)
   }
@@ -88,7 +88,7 @@ export class ServiceVersions {
     this.#archive.save(service)
   }
 
-  /** Gives services that run back what was recorded of them. */
+  /** Restores the stored references and takeovers of running services. */
   async restore(): Promise<void> {
     await this.#archive.restore(this.#state.services, (service, takeovers) => {
       this.#follow(service)
@@ -101,7 +101,7 @@ export class ServiceVersions {
     return this.successions.want(request, successor, predecessor, this.#state.clock.nowMs())
   }
 
-  /** Sees whether tokens still lead to the service. @returns when to look again */
+  /** Checks whether any token still refers to the service. @returns when the next check is due */
   review(service: ManagedService, nowMs: Millis): Millis {
     const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
     if (isChanged) this.#state.publish(service)
@@ -120,7 +120,7 @@ export class ServiceVersions {
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
   }
 
-  /** Has a service that is gone started anew, with all that led to it. */
+  /** Restarts a deleted service with all its token references. */
   needAgain(former: ManagedService): void {
     const { definition, id } = former
     const references = former.references.all()

@@ -3,17 +3,19 @@ import type { Staleness } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** A router may know a token's newest version before this leader does: new references count as current for so long. */
+/**
+ * A router may see a token's newest version before the leader does, so new references count as current for this long.
+ */
 const NEWS_DELAY_MS = 2_000
-/** While a superseded service is still asked for, its successor is seen to this often. */
+/** While a superseded service still gets requests, its successor is kept warm at this interval. */
 const SUCCESSOR_EVERY_MS = 5_000
 
-/** Knows which services each token led to, and judges anew whether they are stale when that may have changed. */
+/** Tracks which services each token refers to, and rechecks their staleness when it may have changed. */
 export class StalenessTracker {
   readonly #servicesByToken = new Map<string, Set<ManagedService>>()
-  /** By service: when it is to be judged anew. */
+  /** When each service's staleness must be rechecked. */
   readonly #dueAt = new Map<ManagedService, Millis>()
-  /** When a service was superseded, as its token says it, and by the leader's clock. */
+  /** When each service was superseded, both by its token's wall-clock time and by the leader's clock. */
   readonly #supersededAt = new Map<ManagedService, { readonly wallMs: Millis; readonly momentMs: Millis }>()
 
   add(service: ManagedService, nowMs: Millis): void {
@@ -47,7 +49,7 @@ export class StalenessTracker {
     return services
   }
 
-  /** Judges a service anew if that is due. @returns true when the outcome is another, and when to ask again */
+  /** Rechecks a service's staleness if that is due. @returns whether it changed, and when the next check is due */
   refresh(
     service: ManagedService,
     knowledge: TokenKnowledge,
@@ -63,7 +65,9 @@ export class StalenessTracker {
     return { isChanged: wasStale !== (service.staleness !== undefined), nextMs: Number.POSITIVE_INFINITY }
   }
 
-  /** Tokens tell times by the wall clock. What one says is looked at once: the clock may be set later. */
+  /**
+   * Converts a token's wall-clock time to the leader's clock. This is done once, because the wall clock may be reset.
+   */
   #onOwnClock(service: ManagedService, staleness: Staleness | undefined, clocks: Clocks): Staleness | undefined {
     const wallMs = staleness?.sinceMs
     if (staleness === undefined || wallMs === undefined) return staleness
@@ -75,13 +79,13 @@ export class StalenessTracker {
 }
 
 /**
- * Is a superseded service still asked for (its address is remembered, or its traffic comes past us), so that its
- * successor should be kept warm? At most every 5 s, and only after new requests.
+ * Returns true if a superseded service still gets requests, so that its successor should be kept warm. Clients may have
+ * cached its address or may bypass Waiter. This is true at most every 5 s, and only after new requests.
  */
 export function wantsSuccessor(service: ManagedService, nowMs: Millis): boolean {
   if (service.staleness === undefined || service.isWithdrawn) return false
   if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
-  // The last requests of a version fall between two looks. A much later review must not start an idle successor for them.
+  // A version's last requests fall between two checks. They must not start an idle successor at a much later review.
   const isCovered = service.succeededAtMs > 0 && service.lastUsedMs < service.succeededAtMs + SUCCESSOR_EVERY_MS
   if (isCovered) return false
   service.succeededAtMs = nowMs

@@ -17,19 +17,19 @@ import type { TokenKnowledge } from './token-knowledge.ts'
 
 /** The result is written later, so that the write does not delay the first request. */
 const LEARN_DELAY_MS = 1_000
-/** Services that are remembered without a token. */
+/** The limit on services whose result is kept in memory, independently of a token. */
 const SHOWN_MAX = 1_000
 
 /**
- * Learns from instances whether their application has the default page for health checks, and remembers it for every
- * token: later starts, on any host and under any leader, are judged by it.
+ * Detects whether an application serves the default health check page, and stores the result for each token. Later
+ * starts use that result on any host and under any leader.
  */
 export class StatusPages {
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #knowledge: TokenKnowledge
   readonly #mirror: StoreMirror<StatusPageRecord>
-  /** Services whose instances have passed health checks under this leader: with 2xx? */
+  /** For each service that passed a health check under this leader: whether the status was 2xx. */
   readonly #shown = new Map<ServiceId, boolean>()
 
   constructor(state: LeaderState, commands: ServiceCommands, knowledge: TokenKnowledge, tracker: StalenessTracker) {
@@ -48,7 +48,7 @@ export class StatusPages {
     })
   }
 
-  /** Resolves when everything that is remembered has been read. */
+  /** Resolves when all stored records have been loaded. */
   get ready(): Promise<void> {
     return this.#mirror.ready
   }
@@ -61,12 +61,12 @@ export class StatusPages {
     this.#mirror.stop()
   }
 
-  /** Which answers to a health check count for a service. */
+  /** Returns the status page state, which decides which health check responses count as healthy. */
   find(service: ManagedService): StatusPage | undefined {
     const { id, definition, references } = service
     const shown = this.#shown.get(id)
     const tokens = tokensOf(service)
-    // Until it is known what leads to a service that runs, that holds which its scheduler knows.
+    // Until the tokens of a running service are known, keep the value that its scheduler has.
     const isKnown = this.#mirror.isSynced && (tokens.size > 0 || references.isOnTheFly)
     if (shown === undefined && !isKnown) return definition.statusPage
     if (shown) return undefined
@@ -75,7 +75,7 @@ export class StatusPages {
     return findStatusPage({ serviceId: id, core: definition.core, config: this.#state.options.services, records })
   }
 
-  /** Takes an instance's news. */
+  /** Handles an update of an instance's record. */
   observe(service: ManagedService, { state, healthCheckStatus: status }: InstanceRecord): void {
     if (state !== 'healthy' || status === null) return
     const isFound = status >= 200 && status < 300
@@ -90,7 +90,7 @@ export class StatusPages {
     })
   }
 
-  /** Stores what the service has shown for each of its tokens; to be called again when there are others. */
+  /** Stores the service's result for each of its tokens. Call it again when the service gains tokens. */
   remember(service: ManagedService): void {
     const isFound = this.#shown.get(service.id)
     if (isFound === undefined) return
@@ -102,7 +102,7 @@ export class StatusPages {
     }
   }
 
-  /** Tokens come and go; the store holds only what is about those that there are. */
+  /** Removes the record of a token that no longer exists. */
   prune(token: string): void {
     if (this.#mirror.find(token) !== undefined && !this.#knowledge.hasToken(token)) this.#change(token, () => undefined)
   }

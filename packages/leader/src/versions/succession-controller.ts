@@ -7,12 +7,12 @@ import type { LeaderState } from '../state/leader-state.ts'
 import type { ServiceArchive } from './service-archive.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** Versions that one service takes over from at the same time. */
+/** The limit on versions that one service may replace at the same time. */
 const SUCCESSIONS_MAX = 16
-/** A withdrawal that could not be recorded is tried again after this. */
+/** The retry delay after a withdrawal could not be stored. */
 const RECORD_RETRY_MS = 1_000
 
-/** Brings new versions up to size, lets them take over, watches them, and takes bad ones back. */
+/** Scales new versions up, moves traffic to them, monitors them, and rolls back bad ones. */
 export class SuccessionController {
   readonly #state: LeaderState
   readonly #knowledge: TokenKnowledge
@@ -25,8 +25,8 @@ export class SuccessionController {
   }
 
   /**
-   * A router wants `successor` to take over from `predecessor`. Every router asks, and asks again; one succession comes
-   * of it.
+   * Handles a router's request that `successor` replace `predecessor`. Repeated requests from any router share one
+   * succession.
    *
    * @returns how many instances the successor needs
    */
@@ -74,7 +74,7 @@ export class SuccessionController {
     this.#state.publish(successor)
   }
 
-  /** @returns how many instances its successions ask for, and when to look again */
+  /** @returns how many instances the service's successions need, and when the next review is due */
   review(service: ManagedService, nowMs: Millis): { readonly floor: number; readonly nextMs: Millis } {
     const settings = this.#state.settings.succession
     let floor = 0

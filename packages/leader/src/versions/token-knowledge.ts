@@ -22,7 +22,7 @@ import { changeRecord } from './change-record.ts'
 export interface TokenKnowledgeOptions {
   readonly store: KeyValueStore
   readonly services: ServicesConfig
-  /** What is known of a token has changed. */
+  /** Called when a token's record or withdrawals have changed. */
   readonly onChange: (token: string) => void
   readonly log: Logger
 }
@@ -69,7 +69,7 @@ export class TokenKnowledge {
     return this.#tokens.ready
   }
 
-  /** Deleted tokens that may come back are there as well; so is every token while none is known yet. */
+  /** Returns true if the token exists or is soft-deleted. Returns true for every name until the tokens are loaded. */
   hasToken(name: string): boolean {
     return !this.#tokens.isSynced || this.#tokens.find(name) !== undefined
   }
@@ -79,7 +79,7 @@ export class TokenKnowledge {
     return record?.deleted === true ? undefined : record
   }
 
-  /** Undefined while tokens are not known yet: nothing may be taken for superseded then. */
+  /** Returns undefined until the tokens are loaded, so that no service is wrongly treated as superseded. */
   staleness(service: ManagedService): Staleness | undefined {
     if (!this.#tokens.isSynced || !this.#withdrawals.isSynced) return undefined
     return computeStaleness({
@@ -97,7 +97,10 @@ export class TokenKnowledge {
     )
   }
 
-  /** What a service's only token means now; undefined when that depends on who asks, or on several tokens. */
+  /**
+   * Resolves the latest version of a service's only token. Undefined if it depends on the requester or on several
+   * tokens.
+   */
   latestOf(service: ManagedService): Descriptor | undefined {
     const names = new Set(service.references.sourceTokens.flat().map(source => source.token))
     const [token] = names
@@ -120,12 +123,12 @@ export class TokenKnowledge {
     return undefined
   }
 
-  /** Remembers a withdrawal for all routers, and for leaders to come. */
+  /** Stores a withdrawal for all routers and for later leaders. */
   async withdraw(withdrawal: Withdrawal): Promise<void> {
     await this.#write(withdrawal.token, stored => addWithdrawal(stored, withdrawal))
   }
 
-  /** The store holds only what is about versions that there are. */
+  /** Removes the withdrawals of versions that are no longer in the token's history. */
   #prune(token: string): void {
     const known = this.#withdrawals.find(token)
     if (known === undefined || !this.#tokens.isSynced) return
@@ -147,8 +150,8 @@ export class TokenKnowledge {
 }
 
 /**
- * Most tokens have no service that runs, so they are not needed here. Their texts are in this process anyway; parsed,
- * all of them would take as much again, and be looked through by each garbage collection.
+ * Parses a token lazily, because most tokens have no running service. Parsing all of them would double their memory and
+ * slow down every garbage collection.
  */
 function parseWhenAsked(text: string): () => TokenRecord | undefined {
   let record: TokenRecord | undefined
@@ -156,7 +159,7 @@ function parseWhenAsked(text: string): () => TokenRecord | undefined {
     try {
       record ??= JSON.parse(text) as TokenRecord
     } catch {
-      // As if it were not there. Routers, which read all of them, say so in their logs.
+      // Treat an unparsable token as absent. Routers read all tokens and log the error.
     }
     return record
   }
