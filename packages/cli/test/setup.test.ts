@@ -1,5 +1,6 @@
 import t from 'tap'
 import { Machine } from '../src/setup/machine.ts'
+import { copyRelease } from '../src/setup/release.ts'
 import { createCommandLine } from './support/command-line.ts'
 
 const cli = createCommandLine('')
@@ -24,6 +25,10 @@ t.test('an upgrade keeps the configuration and the release that runs', async t =
   const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/')])
   t.same(stdout.match(/(?<=remove \/opt\/waiter\/releases\/).*/g), ['1-aaaaaaaa', '3-cccccccc.new'])
   t.notMatch(stdout, '/etc/waiter/')
+})
+
+t.test('a command that runs from its sources does not install an older build', async t => {
+  t.throws(() => copyRelease(`${cli.directory}/release`), /this checkout is not built/)
 })
 
 t.test('reload says what it needs when no supervisor runs', async t => {

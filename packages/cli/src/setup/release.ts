@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { cpSync, globSync, lstatSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { THIS_RELEASE } from '@waiter/server/reload'
 import { VERSION } from '../version.ts'
 import { execute } from './machine.ts'
 
@@ -27,6 +28,11 @@ export function nameRelease(): string {
 }
 
 export function copyRelease(target: string): void {
+  // The sources run only if `dist` may be missing or out of date.
+  if (THIS_RELEASE.entry.endsWith('.ts'))
+    throw new Error(
+      'this checkout is not built. Make it writable and run packages/cli/bin/waiter.mjs, or install a package.',
+    )
   for (const file of listOwnFiles()) cpSync(join(ROOT, file), join(target, 'waiter', file))
   cpSync(process.execPath, join(target, 'bin/node'))
   writeFileSync(join(target, 'bin/waiter'), COMMAND, { mode: 0o755 })
