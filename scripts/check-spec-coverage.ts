@@ -1,5 +1,5 @@
 /**
- * `npm run spec`: every numbered rule of a package's SPEC.md has a test whose title starts with its id.
+ * `npm run check:static -- spec`: every numbered rule of a package's SPEC.md has a test whose title starts with its id.
  * Rules are list items or table rows that begin with an id: `- **A3** …`, `| A3 | …`.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * `npm run gen:docs`: writes the reference pages from the code. With `--check` (part of `npm run gen:check`): fails when one is
+ * `npm run gen:docs`: writes the reference pages from the code. With `--check` (part of `npm run check:static -- generated`): fails when one is
  * stale.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'

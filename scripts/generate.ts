@@ -1,5 +1,5 @@
 /**
- * `npm run gen`: proto/ → packages/protocol/src/generated. `npm run gen:check`: fails when the generated code is stale.
+ * `npm run gen`: proto/ → packages/protocol/src/generated. `npm run check:static -- generated`: fails when the generated code is stale.
  * Nothing is fetched: the compiler and the plugin come from node_modules.
  */
 import { spawnSync } from 'node:child_process'

@@ -3,7 +3,7 @@ import { renderReport, renderUnexplained } from '../benchmarks/differential/repo
 import { runDifferential } from '../benchmarks/differential/run.ts'
 import { missing } from './support/programs.ts'
 
-/** As many as a few seconds allow; `npm run differential` takes 2,000. */
+/** As many as a few seconds allow; `npm run bench -- differential` takes 2,000. */
 const CASES = 200
 
 t.test(

@@ -4,7 +4,7 @@ import { renderMutationResult } from '../benchmarks/differential/mutations/repor
 import { runMutations } from '../benchmarks/differential/mutations/run.ts'
 import { missing } from './support/programs.ts'
 
-/** As many as a few seconds allow; `npm run differential -- --mutations` takes any number. */
+/** As many as a few seconds allow; `npm run bench -- differential --mutations` takes any number. */
 const COUNT = 600
 const SEED = 20_261_223
 

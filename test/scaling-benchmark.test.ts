@@ -1,4 +1,4 @@
-/** The goals of `npm run sim:scaling` that need no trace files. */
+/** The goals of `npm run sim -- scaling` that need no trace files. */
 import t from 'tap'
 import { runCases, summarize } from '../benchmarks/scaling/cases.ts'
 import { runEvenLoads, runSteps } from '../benchmarks/scaling/responses.ts'

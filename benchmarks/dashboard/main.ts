@@ -1,4 +1,4 @@
-/** `npm run bench:dashboard`: what viewers cost, and how soon the page is usable. The method is in README.md. */
+/** `npm run bench -- dashboard`: what viewers cost, and how soon the page is usable. The method is in README.md. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { type StartedWaiter, startWaiter } from '@waiter/testkit'

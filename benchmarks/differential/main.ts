@@ -1,8 +1,8 @@
 /**
- * `npm run differential -- [--cases 2000] [--seed 1] [--json]`: the same odd requests through Waiter, HAProxy and nginx;
+ * `npm run bench -- differential [--cases 2000] [--seed 1] [--json]`: the same odd requests through Waiter, HAProxy and nginx;
  * every difference must be explained by a rule.
  *
- * `npm run differential -- --mutations 100000 [--seed 1] [--first 0] [--json]`: Node, nginx and HAProxy must find the same
+ * `npm run bench -- differential --mutations 100000 [--seed 1] [--first 0] [--json]`: Node, nginx and HAProxy must find the same
  * messages in what Waiter forwards of mutated requests and responses.
  *
  * See README.md. Code 1 when something is not explained or not the same.

@@ -1,4 +1,4 @@
-/** `npm run bench:footprint`: the CPU time of a start, and the memory and CPU time of an idle Waiter. */
+/** `npm run bench -- footprint`: the CPU time of a start, and the memory and CPU time of an idle Waiter. */
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

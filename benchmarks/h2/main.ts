@@ -139,7 +139,9 @@ function requireMachine(): void {
   const missing = ['taskset', 'h2load', 'nghttpd'].filter(name => findCommand(name) === undefined)
   if (process.platform === 'linux' && cpus().length >= 2 && missing.length === 0) return
   const problem = missing.length > 0 ? `${missing.join(' and ')} not installed` : 'not a Linux machine with two CPUs'
-  process.stderr.write(`bench:h2 cannot run: ${problem} (apt-get install nghttp2 util-linux nginx-light haproxy)\n`)
+  process.stderr.write(
+    `npm run bench -- h2 cannot run: ${problem} (apt-get install nghttp2 util-linux nginx-light haproxy)\n`,
+  )
   process.exit(2)
 }
 

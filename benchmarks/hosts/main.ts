@@ -1,5 +1,5 @@
 /**
- * `npm run bench:hosts`: three hosts (network namespaces; needs root and iproute2) become one cluster. Leading hosts are cut off and
+ * `npm run bench -- hosts`: three hosts (network namespaces; needs root and iproute2) become one cluster. Leading hosts are cut off and
  * healed, killed, hang, lose power and move. How long can tokens not be written, and how soon is a host connected that is back? With
  * `--traffic`, hosts fall silent under traffic instead. The last line is JSON.
  */

@@ -1,4 +1,4 @@
-/** `npm run bench:kubernetes`: cold starts, a large cluster and an API outage, on the test double. README.md has the method. */
+/** `npm run bench -- kubernetes`: cold starts, a large cluster and an API outage, on the test double. README.md has the method. */
 import { parseArgs } from 'node:util'
 import { type FakeCluster, startFakeCluster } from '../../packages/testkit/src/kubernetes/index.ts'
 import { percentileOf } from '../load/percentile.ts'

@@ -1,4 +1,4 @@
-// `npm run bench:mesos`: how long a new leader takes to reconcile 1,000 tasks. README.md has the method.
+// `npm run bench -- mesos`: how long a new leader takes to reconcile 1,000 tasks. README.md has the method.
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { eventually, startWaiter } from '@waiter/testkit'

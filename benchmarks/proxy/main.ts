@@ -156,7 +156,9 @@ function requireMachine(): void {
   const missing = ['taskset', 'wrk'].filter(name => findCommand(name) === undefined)
   if (process.platform !== 'linux' || cpus().length < 2 || missing.length > 0) {
     const problem = missing.length > 0 ? `${missing.join(' and ')} not installed` : 'not a Linux machine with two CPUs'
-    process.stderr.write(`bench:proxy cannot run: ${problem} (apt-get install wrk util-linux nginx-light haproxy)\n`)
+    process.stderr.write(
+      `npm run bench -- proxy cannot run: ${problem} (apt-get install wrk util-linux nginx-light haproxy)\n`,
+    )
     process.exit(2)
   }
 }

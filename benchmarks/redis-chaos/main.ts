@@ -1,4 +1,4 @@
-/** `npm run chaos:redis`: see README.md. If this program fails, the guards of the testkit end its servers. */
+/** `npm run chaos -- redis`: see README.md. If this program fails, the guards of the testkit end its servers. */
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { parseArgs } from 'node:util'
 import { silentLogger } from '@waiter/base'
@@ -11,7 +11,7 @@ import { KEY_PREFIX, runRound } from './run-round.ts'
 
 const WRITERS = 3
 const MINUTE_MS = 60_000
-const USAGE = 'usage: npm run chaos:redis -- [--minutes 5] [--outage-minutes 10] [--rate 10] [--nodes 3]'
+const USAGE = 'usage: npm run chaos -- redis [--minutes 5] [--outage-minutes 10] [--rate 10] [--nodes 3]'
 
 const { values } = parseArgs({
   options: {

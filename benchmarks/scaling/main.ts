@@ -1,5 +1,5 @@
 /**
- * `npm run sim:scaling -- [--traces DIR] [--json] [--seeds 3] [--cases FILE]`: compares the scaling policies in the simulator.
+ * `npm run sim -- scaling [--traces DIR] [--json] [--seeds 3] [--cases FILE]`: compares the scaling policies in the simulator.
  * Method: README.md. The last line of `--json` is the result. It exits with 1 if a goal is missed.
  */
 import { readFileSync } from 'node:fs'

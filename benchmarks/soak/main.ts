@@ -1,5 +1,5 @@
 /**
- * `npm run soak -- [--minutes 30] [--rate 2000] [--seed 1] [--json]`: clients that leave, slow readers, killed instances,
+ * `npm run chaos -- soak [--minutes 30] [--rate 2000] [--seed 1] [--json]`: clients that leave, slow readers, killed instances,
  * connections that come and go; afterwards nothing may be left over and everything must be accounted for. See README.md.
  */
 import { parseArgs } from 'node:util'

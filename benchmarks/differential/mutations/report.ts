@@ -6,7 +6,7 @@ export function renderMutationResult(result: MutationResult, seed: number): stri
   const lines = failures.map(({ index, text }) => `mutation ${index}: ${text}`)
   const [first] = failures
   if (first !== undefined) {
-    lines.push(`the first one again: npm run differential -- --mutations 1 --seed ${seed} --first ${first.index}`)
+    lines.push(`the first one again: npm run bench -- differential --mutations 1 --seed ${seed} --first ${first.index}`)
   }
   lines.push(
     `${count} mutations (seed ${seed}): Waiter forwarded ${requests} requests and ${responses} responses, in ${judged} different ` +

@@ -52,7 +52,7 @@ t.test('L3 the command ends with one line of JSON, and tells how to replay a fai
   t.match(JSON.parse(good.stdout.trimEnd().split('\n').at(-1)!), { seeds: 3, violations: 0, events: Number })
   const bad = run('--seeds', '1', '--size', '3', '--runs', '0', '--mutant', 'endless-gossip')
   t.equal(bad.status, 1)
-  t.match(bad.stdout, /replay: npm run sim:gossip -- --seeds 1 --seed 1 --size 3 --runs 0 --mutant endless-gossip/)
+  t.match(bad.stdout, /replay: npm run sim -- gossip --seeds 1 --seed 1 --size 3 --runs 0 --mutant endless-gossip/)
   const wrong = run('--seeds', 'many')
   t.equal(wrong.status, 2)
   t.match(wrong.stderr, /--seeds must be a whole number of at least 1, not many/)

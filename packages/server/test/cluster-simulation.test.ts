@@ -2,7 +2,7 @@ import t from 'tap'
 import { MUTANTS } from './simulation/mutants.ts'
 import { simulate } from './simulation/simulation.ts'
 
-/** Hundreds of them: `npm run sim:cluster`. */
+/** Hundreds of them: `npm run sim -- cluster`. */
 const SEEDS = process.env.TEST_LONG ? 20 : 4
 const MUTANT_SEEDS = 8
 /** A bug that the first seeds do not show has seeds of its own. */

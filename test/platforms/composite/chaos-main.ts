@@ -1,4 +1,4 @@
-// `npm run chaos:composite`
+// `npm run chaos -- composite`
 import { runCrashPoints } from '../crash-points.ts'
 import { openCompositeDouble } from './double.ts'
 

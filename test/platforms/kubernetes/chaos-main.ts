@@ -1,4 +1,4 @@
-// `npm run chaos:kubernetes`
+// `npm run chaos -- kubernetes`
 import { runCrashPoints } from '../crash-points.ts'
 import { openKubernetesDouble } from './double.ts'
 

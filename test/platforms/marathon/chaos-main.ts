@@ -1,4 +1,4 @@
-// `npm run chaos:marathon`
+// `npm run chaos -- marathon`
 import { runCrashPoints } from '../crash-points.ts'
 import { openMarathonDouble } from './double.ts'
 

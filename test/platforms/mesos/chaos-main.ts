@@ -1,4 +1,4 @@
-// `npm run chaos:mesos`
+// `npm run chaos -- mesos`
 import { runCrashPoints } from '../crash-points.ts'
 import { openMesosDouble } from './double.ts'
 

@@ -94,7 +94,7 @@ function tellFailure({ seed, size, faults, violation }: SimulationResult, mutant
   console.log(`seed ${seed} FAILED ${violation?.check} at ${violation?.atMs} ms: ${violation?.message}`)
   console.log(`  ${size} members, faults: ${faults.join(' ') || 'none'}`)
   const planted = mutant === undefined ? '' : ` --mutant ${mutant.name}`
-  console.log(`  replay: npm run sim:gossip -- --seeds 1 --seed ${seed} --size ${size} --runs 0${planted}`)
+  console.log(`  replay: npm run sim -- gossip --seeds 1 --seed ${seed} --size ${size} --runs 0${planted}`)
 }
 
 function tell({ size, joinMs, newcomerRounds, rowRounds, detectFirstMs, detectAllMs, ...rest }: Measurement): void {

@@ -1,5 +1,5 @@
 /**
- * `npm run chaos:raft`: three real processes under kill -9, SIGSTOP and partitions, and load; see `run.ts`.
+ * `npm run chaos -- raft`: three real processes under kill -9, SIGSTOP and partitions, and load; see `run.ts`.
  */
 import { parseArgs } from 'node:util'
 import { isPlant, PLANTS } from './plants.ts'

@@ -1,0 +1,36 @@
+// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
+
+/** The programs behind `npm run KIND -- NAME`, as `NAME: [file, purpose]`. */
+export const TOOLS = {
+  bench: {
+    'cold-start': ['benchmarks/cold-start/main.ts', "how long a first request takes, and Waiter's share of it"],
+    dashboard: ['benchmarks/dashboard/main.ts', 'what 100 viewers cost with 10,000 tokens'],
+    differential: ['benchmarks/differential/main.ts', 'how odd requests fare in Waiter, nginx and HAProxy'],
+    footprint: ['benchmarks/footprint/main.ts', 'the CPU time of a start, and the memory of an idle Waiter'],
+    growth: ['benchmarks/growth/main.ts', 'whether a write costs more when ten times as much is stored'],
+    h2: ['benchmarks/h2/main.ts', 'CPU per HTTP/2 request beside HAProxy and nginx'],
+    hosts: ['benchmarks/hosts/main.ts', 'three hosts in network namespaces are cut off, killed and healed'],
+    kubernetes: ['benchmarks/kubernetes/main.ts', 'cold starts, 5,000 pods and an API outage, on the test double'],
+    leader: ['benchmarks/leader/main.ts', 'one leader with 10,000 services and 100 routers'],
+    'live-scaling': ['benchmarks/live-scaling/main.ts', 'one trace of 20 minutes, live and in the simulator'],
+    mesos: ['benchmarks/mesos/main.ts', 'how soon a new leader has reconciled 1,000 Mesos tasks'],
+    proxy: ['benchmarks/proxy/main.ts', 'CPU per request beside nginx and HAProxy'],
+    step: ['benchmarks/step/main.ts', 'how soon the leader reacts to a burst'],
+    upgrade: ['test/upgrade-hosts.test.ts', 'three hosts are upgraded under traffic'],
+  },
+  sim: {
+    cluster: ['packages/server/test/simulation/main.ts', 'routers, leaders and a scheduler under faults'],
+    gossip: ['packages/gossip/simulation/command/main.ts', 'the gossip library under faults'],
+    raft: ['packages/raft-ts/simulation/command/main.ts', 'the consensus library under faults'],
+    scaling: ['benchmarks/scaling/main.ts', 'cost and waiting time of the scaling policies'],
+  },
+  chaos: {
+    composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],
+    kubernetes: ['test/platforms/kubernetes/chaos-main.ts', 'kills Waiter after each call to the Kubernetes API'],
+    marathon: ['test/platforms/marathon/chaos-main.ts', 'kills Waiter after each call to Marathon'],
+    mesos: ['test/platforms/mesos/chaos-main.ts', 'kills Waiter after each call to Mesos'],
+    raft: ['packages/raft-ts/simulation/chaos/main.ts', 'kills, pauses and partitions three Raft processes'],
+    redis: ['benchmarks/redis-chaos/main.ts', 'kills, pauses and fails over Redis during writes'],
+    soak: ['benchmarks/soak/main.ts', 'half an hour of leaving clients, slow readers and killed instances'],
+  },
+}
