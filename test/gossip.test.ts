@@ -182,7 +182,7 @@ t.test('a router that hangs is found dead by the others, which go on; one that i
     const line = waiter
       .log()
       .split('\n')
-      .find(text => text.includes(own) && text.includes('the router serves'))
+      .find(text => text.includes(own) && text.includes('router ready'))
     return JSON.parse(line!).pid
   }
   const pid = await pidOf()

@@ -35,7 +35,7 @@ t.test(
     for (const name of [first, ...[...byName.keys()].filter(other => other !== first)]) {
       const waiter = byName.get(name) ?? a
       t.equal(await waiter.interrupt('SIGTERM'), 0)
-      t.notMatch(waiter.log(), /not everything has been started on other hosts/)
+      t.notMatch(waiter.log(), /timed out moving instances to other hosts/)
       const back = await hosts.start(name, [], [...args, '--port', '0'])
       byName.set(name, back)
       await eventually(async () => (await membersOf(back)).every(member => member['active?']) || undefined, 'all there')

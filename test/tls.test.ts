@@ -170,7 +170,7 @@ t.test('changed files are taken on without a restart; broken ones are not, and t
   t.match(await namesFor('x'), 'renewed.example')
   const { certificates } = (await waiter.api('/state/tls')).state
   t.match(certificates, [{ problem: /PEM is needed/ }, { names: ['*.services.example'], problem: null }])
-  t.match(waiter.log(), 'a changed certificate cannot be used; the one before stays')
+  t.match(waiter.log(), 'cannot load the changed certificate; keeping the previous one')
 
   install('first', await makeCertificate({ names: ['mended.example'], days: 3 }))
   await bothAgree('the mended certificate', async () => (await namesFor('x')).includes('mended'))

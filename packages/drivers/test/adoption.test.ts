@@ -203,7 +203,7 @@ t.test('an older scheduler on the same directory goes quiet and starts nothing m
   await second.view.untilEnded('s', String(instance?.instanceId))
   await second.view.untilHealthy('s', 1)
   t.equal((await processesBelow(first.dataDir)).length, 1, 'one replacement, not two')
-  t.ok(first.logs.some(line => line.includes('goes quiet')))
+  t.ok(first.logs.some(line => line.includes('took over the data directory')))
 })
 
 t.test('one that was held up while another took over stops nothing by its old timers', async t => {
@@ -220,7 +220,10 @@ t.test('one that was held up while another took over stops nothing by its old ti
   await second.view.until('it is adopted', () => second.view.inState('s', 'starting').length === 1)
   const before = readFileSync(file(first.dataDir, instance!), 'utf8')
   first.timers.advance(61_000)
-  await eventually(() => first.logs.some(line => line.includes('goes quiet')) || undefined, 'the timer to run')
+  await eventually(
+    () => first.logs.some(line => line.includes('took over the data directory')) || undefined,
+    'the timer to run',
+  )
   await first.scheduler.stop()
   t.ok(isRunning(pid), 'for the new one the grace period is not over')
   t.equal(readFileSync(file(first.dataDir, instance!), 'utf8'), before)

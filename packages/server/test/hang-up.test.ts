@@ -16,5 +16,5 @@ t.test('closing the terminal (SIGHUP to the whole group) stops Waiter and its in
   t.not(waiter.instanceProcesses().length, 0, 'an instance runs')
   t.equal(await waiter.interrupt('SIGHUP'), 0)
   t.same(waiter.instanceProcesses(), [], 'nothing is left')
-  t.notMatch(waiter.log(), 'died and is started again')
+  t.notMatch(waiter.log(), 'a child process died')
 })

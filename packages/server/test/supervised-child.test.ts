@@ -61,7 +61,7 @@ t.test('a child that dies is started again, under its former address', async t =
 t.test('a child that dies again and again is given more and more time', async t => {
   const { child, log } = supervise(t)
   await child.start()
-  const deaths = () => log.records.items.filter(({ message }) => message.includes('died and is started again'))
+  const deaths = () => log.records.items.filter(({ message }) => message.includes('a child process died'))
   let last = 0
   for (let death = 0; death < 3; death++) {
     const pid = await eventually(() => (child.pid !== last ? child.pid : undefined), 'the next life')

@@ -68,7 +68,7 @@ export class StoreMirror<T> {
         // A change of leader interrupts every watch for a few hundred milliseconds. That needs no warning.
         const level = retryMs < WARN_FROM_MS ? 'info' : 'warn'
         const cause = error instanceof Error ? error.message : String(error)
-        log[level]({ cause, prefix, retryMs }, 'lost a watch of the store; what is known goes on being used')
+        log[level]({ cause, prefix, retryMs }, 'store watch lost; using cached data')
       }
       await pause(retryMs, this.#stopped.signal)
       retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
@@ -194,7 +194,7 @@ export class StoreMirror<T> {
       take()
       return true
     } catch (error) {
-      this.#options.log.error({ err: error, key, version }, 'a stored value cannot be read; it is ignored')
+      this.#options.log.error({ err: error, key, version }, 'cannot parse a stored value; ignoring it')
       return false
     }
   }

@@ -70,7 +70,7 @@ export class Announcer {
       this.#onResponse(await calls.announce(peer.grpc, { caller, group, self }))
       this.#notified.add(nameOf(peer))
     } catch (error) {
-      log.debug({ err: error, peer: peer.nodeId }, 'a member could not be told where this one is')
+      log.debug({ err: error, peer: peer.nodeId }, 'cannot announce this address to a member')
     }
   }
 

@@ -46,7 +46,7 @@ export async function keepMembers(member: RaftMember, nextId: number, options: K
       isSettled = await look(member, options)
     } catch (error) {
       if (signal.aborted) return
-      log.warn({ err: error }, 'the members could not be changed yet')
+      log.warn({ err: error }, 'membership change failed; retrying')
     }
     await pause(isSettled ? IDLE_LOOK_MS : LOOK_MS, signal, wake =>
       isSettled ? member.onMembersChange(wake) : undefined,
@@ -75,11 +75,11 @@ async function look(member: RaftMember, options: KeepOptions): Promise<boolean> 
     if (replaced !== undefined)
       log.warn(
         { member: replaced, node: member.book.get(replaced)?.nodeId, silentMs: Math.round(silence.ofMember(replaced)) },
-        'a voter has not been heard for long: another control node votes instead (cluster-config.replace-voter-after-ms)',
+        'replacing an unreachable voter with another control node (cluster-config.replace-voter-after-ms)',
       )
     await node.changeMembers({ changes, transition: 'auto', context: NO_DATA }, { signal })
   } else if (step.kind === 'transfer') {
-    log.info({ to: step.to }, 'this control node is not to vote any more: another one leads')
+    log.info({ to: step.to }, 'transferring leadership before this control node loses its vote')
     await node.transferLeader(step.to, { signal, timeoutMs: TRANSFER_MS })
   }
   return false

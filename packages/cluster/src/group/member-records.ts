@@ -90,7 +90,7 @@ export class MemberRecords {
       try {
         await this.#follow(signal)
       } catch (error) {
-        this.#log.info({ err: error }, 'lost the watch of the members; what is known goes on being used')
+        this.#log.info({ err: error }, 'member watch lost; using cached members')
       }
       if (!signal.aborted) await new Promise<void>(resolve => setTimeout(resolve, RETRY_MS))
     }
@@ -125,7 +125,7 @@ export class MemberRecords {
     else {
       const record = parseRecord(change.entry.value)
       if (record === undefined)
-        this.#log.warn({ key }, 'a record of a member cannot be read; a newer release wrote it?')
+        this.#log.warn({ key }, 'cannot parse a member record; a newer release may have written it')
       else into.set(id, { id, version, record })
     }
     return version

@@ -49,7 +49,7 @@ export class MembershipRequests {
     const ids: number[] = []
     for (const node of nodes) ids.push(await this.#take(node, hostId, caller?.release ?? ''))
     if (ids.length > 0)
-      log.info({ hostId, nodes: nodes.map(({ nodeId }) => nodeId), ids }, 'control nodes are taken in')
+      log.info({ hostId, nodes: nodes.map(({ nodeId }) => nodeId), ids }, 'admitted control nodes to the cluster')
     return { group, ids, members: [...member.book.all] }
   }
 
@@ -86,7 +86,7 @@ export class MembershipRequests {
     await this.#checkLeaving(leaving, force)
     for (const { id } of leaving)
       await this.#update(id, record => ({ ...record, state: 'leaving', 'is-forced': record['is-forced'] || force }))
-    log.info({ nodes: nodeIds, force }, 'control nodes are to leave')
+    log.info({ nodes: nodeIds, force }, 'marked control nodes for removal')
   }
 
   /** The others must be able to decide without them, and to decide that they go. */

@@ -276,7 +276,7 @@ export class RaftMember implements MemberNode {
       await node.transferLeader(heir.id, { timeoutMs: HAND_OVER_MS })
       return true
     } catch (error) {
-      this.#options.log.info({ err: error, heir: heir.id }, 'the leadership could not be handed over')
+      this.#options.log.info({ err: error, heir: heir.id }, 'leadership transfer failed')
       return false
     }
   }
@@ -333,7 +333,7 @@ async function bindTransport(raft: RaftStart, bind: Bind, secret: string, log: L
     return await open(bind.port)
   } catch (error) {
     if (bind.isFixed === true) throw portTaken(bind, error)
-    log.warn({ err: error, port: bind.port }, 'the former port is taken; another one is used')
+    log.warn({ err: error, port: bind.port }, 'the previous port is in use; listening on another port')
     return await open(0)
   }
 }

@@ -44,7 +44,7 @@ export class AddressFile {
       this.#members = members
     } catch (error) {
       if (error instanceof WaiterError && error.code === 'WTR_NEWER_FORMAT') throw error
-      log.warn({ err: error, file }, 'where the control nodes of other hosts are cannot be read; use --join to say it')
+      log.warn({ err: error, file }, 'cannot read the addresses of the control nodes; restart with --join')
     }
   }
 
@@ -83,7 +83,7 @@ export class AddressFile {
     try {
       replaceFile(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, { mode: MODE, isDurable: true })
     } catch (error) {
-      this.#log.warn({ err: error, file: this.#file }, 'where the control nodes are could not be written down')
+      this.#log.warn({ err: error, file: this.#file }, 'cannot save the addresses of the control nodes')
     }
   }
 }

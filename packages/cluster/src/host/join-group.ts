@@ -62,7 +62,7 @@ export async function leaveGroup(options: JoinOptionsFor<readonly string[]>): Pr
           await calls.leave(onlyControl(seed), { nodeIds: [...nodes], force: false })
           return
         } catch (error) {
-          log.info({ err: error, seed, nodes }, 'nodes could not leave yet')
+          log.info({ err: error, seed, nodes }, 'request to leave the cluster failed')
           if (performance.now() > giveUpAtMs) throw error
         }
       }
@@ -90,7 +90,7 @@ async function askUntilTaken(calls: ClusterCalls, options: JoinOptions): Promise
       } catch (error) {
         throwIfFinal(seed, error)
         failures.push({ seed, error })
-        log.info({ reason: reasonOf(error).reason, seed }, 'a control node could not take this host in yet')
+        log.info({ reason: reasonOf(error).reason, seed }, 'request to join the cluster failed')
       }
     }
     if (performance.now() > giveUpAtMs) throw unreachable(failures)

@@ -35,7 +35,10 @@ export class HostDeparture {
     this.#drains = drains
     this.stop()
     this.#watch = BEFORE_FIRST_ANSWER
-    this.#options.log.info({}, drains ? 'this host drains: what it runs is moved to others' : 'this host stays')
+    this.#options.log.info(
+      {},
+      drains ? 'draining this host; moving its instances to other hosts' : 'drain of this host cancelled',
+    )
     this.#options.onChange()
     if (drains) this.#asking = setTimeout(() => void this.#ask(), ASK_EVERY_MS)
   }
@@ -48,7 +51,7 @@ export class HostDeparture {
   async #ask(): Promise<void> {
     const { hostId, ask, onEnd, log } = this.#options
     const answer = await ask().catch(error => {
-      log.debug({ err: error }, 'the leader does not say what is left on this host')
+      log.debug({ err: error }, 'cannot get the drain status of this host from the leader')
       return undefined
     })
     if (this.#asking === undefined) return
@@ -58,7 +61,7 @@ export class HostDeparture {
       this.#asking = setTimeout(() => void this.#ask(), ASK_EVERY_MS)
       return
     }
-    log.info({ end }, 'this host need not wait any longer for what it runs')
+    log.info({ end }, 'finished waiting for the instances of this host to move')
     onEnd(end)
   }
 }

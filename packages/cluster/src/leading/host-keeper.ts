@@ -35,7 +35,7 @@ export class HostKeeper implements HostSeat {
         await this.#kept?.stop()
         this.#kept = undefined
         this.#kept = await this.#options.open(fence)
-        this.#options.log.info({ term: fence.term }, "this process keeps the host's scheduler for a leader elsewhere")
+        this.#options.log.info({ term: fence.term }, 'running the host scheduler for a remote leader')
       }
       return this.current()
     })

@@ -84,7 +84,7 @@ export class Leadership<R extends Reign> {
         reign.halt()
       } catch (error) {
         if (wanted.end.signal.aborted) continue
-        log.error({ err: error, term: wanted.term }, 'could not take up the leadership; trying again')
+        log.error({ err: error, term: wanted.term }, 'cannot start as leader; retrying')
         await pause(RETRY_MS)
       }
     }

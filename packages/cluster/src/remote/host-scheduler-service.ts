@@ -135,7 +135,7 @@ async function answer<T>(callback: sendUnaryData<T>, log: Logger, work: () => Pr
   try {
     callback(null, await work())
   } catch (error) {
-    log.warn({ err: error }, 'an order of the leader to this host failed')
+    log.warn({ err: error }, 'a scheduler call from the leader failed')
     callback(toServiceError(error))
   }
 }

@@ -267,7 +267,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     } catch (error) {
       // It is said again as long as it is true.
       for (const id of serviceIds) this.#used.delete(id)
-      this.#options.log?.debug({ err: error, hostId: this.hostId }, 'a host could not be told what is in use')
+      this.#options.log?.debug({ err: error, hostId: this.hostId }, 'cannot report service usage to a host')
     }
   }
 

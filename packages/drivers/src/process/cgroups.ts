@@ -57,7 +57,7 @@ export function openCgroups(place: CgroupPlace | null, dataDir: string, log: Log
   try {
     return new Cgroups(place, dataDir)
   } catch (cause) {
-    log.info({ ...place, cause: String(cause) }, 'instances have no cgroups: Waiter may not make any here')
+    log.info({ ...place, cause: String(cause) }, 'cannot create cgroups; instances run without them')
     return null
   }
 }

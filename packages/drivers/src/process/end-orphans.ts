@@ -71,7 +71,10 @@ function findCgroups(
 
 async function endTrees(context: InstanceContext, trees: readonly ProcessTree[]): Promise<void> {
   const { members, timers, log } = context
-  log.warn({ places: trees.map(({ sandbox }) => sandbox) }, 'ending processes that belong to no running instance')
+  log.warn(
+    { places: trees.map(({ sandbox }) => sandbox) },
+    'killing orphaned processes that belong to no running instance',
+  )
   const giveUpAtMs = performance.now() + ORPHANS_MS_MAX
   const deps = {
     findMembers: members.of,
@@ -81,5 +84,5 @@ async function endTrees(context: InstanceContext, trees: readonly ProcessTree[])
     isClosed: () => performance.now() > giveUpAtMs,
   }
   const results = await Promise.all(trees.map(tree => stopTree(tree, STOP_GRACE_MS_MIN, deps)))
-  if (results.includes(false)) log.error({}, 'some of them survive SIGKILL')
+  if (results.includes(false)) log.error({}, 'some orphaned processes survived SIGKILL')
 }

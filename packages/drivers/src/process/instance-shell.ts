@@ -69,7 +69,7 @@ export class InstanceShell {
     if (barrier === null) return
     log.warn(
       { barrier },
-      `services of other users cannot use $HOME: let them pass (chmod o+x) or choose another --data-dir`,
+      `services of other users cannot use $HOME: run chmod o+x on this directory or choose another --data-dir`,
     )
   }
 }

@@ -254,7 +254,7 @@ export class Instance {
   #scheduleInspection(inspections: number): void {
     this.#inspectionTimer = this.#context.timers.setTimer(chooseInspectionDelayMs(inspections), () => {
       this.#inspect()
-        .catch(cause => this.#context.log.warn({ cause: String(cause) }, 'cannot look into a slow start'))
+        .catch(cause => this.#context.log.warn({ cause: String(cause) }, 'cannot diagnose a slow instance start'))
         .finally(() => {
           if (this.#isStarting) this.#scheduleInspection(inspections + 1)
         })

@@ -100,7 +100,9 @@ function repeat(
       // Measure CPU time, because a busy machine makes a round slower but not more expensive.
       const before = process.cpuUsage()
       round()
-        .catch(cause => log.error({ cause: String(cause) }, 'a patrol round failed; the next one tries again'))
+        .catch(cause =>
+          log.error({ cause: String(cause) }, 'a periodic instance check failed; retrying at the next interval'),
+        )
         .finally(() => schedule(chooseDelayMs(intervalMs, process.cpuUsage(before), shareMax)))
     })
   }

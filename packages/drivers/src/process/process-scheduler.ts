@@ -291,7 +291,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         this.#delete(service, 'Waiter was stopped.', ownGraceMs).catch(err =>
           this.#log.error(
             { err, serviceId: service.definition.id },
-            'cannot delete a service; the next start finds it',
+            'cannot delete a service; it will reappear when Waiter restarts',
           ),
         ),
       )
@@ -350,9 +350,9 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (this.#tenancy.isOwner()) return true
     this.#log.warn(
       { dataDir: this.#files.dataDir },
-      'another scheduler has taken the directory over; this one goes quiet',
+      'another scheduler took over the data directory; stopping this one',
     )
-    this.stop().catch(cause => this.#log.error({ cause: String(cause) }, 'going quiet failed'))
+    this.stop().catch(cause => this.#log.error({ cause: String(cause) }, 'cannot stop the replaced scheduler'))
     return false
   }
 
@@ -373,7 +373,10 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       this.#writeService(service, requested)
     } catch (cause) {
       // A full disk must not keep anything running; at worst the next Waiter starts one more than wanted.
-      this.#log.error({ serviceId: service.definition.id, cause: String(cause) }, 'cannot write the lowered count')
+      this.#log.error(
+        { serviceId: service.definition.id, cause: String(cause) },
+        'cannot save the lowered instance count',
+      )
     }
     this.#request(service, requested)
   }

@@ -150,7 +150,10 @@ export class PlatformLink {
   /** Fills the mirror from the checkpoint at once, then follows the health of its instances until the signal. */
   async #fallBack(saved: readonly SavedService[], outage: PlatformOutage, signal: AbortSignal): Promise<void> {
     const { timers, passwordFor, log } = this.#options
-    log.warn({ platform: this.platform.name, services: saved.length }, 'the platform is late; using its checkpoint')
+    log.warn(
+      { platform: this.platform.name, services: saved.length },
+      'the platform has not listed its services in time; using its checkpoint',
+    )
     const inventory = new Inventory({ timers, passwordFor, signal })
     for (const { instances, ...service } of saved) {
       inventory.setService(service)

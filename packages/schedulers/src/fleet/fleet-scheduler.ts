@@ -272,7 +272,7 @@ export class FleetScheduler implements Scheduler {
 
   #remove(follower: HostFollower): void {
     const { hostId } = follower.host
-    this.#log.info({ hostId }, 'a host has left the cluster; what it ran is gone')
+    this.#log.info({ hostId }, 'a host left the cluster; removing its instances')
     follower.stop()
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
@@ -330,7 +330,7 @@ export class FleetScheduler implements Scheduler {
       follower.isEvacuating = isEvacuating
       this.#log.info(
         { hostId: follower.host.hostId, instances: follower.mirror.runningCount },
-        isEvacuating ? 'a host drains: what it runs is started elsewhere' : 'what a host runs stays there',
+        isEvacuating ? 'draining a host; moving its instances to other hosts' : 'stopped moving instances off a host',
       )
       if (this.#isReady) this.#view.publishHost(follower)
     }
@@ -339,7 +339,7 @@ export class FleetScheduler implements Scheduler {
   #settle(follower: HostFollower, what: string, work: (fence: Fence) => Promise<void>): void {
     if (this.#fence === undefined) return
     work(this.#fence).catch(error =>
-      this.#log.warn({ err: error, hostId: follower.host.hostId, what }, 'a host that came back did not take an order'),
+      this.#log.warn({ err: error, hostId: follower.host.hostId, what }, 'cannot update a reconnected host'),
     )
   }
 

@@ -92,7 +92,7 @@ export class HostFollower {
     const { host, log, onEvent } = this.#options
     if (this.#abort.signal.aborted) return
     if (!this.isReachable && event.kind === 'listing') {
-      if (this.#contact !== 'up') log.info({ hostId: host.hostId }, 'a host is heard again')
+      if (this.#contact !== 'up') log.info({ hostId: host.hostId }, 'a host is reachable again')
       this.#silentSinceMs = undefined
       this.#retryMs = RETRY_MS_FIRST
       this.#contact = 'up'
@@ -121,8 +121,8 @@ export class HostFollower {
     log.warn(
       { hostId: host.hostId, contact },
       contact === 'lost'
-        ? 'a host does not answer; its instances are the last choice'
-        : 'a host has not answered for long; what it ran is started elsewhere when it is needed',
+        ? 'a host is unreachable; its instances are used only as a last resort'
+        : 'a host is considered dead; its instances will be replaced on demand',
     )
     onContact(this)
   }

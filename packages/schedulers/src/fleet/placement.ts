@@ -63,7 +63,7 @@ export class Placement {
         if (!mayWorkElsewhere(outcome.reason)) throw outcome.reason
         this.#options.log.warn(
           { err: outcome.reason, serviceId: definition.id, hostId: place.follower.host.hostId },
-          'a host does not start a service; trying another',
+          'cannot start a service on a host; trying another host',
         )
         refusal = outcome.reason
         refusing.add(place.follower)

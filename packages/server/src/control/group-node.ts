@@ -85,7 +85,7 @@ export function followMembers(parts: {
     log,
     caller: callerOf(message),
     onRemoved: () => {
-      log.warn({ member: raft.id }, 'this control node has left the group: the others have let it go')
+      log.warn({ member: raft.id }, 'this control node was removed from the cluster')
       parent.tell({ kind: 'removed' })
     },
   })

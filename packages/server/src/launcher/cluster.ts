@@ -161,7 +161,7 @@ async function settleMembers(spec: HostSpec, { members, nodeIds }: OpenedHost, c
   await controls.led()
   if (members.unwanted.length > 0)
     void leaveGroup({ seeds, access, nodes: members.unwanted, log }).catch(error =>
-      log.error({ err: error }, 'nodes that are not wanted any more could not leave'),
+      log.error({ err: error }, 'cannot remove surplus control nodes from the cluster'),
     )
 }
 

@@ -131,7 +131,7 @@ export class ControlGroup {
     const { promise: tooLate, reject } = Promise.withResolvers<never>()
     const timer = setTimeout(() => {
       if (this.hasOthers) {
-        this.#options.log.warn({}, 'no leader yet: most control nodes must run, on whatever hosts')
+        this.#options.log.warn({}, 'no leader yet; waiting for a quorum of control nodes')
         this.#led.resolve()
       } else
         reject(
@@ -285,7 +285,10 @@ export class ControlGroup {
     const { members, log, onRemoved } = this.#options
     if (this.#isStopping || this.#retiring.has(seat.id)) return
     this.#retiring.add(seat.id)
-    log.info({ node: seat.nodeId, member: seat.id }, 'a control node has left the group; its process is stopped')
+    log.info(
+      { node: seat.nodeId, member: seat.id },
+      'a control node was removed from the cluster; stopping its process',
+    )
     await this.#settled.promise
     await onRemoved(seat.nodeId)
     const isLast = this.#seats.size === 1

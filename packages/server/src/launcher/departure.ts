@@ -32,6 +32,6 @@ export async function depart({ routers, controls, settings, log }: DeparturePart
   if (why === 'too-late')
     log.warn(
       { moveMs },
-      'not everything has been started on other hosts in time (scheduler-config.hosts.move-timeout-ms); what still runs is stopped',
+      'timed out moving instances to other hosts (scheduler-config.hosts.move-timeout-ms); stopping the rest',
     )
 }

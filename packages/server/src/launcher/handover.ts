@@ -30,12 +30,12 @@ export function createHandover(parts: HandoverParts): Handover {
     },
     noteRouterEnded,
     suspend: async () => {
-      log.info({}, 'a reload begins: the control processes stop')
+      log.info({}, 'reloading; stopping the control processes')
       await controls.suspend(graceMs)
       data.release()
     },
     resume: async () => {
-      log.warn({}, 'the reload failed: the former control processes start again')
+      log.warn({}, 'reload failed; restarting the old control processes')
       data.retake()
       await controls.start()
     },

@@ -91,7 +91,7 @@ async function checkSeeds(
     return group
   } catch (error) {
     if (!(error instanceof WaiterError) || error.code !== 'WTR_SEED_UNREACHABLE') throw error
-    log.info({ err: error }, 'none of the seeds answers; this host goes on with the control nodes that it knows')
+    log.info({ err: error }, 'no seed is reachable; using the saved addresses of the control nodes')
     return undefined
   }
 }

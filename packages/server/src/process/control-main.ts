@@ -131,7 +131,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   parent.onMembers(members => member.setPeers(members))
   parent.onDrain(isDraining => departure.set(isDraining))
   const announcer = followMembers({ message, member, self, calls, parent, log })
-  log.info({ address: server.address, raft: member.address, member: message.raft.id }, 'the control process serves')
+  log.info({ address: server.address, raft: member.address, member: message.raft.id }, 'control process ready')
   return {
     address: server.address,
     raftAddress: member.address,
@@ -169,15 +169,16 @@ function followRaft(member: RaftMember, leadership: Leadership<LeaderReign>, log
   node.subscribe(event => {
     if (event.kind === 'leaderChanged') {
       const { term, role } = event
-      log.info({ term, role, leader: member.leaderNews().leaderId }, 'the leadership of the control nodes changed')
+      log.info({ term, role, leader: member.leaderNews().leaderId }, 'Raft leadership changed')
       follow()
-    } else if (event.kind === 'storageStalled') log.warn({ sinceMs: event.sinceMs }, 'the disk does not answer')
+    } else if (event.kind === 'storageStalled')
+      log.warn({ sinceMs: event.sinceMs }, 'a disk write of the Raft log is stalled')
     else if (event.kind === 'snapshotFailed') log.warn({ err: event.error, peer: event.peer }, 'a snapshot failed')
   })
   follow()
   void node.ended.then(error => {
     if (error === undefined) return
-    log.error({ err: error }, 'this control node cannot go on')
+    log.error({ err: error }, 'fatal Raft error; this control process exits')
     const LOG_MS = 100
     setTimeout(() => process.exit(1), LOG_MS)
   })
@@ -279,7 +280,7 @@ async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): P
     else signal.addEventListener('abort', onAbort, { once: true })
   })
   await Promise.race([leader.listed, aborted])
-  log.info({ term }, 'leads')
+  log.info({ term }, 'became leader')
   return {
     leader,
     fleet,
@@ -303,7 +304,7 @@ async function serve(
     return await startRpcServer(bind, services, auth)
   } catch (error) {
     if (!(error instanceof WaiterError) || bind.isFixed === true) throw error
-    log.warn({ err: error, port: bind.port }, 'the former port is taken; another one is used')
+    log.warn({ err: error, port: bind.port }, 'the previous port is in use; listening on another port')
     return await startRpcServer({ ...bind, port: 0 }, services, auth)
   }
 }

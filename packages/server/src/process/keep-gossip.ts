@@ -42,7 +42,7 @@ export async function keepGossip(message: RouterStart, gossip: RouterGossip, log
       node = started
       gossip.join(started)
     } catch (error) {
-      log.error({ err: error, retryMs: RETRY_MS }, 'gossip did not start; the router serves without')
+      log.error({ err: error, retryMs: RETRY_MS }, 'cannot start gossip; serving without it and retrying')
       retry()
     }
   }

@@ -132,7 +132,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   parent.onRouterEnded(routerId => agent.reportEnded(routerId))
   parent.onDrain(isDraining => router.setDraining(isDraining))
   const end = (graceMs: number): Promise<unknown> => Promise.all([gossip?.stop(), router.stop(graceMs)])
-  log.info({ httpUrl, httpsUrl, routerId }, 'the router serves')
+  log.info({ httpUrl, httpsUrl, routerId }, 'router ready')
   return {
     address: httpUrl,
     secureAddress: httpsUrl,

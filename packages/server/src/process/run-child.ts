@@ -52,7 +52,7 @@ export function runChild<Start extends StartMessage>(
   process.on('disconnect', () => process.exit(EXIT_FAILED))
   let log: Logger | undefined
   const crash = (error: unknown): void => {
-    log?.error({ err: error }, 'a bug: this process ends and is started again')
+    log?.error({ err: error }, 'a bug: this process exits and will be restarted')
     console.error(error)
     // The logger writes in the background; give it a moment, but never hang.
     setTimeout(() => process.exit(EXIT_BUG), 100)
@@ -139,7 +139,7 @@ async function stopAndExit(role: ChildRole | undefined, message: StopMessage, lo
   try {
     await role?.stop(message.graceMs, message)
   } catch (error) {
-    log?.error({ err: error }, 'stopping did not go well')
+    log?.error({ err: error }, 'graceful shutdown failed')
   }
   process.exit(0)
 }

@@ -160,7 +160,7 @@ export class SupervisedChild {
     const delayMs = this.#deaths === 0 ? 0 : Math.min(RESTART_DELAY_MS_MAX, RESTART_DELAY_MS_FIRST * 2 ** this.#deaths)
     this.#deaths += 1
     this.#options.onDeath?.()
-    this.#log.warn({ entry: this.#entry, cause, delayMs }, 'a process of this node died and is started again')
+    this.#log.warn({ entry: this.#entry, cause, delayMs }, 'a child process died; restarting it')
     this.#restartTimer = setTimeout(() => {
       if (this.#isStopping) return
       this.#launch().then(

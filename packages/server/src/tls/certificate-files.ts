@@ -143,13 +143,13 @@ export class CertificateFiles {
       entry.certificate = await load(source, minVersion)
     } catch (error) {
       entry.problem = (error as Error).message
-      log.warn({ problem: entry.problem }, 'a changed certificate cannot be used; the one before stays')
+      log.warn({ problem: entry.problem }, 'cannot load the changed certificate; keeping the previous one')
       return false
     }
     entry.problem = null
     entry.loadedAtMs = Date.now()
     const { names, fingerprint, validToMs } = entry.certificate
-    log.info({ cert: source.cert, names, fingerprint, validTo: new Date(validToMs) }, 'took a changed certificate on')
+    log.info({ cert: source.cert, names, fingerprint, validTo: new Date(validToMs) }, 'reloaded a certificate')
     return true
   }
 }

@@ -158,7 +158,7 @@ class Member implements RaftStore {
       await this.#barrier(WATCH_BARRIER_MS)
     } catch (error) {
       this.#checkOpen()
-      this.#parts.log.warn({ err: error, prefix }, 'a watch begins with what is known here: nobody confirms it')
+      this.#parts.log.warn({ err: error, prefix }, 'no leader confirmed the read; starting the watch from local data')
     }
     yield* this.#parts.machine.state.watch(prefix, signal)
   }
