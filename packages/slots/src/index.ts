@@ -1,21 +1,20 @@
 /**
- * Who may send how many requests to which instance, right now.
+ * Decides how many requests each router may send to each instance.
  *
- * Two machines work hand in hand. In the leader, a `SlotLedger` per service leases the slots of every instance (its
- * `concurrency-level`) to routers, in proportion to what they have to do, never the same slot twice, not even while
- * messages are under way. In every router, a `ReservationMachine` per service spends that lease: it grants slots to
- * requests, queues those that must wait, and leaves failing instances alone.
+ * In the leader, a `SlotLedger` per service leases the slots of every instance (its `concurrency-level`) to routers in
+ * proportion to their load. It never leases a slot twice, even while messages are in flight. In every router, a
+ * `ReservationMachine` per service uses that lease: it grants slots to requests, queues those that must wait, and
+ * ejects failing instances.
  *
- * Contract with the caller: time and chance are parameters; call in the order in which things happen; one timer per
- * machine (`wakeAtMs`); one `release` per grant. Both machines answer at once and never throw, except on a broken
- * contract, which is a bug.
+ * Time and randomness are parameters. The caller reports events in order, keeps one timer per machine (`wakeAtMs`), and
+ * calls `release` once per grant. Both classes are synchronous, and throw only if the caller breaks this contract.
  *
  * Between routers, a `SlotLender` lends slots and a `SlotBorrower` borrows them for waiting requests. So all routers
  * together behave like one queue.
  *
  * The leader uses `ledger/`. Routers use `reservation/` with its `queue/` and `balancing/`, and `borrowing/`.
  *
- * Not here: how many instances there are (`@waiter/scaling`), how messages travel.
+ * This package neither chooses the number of instances (see `@waiter/scaling`) nor transports messages.
  *
  * Rules are numbered in SPEC.md.
  */

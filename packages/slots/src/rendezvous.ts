@@ -8,14 +8,14 @@ export function hashText(text: string): number {
   return hash >>> 0
 }
 
-/** Whose a waiting request is: those of one token (or of the same tokens) take turns with those of others. */
+/** Returns the flow key for a request's tokens. Requests with different keys are served in turns. */
 export function flowOf(tokens: readonly string[]): number {
   return tokens.length === 0 ? 0 : hashText(tokens.join())
 }
 
 /**
- * How much one party prefers another: a well mixed function of both hashes. Every pair has its own rank, so that a
- * party that comes or goes changes no other preferences.
+ * Computes the rendezvous hashing score of a pair. Each pair has its own score, so adding or removing a member changes
+ * no other preference.
  */
 export function preferenceOf(aHash: number, bHash: number): number {
   let mixed = Math.imul(aHash ^ Math.imul(bHash, 0x9e3779b1), 0x85ebca6b)

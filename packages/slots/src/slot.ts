@@ -1,14 +1,14 @@
 import type { InstanceId, Millis } from '@waiter/base'
 
 /**
- * One instance as a router may use it: how many requests it may have there at the same time. This is what the leader
- * assigns (`SlotLedger`) and what a router works from (`ReservationMachine`). Plain JSON.
+ * An instance and the number of concurrent requests that one router may send to it. The leader assigns this
+ * (`SlotLedger`), and the router uses it (`ReservationMachine`). It is plain JSON.
  */
 export interface AssignedInstance {
   readonly instanceId: InstanceId
   readonly host: string
   readonly port: number
-  /** Requests that this router may have in flight there; 0 means none, but remember it. */
+  /** How many requests this router may have in flight on the instance. With 0, the instance is still tracked. */
   readonly slots: number
   readonly startedAtMs: Millis
   /** Too old or failing too often: granted only when no other instance has a free slot. */
@@ -54,7 +54,7 @@ export type ReleaseStatus =
   | 'connect-failed'
   | 'unused'
 
-/** How long failing instances are left alone. */
+/** How long failing instances are ejected. */
 export interface EjectionConfig {
   /** First ejection after an `instance-error` or `instance-busy`; doubles with each further one, at most 4 times. */
   readonly baseMs: number
@@ -67,7 +67,7 @@ export interface EjectionConfig {
 }
 
 /**
- * The defaults. A refused connection is retried within a second or two, because what refuses now is either
+ * The default ejection times. A refused connection is retried within a second or two, because the instance is either
  * about to be replaced or about to listen.
  */
 export const DEFAULT_EJECTION: EjectionConfig = {

@@ -3,27 +3,27 @@ import type { InstanceEntry } from '../reservation/instance-entry.ts'
 import { LoadBuckets } from './load-buckets.ts'
 import type { Picker } from './picker.ts'
 
-/** The weight of one more answer in what an instance's latency is taken for. */
+/** The weight of the newest response in an instance's moving average of latency. */
 const NEWEST_WEIGHT = 1 / 8
-/** Two classes of latency per doubling: what is less apart is noise. */
+/** There are two latency classes per doubling. Smaller differences are noise. */
 const CLASSES_PER_DOUBLING = 2
-/** A failure makes an instance's latency at least so many times the usual one. */
+/** A failure counts as a latency of at least this many times the usual one. */
 const FAILURE_FACTOR = 2
 const LATENCY_MS_MAX = 60_000
-/** Where each class begins: comparing is a tenth of the work of a logarithm, and most answers stay in the class. */
+/** The lower bound of each latency class. A comparison costs a tenth of a logarithm, and the class rarely changes. */
 const BOUNDS_MS: Float64Array = Float64Array.from(
   { length: classOf(LATENCY_MS_MAX) + 2 },
   (_, latencyClass) => 2 ** (latencyClass / CLASSES_PER_DOUBLING) - 1,
 )
 
 /**
- * Picks, of the instances that are not much fuller than the others, one that answers fastest; of equally fast ones that
- * with the smallest share of its slots in use; ties by rank (oldest first), expired ones last (rules B4, B8, B9).
+ * Picks the fastest instance among those that are not much more loaded than the others. Ties go to the lowest share of
+ * slots in use, then to the oldest. Expired instances come last (rules B4, B8, B9).
  */
 export class LeastLoadedPicker implements Picker {
   readonly #fresh: LoadBuckets
   readonly #expired: LoadBuckets
-  /** What answers usually take, over all instances. */
+  /** The usual latency over all instances. */
   #usualMs = 0
 
   constructor(prng: Prng) {

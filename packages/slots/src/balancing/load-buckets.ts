@@ -3,26 +3,26 @@ import type { InstanceEntry } from '../reservation/instance-entry.ts'
 
 /** The load of an instance is measured in this many steps. */
 const BUCKETS = 16
-/** Cold: not fuller than this part of the instances that have room … */
+/** An instance is cold if its load is within this quantile of the instances with a free slot. */
 const COLD_QUANTILE = 0.8
-/** … nor than so many times what they have in use on average. */
+/** A cold instance's load is also at most this many times the mean load of those instances. */
 const COLD_TIMES_MEAN = 1.5
-/** One grant in so many goes to any cold instance: how else would one that got faster be found? */
+/** One in this many grants goes to any cold instance, to detect instances that have become faster. */
 const GRANTS_PER_TRIAL = 32
 
 /**
- * Instances with a free slot, by load, and within a step of load in a heap: the lowest class of latency first, then the
- * smallest share of slots in use, then the rank. A change costs O(log n), a choice a look at 16 heads.
+ * Groups the instances with a free slot into buckets by load. Each bucket is a heap, ordered by latency class, then by
+ * share of slots in use, then by rank. An update costs O(log n), and a pick compares at most 16 heads.
  */
 export class LoadBuckets {
   readonly #prng: Prng
   readonly #heaps: InstanceEntry[][] = Array.from({ length: BUCKETS }, () => [])
-  /** A bit for each step that has an instance: the others need not be looked at. */
+  /** A bit mask of the non-empty buckets, so that a pick can skip the others. */
   #used = 0
   #count = 0
-  /** Sum of the steps that they stand on. */
+  /** The sum of the bucket indexes of all listed instances. */
   #load = 0
-  /** Those whose latency is known to be worse than the best class. */
+  /** The number of instances whose latency is known to be worse than the best class. */
   #slow = 0
   #grants = 0
 
@@ -93,7 +93,7 @@ export class LoadBuckets {
     return best
   }
 
-  /** The highest step on which an instance still counts as cold; one with instances on it, or below. */
+  /** Returns the highest load bucket that still counts as cold. The bucket may be empty. */
   #hottestCold(): number {
     const { length } = this.#heaps[lowestBit(this.#used)]!
     if (length === this.#count) return lowestBit(this.#used)
@@ -103,7 +103,7 @@ export class LoadBuckets {
     let bucket = 0
     for (let left = this.#used; left !== 0; left &= left - 1) {
       bucket = lowestBit(left)
-      // All steps up to the limit are cold, used or not: those in between are empty.
+      // The buckets between the last one seen and the limit are empty, so all buckets up to the limit are cold.
       if (seen > 0 && bucket > limit) return limit
       seen += this.#heaps[bucket]!.length
       if (seen >= wanted || bucket >= limit) return bucket

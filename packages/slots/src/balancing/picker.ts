@@ -7,20 +7,20 @@ import { RankPicker } from './rank-picker.ts'
 import { RoundRobinPicker } from './round-robin-picker.ts'
 
 /**
- * Chooses among the instances that have a free slot. The machine tells it which those are; it answers without looking
- * at the others, so that a grant costs the same with three instances as with three thousand.
+ * Chooses among the instances that have a free slot. The machine reports which those are, and the picker never scans
+ * the others, so a grant costs the same with three instances as with three thousand.
  */
 export interface Picker {
-  /** Forgets everything; `entries` are all that may be added from now on, each with a distinct `rank` below its count. */
+  /** Clears the picker. Only `entries` may be added afterwards; each has a distinct `rank` below their count. */
   reset(entries: readonly InstanceEntry[]): void
-  /** The instance got a free slot. */
+  /** Adds an instance that has gained a free slot. */
   add(entry: InstanceEntry): void
-  /** The instance has no free slot any more. */
+  /** Removes an instance that has no free slot left. */
   remove(entry: InstanceEntry): void
   /** The instance's number of used slots changed, and some are still free. */
   touch(entry: InstanceEntry): void
   pick(): InstanceEntry | undefined
-  /** The instance has answered after so long; `Infinity`: it failed, however soon. Absent: that does not matter. */
+  /** Records a response's latency; `Infinity` means a failure. Pickers that ignore latency omit this method. */
   observe?(entry: InstanceEntry, latencyMs: number, isListed: boolean): void
 }
 
@@ -32,7 +32,7 @@ const PICKERS: Readonly<Record<LoadBalancing, (prng: Prng) => Picker>> = {
   'round-robin': () => new RoundRobinPicker(),
 }
 
-/** The picker for a way of load balancing. */
+/** Creates the picker for a load-balancing policy. */
 export function createPicker(loadBalancing: LoadBalancing, prng: Prng): Picker {
   return PICKERS[loadBalancing](prng)
 }

@@ -2,7 +2,7 @@ import type { Prng } from '@waiter/base'
 import type { InstanceEntry } from '../reservation/instance-entry.ts'
 import type { Picker } from './picker.ts'
 
-/** Picks uniformly among instances with a free slot, fresh ones first: a dense array each, removal by swapping. */
+/** Picks uniformly among instances with a free slot, preferring unexpired ones. Each group is a dense array. */
 export class RandomPicker implements Picker {
   readonly #prng: Prng
   readonly #fresh: InstanceEntry[] = []

@@ -2,7 +2,7 @@ import type { InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
 import type { ReservationMachine } from '../reservation/reservation-machine.ts'
 import type { ReleaseStatus, Slot } from '../slot.ts'
 
-/** An instance as a lender tells a borrower of it. */
+/** The description of an instance that a lender sends to a borrower. */
 export interface BorrowedInstance {
   readonly instanceId: InstanceId
   readonly host: string
@@ -16,67 +16,66 @@ export interface BorrowedInstance {
 /** A borrower's requests that wait for a slot of one service. Replaces its previous need. */
 export interface SlotNeed {
   readonly serviceId: ServiceId
-  /** The last grant that the borrower had seen when it wrote this; later ones have served the first of `waiting`. */
+  /** The last grant that the borrower had seen. Grants with later ids serve the first entries of `waiting`. */
   readonly lastGrantId: number
-  /** The next ones to be served there, at most `NEED_REQUESTS_MAX`; empty: none waits any more. */
+  /** The borrower's next waiting requests, at most `NEED_REQUESTS_MAX`. Empty if none are waiting. */
   readonly waiting: readonly NeedingRequest[]
 }
 
-/** A request that waits, as its router tells others of it. */
+/** A waiting request, as its router describes it to lenders. */
 export interface NeedingRequest {
   readonly ageMs: number
   readonly priority: number
   /** The request's flow. 0 is the default flow. */
   readonly flow: number
-  /** Until it gives up; `Infinity`: never. */
+  /** The time left until the request's queue timeout, or `Infinity` if it has none. */
   readonly leftMs: number
 }
 
 /** A slot, lent for one request. */
 export interface SlotGrant {
-  /** Grows; never used twice by one lender. */
+  /** Increases with each grant. A lender never reuses an id. */
   readonly grantId: number
   readonly serviceId: ServiceId
   readonly instance: BorrowedInstance
   /**
-   * Requests that have waited longer than this may have the slot next, without going back: no other request waits
-   * longer.
+   * The borrower may reuse the slot for requests that have waited longer than this, because no other request is older.
    */
   readonly keepAgeMs: number
 }
 
-/** A lent slot comes back. */
+/** The message that returns a borrowed slot to its lender. */
 export interface SlotReturn {
   readonly grantId: number
   readonly status: ReleaseStatus
-  /** As `ReservationMachine.release` takes it. */
+  /** The latency to pass to `ReservationMachine.release`. */
   readonly latencyMs: number
 }
 
-/** A service of this router, as lending and borrowing need it. */
+/** The operations that lenders and borrowers need on one of this router's services. */
 export interface SharedService {
   readonly machine: ReservationMachine
-  /** Requests for it came here: others that have slots are worth a stream before a request waits. */
+  /** True if this router has had requests for the service, so it opens streams to lenders in advance. */
   readonly isAskedFor: boolean
-  /** A slot of the machine goes to another router; says what that must know of its instance. */
+  /** Lends a slot to another router, and returns what the borrower must know about the instance. */
   lend(slot: Slot): BorrowedInstance
-  /** A lent slot, or one that was adopted, comes back to the machine. */
+  /** Releases a lent or adopted slot to the reservation machine. */
   giveBack(slot: Slot, status: ReleaseStatus, latencyMs?: number): void
   /** Counts a borrowed slot's request in the machine as well, and lets the leader know. */
   adopt(instance: BorrowedInstance): Slot
 }
 
-/** Finds a service; undefined: this router does not know it (any more). */
+/** Returns a service, or undefined if this router does not know it. */
 export type FindService = (serviceId: ServiceId) => SharedService | undefined
 
-/** Requests that one router tells another of, for one service: more could not be served before it tells again. */
+/** The limit on waiting requests in one need. More could not be served before the next need is sent. */
 export const NEED_REQUESTS_MAX = 8
 /** How many requests one grant may serve in a row. It is limited because others may wait by then. */
 export const KEEPS_MAX = 8
 /** How many lenders a router asks for one service. More would mostly cause unused loans. */
 export const LENDERS_MAX = 8
 
-/** One lent or borrowed slot, for people. */
+/** One lent or borrowed slot, for display. */
 export interface BorrowedUse {
   readonly routerId: RouterId
   readonly serviceId: ServiceId

@@ -16,13 +16,13 @@ export class BorrowedSlot implements Slot {
   readonly slots = 1
   readonly inUse = 1
   readonly isRetired = false
-  /** Requests that began to wait before this may have it next. */
+  /** The slot may be reused for requests that began to wait before this time. */
   readonly keepBeforeMs: number
   /** Set once the request that runs on it is counted by this router's own machine as well. */
   adopted: Slot | undefined
-  /** Requests that it was kept for. */
+  /** How many times the slot was reused for another request. */
   keeps = 0
-  /** It has gone back. */
+  /** True once the slot has been returned to its lender. */
   isOver = false
 
   constructor(lenderId: RouterId, grant: SlotGrant, nowMs: number) {

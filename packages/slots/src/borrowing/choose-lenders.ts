@@ -7,8 +7,8 @@ const NOBODY: readonly RouterId[] = []
 /**
  * Chooses a router's lenders: all routers with slots, or a few if there are many. Each router gets different ones.
  *
- * @param current its present lenders. Of many, they stay while half of them have slots, which saves updates
- * @param known the holders as a set, for who asks for many borrowers
+ * @param current the present lenders. With many holders, they are kept while half of them have slots, to save updates
+ * @param known the holders as a set, for callers that choose for many borrowers
  * @returns `current` itself when nothing changes
  */
 export function chooseLenders(
@@ -18,7 +18,7 @@ export function chooseLenders(
   known: ReadonlySet<RouterId> = new Set(holders),
 ): readonly RouterId[] {
   const others = holders.length <= LENDERS_MAX + 1 ? holders.filter(id => id !== borrowerId) : holders
-  // A copy has room for what it has, and no more: there are very many of these lists.
+  // Copying drops the array's spare capacity, which matters because there are very many of these lists.
   if (others.length <= LENDERS_MAX) return isSame(others, current) ? current : others.slice()
   let keptCount = 0
   for (const id of current) {

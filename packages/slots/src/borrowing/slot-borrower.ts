@@ -17,7 +17,7 @@ import { BorrowedSlot } from './borrowed-slot.ts'
 export interface SlotBorrowerOptions {
   readonly find: FindService
   readonly nowMs: () => number
-  /** Something is to be sent: call `collect` at the end of the turn. Called once until then. */
+  /** Called once when messages are pending. The caller must call `collect` at the end of the turn. */
   readonly onNews: () => void
 }
 
@@ -30,12 +30,12 @@ export interface BorrowerNews {
 interface Lender {
   readonly id: RouterId
   isConnected: boolean
-  /** It was declared dead. It is remembered while requests run on its slots, because it may return. */
+  /** True if the lender was declared dead. It is kept while requests run on its slots, because it may return. */
   isDead: boolean
   /** The last grant seen on the present stream. */
   lastGrantId: number
   readonly held: Map<number, BorrowedSlot>
-  /** By service: tickets of the requests that it knows of. */
+  /** The tickets of the requests that the lender was told about, by service. */
   readonly sent: Map<ServiceId, number[]>
   returns: SlotReturn[]
 }
@@ -69,7 +69,7 @@ export class SlotBorrower {
     this.#options = options
   }
 
-  /** Says which routers have slots of a service; none: forget it. */
+  /** Sets the routers that hold slots of a service. An empty list removes the service. */
   setLenders(serviceId: ServiceId, lenderIds: readonly RouterId[]): void {
     if (lenderIds.length === 0) this.#lendersByService.delete(serviceId)
     else this.#lendersByService.set(serviceId, lenderIds)
@@ -82,9 +82,9 @@ export class SlotBorrower {
   }
 
   /**
-   * Says what is to be sent.
+   * Returns the pending messages for each lender.
    *
-   * @param open opens a stream to a lender, by calling `connected`; false: not now (`retry` tells when to try again)
+   * @param open opens a stream to a lender and calls `connected`, or returns false; `retry` starts the next attempt
    */
   collect(open: (lenderId: RouterId) => boolean): ReadonlyMap<RouterId, BorrowerNews> {
     this.#hasNews = false
@@ -101,7 +101,7 @@ export class SlotBorrower {
     return news
   }
 
-  /** A stream to a lender is open. @returns the grants that are still in use, to be said first */
+  /** Handles a newly opened stream to a lender. @returns the grants still in use, which must be sent first */
   connected(lenderId: RouterId): readonly number[] {
     const lender = this.#open(lenderId)
     lender.isConnected = true
@@ -146,7 +146,7 @@ export class SlotBorrower {
     return slots.filter(({ instanceId }) => instanceIds.has(instanceId))
   }
 
-  /** A request on a borrowed slot ended. `success-async` keeps it. */
+  /** Releases a borrowed slot when its request ends. With `success-async`, the slot stays in use. */
   release(slot: BorrowedSlot, status: ReleaseStatus, latencyMs = -1): void {
     if (status === 'success-async' || slot.isOver) return
     if (this.#mayKeep(slot, status) && this.#bind(slot)) {
@@ -156,7 +156,7 @@ export class SlotBorrower {
     this.#giveBack(slot, status, latencyMs)
   }
 
-  /** The stream broke: what runs goes on and is counted here too; nothing new begins on it. */
+  /** Handles a broken stream. Requests on the lender's slots continue and are counted locally; no new ones start. */
   lost(lenderId: RouterId): void {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined) return
@@ -180,7 +180,7 @@ export class SlotBorrower {
     for (const { held } of this.#lenders.values()) for (const slot of held.values()) this.#adopt(slot)
   }
 
-  /** True when a lender could close: nothing of it is used, and it is asked for nothing. */
+  /** Returns true if the stream to a lender can be closed: no slot is borrowed and no need is pending. */
   isIdle(lenderId: RouterId): boolean {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined) return true
@@ -199,7 +199,7 @@ export class SlotBorrower {
     return [...this.#lenders.values()].filter(({ held, isDead }) => held.size > 0 && !isDead).map(({ id }) => id)
   }
 
-  /** What is borrowed. */
+  /** Lists the borrowed slots. */
   uses(): readonly BorrowedUse[] {
     return [...this.#lenders.values()].flatMap(({ id, held }) =>
       [...held.values()].map(({ serviceId, instanceId }) => ({ routerId: id, serviceId, instanceId })),
@@ -283,7 +283,7 @@ export class SlotBorrower {
   #mayKeep(slot: BorrowedSlot, status: ReleaseStatus): boolean {
     if (slot.adopted !== undefined || slot.keeps >= KEEPS_MAX || !this.#lenders.get(slot.lenderId)?.isConnected)
       return false
-    // Only an answer shows that the instance is still there. The lender may have lost it meanwhile.
+    // Only a response proves that the instance is still reachable. The lender may have lost it meanwhile.
     if (status !== 'success') return false
     const [next] = this.#options.find(slot.serviceId)?.machine.nextRequests(1) ?? []
     return next !== undefined && next.link.sinceMs <= slot.keepBeforeMs + AGE_SLACK_MS

@@ -16,7 +16,7 @@ const NEEDS_MAX = 10_000
 
 export interface SlotLenderOptions {
   readonly find: FindService
-  /** Sends a grant; the shell gathers those of one turn. */
+  /** Sends a grant. The caller batches the grants of one turn. */
   readonly send: (borrowerId: RouterId, grant: SlotGrant) => void
   readonly nowMs: () => number
 }
@@ -36,8 +36,8 @@ interface Borrower {
 }
 
 /**
- * Lends free slots of this router to other routers (rules P1 to P6): their requests stand in the same line as ours, by
- * age. A lent slot stays in use here until it is returned, or until its borrower is known not to use it.
+ * Lends this router's free slots to other routers (rules P1 to P6). Their requests share the local queue, ordered by
+ * age. A lent slot counts as in use until it is returned, or until its borrower is known not to use it.
  */
 export class SlotLender {
   readonly #options: SlotLenderOptions
@@ -51,8 +51,8 @@ export class SlotLender {
   }
 
   /**
-   * A borrower opened a stream, for the first time or again. What it does not hold, of what was lent to it before, it
-   * does not use and never will.
+   * Handles a borrower's new or reopened stream. Earlier grants that are not in `heldGrantIds` are freed, because the
+   * borrower will never use them.
    */
   connected(borrowerId: RouterId, heldGrantIds: readonly number[]): void {
     const borrower = this.#open(borrowerId)
@@ -62,7 +62,7 @@ export class SlotLender {
     for (const grantId of [...borrower.grants.keys()]) if (!held.has(grantId)) this.#takeBack(borrower, grantId)
   }
 
-  /** Takes who waits at a borrower now; grants at once what is free. */
+  /** Replaces a borrower's waiting requests, and grants free slots immediately. */
   need(borrowerId: RouterId, need: SlotNeed): void {
     const borrower = this.#borrowers.get(borrowerId)
     if (borrower === undefined || !borrower.isConnected) return
@@ -73,7 +73,7 @@ export class SlotLender {
     this.#register(borrower, serviceId)
   }
 
-  /** A lent slot comes back. One that is not out (any more) is ignored. */
+  /** Takes a lent slot back. An unknown or already returned grant is ignored. */
   returned(borrowerId: RouterId, { grantId, status, latencyMs }: SlotReturn): void {
     const borrower = this.#borrowers.get(borrowerId)
     const lent = borrower?.grants.get(grantId)
@@ -83,7 +83,7 @@ export class SlotLender {
     this.#forgetIfDone(borrower)
   }
 
-  /** The stream broke: its requests are not known any more; what it may be using stays in use. */
+  /** Handles a broken stream. The borrower's waiting requests are dropped, but its grants stay in use. */
   lost(borrowerId: RouterId): void {
     const borrower = this.#borrowers.get(borrowerId)
     if (borrower === undefined) return
@@ -92,7 +92,7 @@ export class SlotLender {
     this.#forgetIfDone(borrower)
   }
 
-  /** The borrower uses nothing of ours any more: it said so, or it is dead. */
+  /** Frees all grants of a borrower that has said that it uses none, or that is dead. */
   gone(borrowerId: RouterId): void {
     const borrower = this.#borrowers.get(borrowerId)
     if (borrower === undefined) return
@@ -102,7 +102,7 @@ export class SlotLender {
     this.#borrowers.delete(borrowerId)
   }
 
-  /** A service became known here: those who asked for it before stand in its line now. */
+  /** Queues the needs that borrowers sent for a service before this router knew it. */
   serviceOpened(serviceId: ServiceId): void {
     for (const borrower of this.#borrowers.values())
       if (borrower.needs.has(serviceId)) this.#register(borrower, serviceId)
@@ -113,7 +113,7 @@ export class SlotLender {
     return [...this.#borrowers.values()].filter(({ grants }) => grants.size > 0).map(({ id }) => id)
   }
 
-  /** What is lent out. */
+  /** Lists the lent slots. */
   uses(): readonly BorrowedUse[] {
     return [...this.#borrowers.values()].flatMap(({ id, grants }) =>
       [...grants.values()].map(({ serviceId, slot }) => ({ routerId: id, serviceId, instanceId: slot.instanceId })),
@@ -210,6 +210,6 @@ class RemoteRequest extends QueuedRequest {
     this.#lender.grant(this, slot)
   }
 
-  /** Its own router tells it what is wrong, and us when it does not wait any more. */
+  /** The request's own router reports the failure to the client, and withdraws the need. */
   failed(): void {}
 }

@@ -1,7 +1,7 @@
 import type { RouterId } from '@waiter/base'
 import { preferenceOf } from '../rendezvous.ts'
 
-/** Up to so many routers, every one takes part in the distribution of every service's slots. */
+/** With at most this many routers, every router takes part in the distribution of every service's slots. */
 export const EVERYBODY_MAX = 8
 /** With more routers, this many follow a service without requests, so that a first request finds slots to borrow. */
 export const HOMES = 3
@@ -14,8 +14,9 @@ export interface HashedRouter {
 }
 
 /**
- * The routers that take part in a service's distribution whether or not it is asked for there (rules H1, H2): all, if
- * they are few; else those that prefer the service most. Every router that knows the others comes to the same answer.
+ * Chooses a service's home routers, which take part in its distribution even without requests (rules H1, H2). In a
+ * small cluster these are all routers; otherwise rendezvous hashing picks them. The result depends only on the
+ * arguments, so all routers agree.
  *
  * @param serviceHash `hashText` of the service's id
  */

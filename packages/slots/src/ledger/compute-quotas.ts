@@ -9,24 +9,24 @@ const FEW_SLOTS_PER_HOLDER = 4
 
 /** One router's claim on slots. */
 export interface QuotaClaim {
-  /** Requests in flight or waiting there. */
+  /** The router's requests that are in flight or waiting. */
   readonly demand: number
-  /** Slots it has now; breaks ties, so that slots stay where they are. */
+  /** The slots that the router has now. This breaks ties, so that slots do not move needlessly. */
   readonly current: number
-  /** It waits, has no slot, and gets none from others either. */
+  /** True if the router has waiting requests, has no slot, and cannot borrow one. */
   readonly isStarved: boolean
 }
 
 /**
- * Says how many of `slots` each router should have (rules D1 to D4 in SPEC.md); the answers sum up to `slots`.
+ * Computes how many of `slots` each router should have (rules D1 to D4 in SPEC.md). The quotas add up to `slots`.
  *
- * - Enough for all demand: everyone gets its demand; of the rest, half goes by demand and half evenly.
- * - Not enough: everyone with demand gets an even share of a fifth of the slots (one at least, its demand at most), and
- *   the rest goes in proportion to what is still demanded.
- * - Fewer slots than routers with demand: one each to those who starve, the rest to a few of those who have some.
+ * - If the slots cover all demand, each router gets its demand. Half of the rest goes by demand, and half evenly.
+ * - If not, the routers with demand share a fifth of the slots evenly (at least one each, at most their demand).
+ * The rest goes in proportion to the remaining demand.
+ * - With fewer slots than routers with demand, starved routers get one each, and a few current holders get the rest.
  *
  * @param claims in a fixed order of routers
- * @param turn any counter; with each step, another of those who starve comes first
+ * @param turn any counter; it rotates which starved router comes first
  */
 export function computeQuotas(slots: number, claims: readonly QuotaClaim[], turn: number): readonly number[] {
   const claimants = claims.filter(claim => claim.demand > 0).length
@@ -46,8 +46,8 @@ export function computeQuotas(slots: number, claims: readonly QuotaClaim[], turn
 }
 
 /**
- * A router that can borrow enough gets none, because a moving slot serves no request. Among starving routers, a ring of
- * routers is walked from a place that moves on with every turn.
+ * Distributes scarce slots. A router that can borrow enough gets none, because a moving slot serves no request. Starved
+ * routers are served round-robin, from a position that advances with every turn.
  */
 function dealFew(slots: number, claims: readonly QuotaClaim[], turn: number): readonly number[] {
   const ring = claims.map((_, step) => (turn + step) % claims.length).filter(index => claims[index]!.demand > 0)

@@ -1,15 +1,15 @@
 import type { RouterId } from '@waiter/base'
 import { copyOf, type Shares } from './shares.ts'
 
-/** A router, as new slots are dealt out. */
+/** A router's state while the slots of new instances are assigned. */
 export interface DealRouter {
   readonly routerId: RouterId
-  /** The most that it demanded lately. */
+  /** The router's recent peak demand. */
   readonly lastingDemand: number
-  /** What it is to have so far, and the sum of that. */
+  /** The router's target shares so far, and their sum. */
   readonly target: Shares
   readonly targetTotal: number
-  /** It waits, has no slot, and gets none from others either. */
+  /** True if the router has waiting requests, has no slot, and cannot borrow one. */
   readonly isStarved: boolean
 }
 
@@ -17,13 +17,13 @@ export interface DealRouter {
 const RANK = { satisfied: 0, lacking: 1, empty: 2, starved: 3 } as const
 
 /**
- * Assigns the slots of new instances one by one, and moves no others (rules D1, D5, D8). Starving routers come first,
+ * Assigns the slots of new instances one by one, and moves no others (rules D1, D5, D8). Starved routers come first,
  * then those with demand and no slot, then those with the most demand per slot. Slots beyond the demand are spread
  * evenly.
  *
- * Costs the number of slots times the number of routers, where `distribute` weighs everything against everything.
+ * The cost is the number of slots times the number of routers, whereas `distribute` reconsiders every share.
  *
- * @returns the new targets of those who get any
+ * @returns the new targets of the routers that get slots
  */
 export function dealOut<Router extends DealRouter>(
   instances: readonly { readonly instanceId: string; readonly slots: number }[],

@@ -6,13 +6,13 @@ import { copyOf, NOTHING, type Shares } from './shares.ts'
 
 export interface DistributeRouter {
   readonly routerId: RouterId
-  /** Requests in flight or waiting there. */
+  /** The router's requests that are in flight or waiting. */
   readonly demand: number
-  /** What it has now. */
+  /** The router's current shares. */
   readonly current: Shares
   /** Requests in flight by instance, as far as known; slots in use are the last to be taken away. */
   readonly inUse: Shares
-  /** It waits, has no slot, and gets none from others either. */
+  /** True if the router has waiting requests, has no slot, and cannot borrow one. */
   readonly isStarved?: boolean
 }
 
@@ -20,15 +20,15 @@ export interface DistributeInput {
   /** `slots` is what all routers together may use. */
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number }[]
   readonly routers: readonly DistributeRouter[]
-  /** Any counter; with each step, another of those who starve comes first. */
+  /** Any counter. It rotates which starved router comes first. */
   readonly turn: number
 }
 
 /**
- * Shares out the slots of all instances among routers (rules D1 to D7): all of them, none twice.
+ * Distributes every slot of every instance to exactly one router (rules D1 to D7).
  *
- * Slots move only for a router that has none left for its next request, and only as many as bring it to its quota;
- * demand that goes up and down elsewhere moves nothing. A router whose share stays gets `current` itself back.
+ * Slots move only to a router that has none left for its next request, and only up to its quota. Fluctuating demand at
+ * other routers moves nothing. A router whose shares are unchanged gets the same `current` object back.
  */
 export function distribute(input: DistributeInput): Map<RouterId, Shares> {
   const routers = input.routers.toSorted((a, b) => (a.routerId < b.routerId ? -1 : 1))
@@ -77,7 +77,7 @@ interface Party {
   readonly demand: number
   readonly inUse: Shares
   readonly isStarved: boolean
-  /** What it had, as long as nothing changes. */
+  /** The router's shares. This is its original object until they change. */
   shares: Shares
   ownShares: Map<InstanceId, number> | undefined
   total: number
@@ -91,7 +91,7 @@ function sharesOf({ shares, ownShares }: Party): Shares {
   return ownShares?.size === 0 ? NOTHING : shares
 }
 
-/** Takes so many slots of one instance from the routers, free ones first. */
+/** Takes `slots` slots of one instance away from the routers, unused ones first. */
 function clip(routers: readonly Party[], instanceId: InstanceId, slots: number): void {
   const unused = (router: Party): number => (router.shares.get(instanceId) ?? 0) - (router.inUse.get(instanceId) ?? 0)
   const byUnused = [...routers].sort((a, b) => unused(b) - unused(a))
@@ -144,12 +144,15 @@ function moveSlots(routers: readonly Party[], slots: number, free: Map<InstanceI
   }
 }
 
-/** Where slots are scarce, all of them are busy: one that moves waits for its request, and for two messages. */
+/**
+ * Returns the smallest shortfall worth a move. Scarce slots are all busy, so a move waits for a request and two
+ * messages.
+ */
 function worthMoving({ total }: Party, isScarce: boolean): number {
   return isScarce && total > 0 ? 1 + total / 4 : 1
 }
 
-/** Releases slots: unused ones first, where most are unused. */
+/** Releases slots, starting with the instances on which the router has the most unused ones. */
 function give(router: Party, amount: number, free: Map<InstanceId, number>): void {
   const unused = (instanceId: InstanceId): number =>
     Math.max(0, (router.shares.get(instanceId) ?? 0) - (router.inUse.get(instanceId) ?? 0))
@@ -181,7 +184,9 @@ interface RankedOffer {
   readonly preference: number
 }
 
-/** Takes free slots, spread over as many instances as possible; first where it has fewest, then by preference. */
+/**
+ * Takes free slots, spread over as many instances as possible: first where the router has fewest, then by preference.
+ */
 function take(router: Party, amount: number, offers: readonly Offer[]): void {
   const hash = hashText(router.routerId)
   const order = offers

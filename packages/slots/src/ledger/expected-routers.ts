@@ -12,7 +12,7 @@ export class ExpectedRouters {
     return this.#ids.size > 0
   }
 
-  /** It lives, and has not said what it believes. */
+  /** Adds a live router that has not reported its slots yet. */
   expect(routerId: RouterId): void {
     this.#ids.add(routerId)
   }
@@ -21,7 +21,7 @@ export class ExpectedRouters {
     return this.#ids.has(routerId)
   }
 
-  /** It has said what it believes, and every ledger knows; or it is dead. @returns true when that was the last one */
+  /** Removes a router that has reported its slots to every ledger, or is dead. @returns true if it was the last one */
   settle(routerId: RouterId): boolean {
     return this.#ids.delete(routerId) && this.#ids.size === 0
   }

@@ -1,7 +1,7 @@
 import { type InstanceId, NO_ENTRIES, NO_MEMBERS, withEntry, withMember, withoutEntry } from '@waiter/base'
 import type { Shares } from './shares.ts'
 
-/** The slots of each instance that routers may believe they have, or use: the sum over all leases. */
+/** Counts the slots of each instance that routers may still consider theirs or are using, summed over all leases. */
 export class HeldSlots {
   #sums: ReadonlyMap<InstanceId, number> = NO_ENTRIES
   #freed: ReadonlySet<InstanceId> = NO_MEMBERS
@@ -19,7 +19,7 @@ export class HeldSlots {
     return this.#sums.get(instanceId) ?? 0
   }
 
-  /** What one lease holds has changed. */
+  /** Updates the counts after the slots held by one lease have changed. */
   recount(before: Shares, after: Shares): void {
     if (after === before) return
     for (const [instanceId, slots] of after) this.#add(instanceId, slots - (before.get(instanceId) ?? 0))

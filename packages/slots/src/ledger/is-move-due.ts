@@ -4,9 +4,9 @@ import type { RouterLease } from './router-lease.ts'
 /** With more routers than these, a service's figures change all the time. Small changes are then handled less often. */
 export const LARGE_CROWD = 32
 
-/** Among many routers, some always have no slot left. So shares move only every so many turns. */
+/** With many routers, some router is always out of slots. So shares move only once in this many turns. */
 const CROWD_TURNS = 4
-/** In a large crowd, a lack of so few slots is mostly noise. The router borrows them for up to this many turns. */
+/** With many routers, a shortfall this small is mostly noise. The router borrows instead, for up to this many turns. */
 const SMALL_LACK = 2
 export const SMALL_LACK_TURNS = 16
 

@@ -3,11 +3,11 @@ import type { AssignedInstance } from '../slot.ts'
 
 /** An instance whose slots are to be shared out: healthy and not draining. `slots` is its concurrency level. */
 export interface LedgerInstance extends AssignedInstance {
-  /** It was started under this leader, and no router can know it from another leader. */
+  /** True if the instance started under this leader, so no earlier leader can have assigned it. */
   readonly isFresh?: boolean
 }
 
-/** What one router is to work from, whole; each version replaces the one before. */
+/** A router's complete assignment. Each version replaces the previous one. */
 export interface RouterAssignment {
   readonly routerId: RouterId
   /** Grows with every change within one ledger; never reused. */
@@ -28,6 +28,6 @@ export interface LedgerRouterState {
   readonly demand: number
   readonly ackedVersion: number
   readonly sentVersion: number
-  /** Slots it may believe it has, or uses, by instance. */
+  /** The slots that the router may still consider its own or is using, by instance. */
   readonly held: Readonly<Record<InstanceId, number>>
 }

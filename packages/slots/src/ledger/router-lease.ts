@@ -12,28 +12,29 @@ interface SentShares {
 const NONE_SENT: readonly SentShares[] = []
 
 /**
- * What one router may believe it has. It may be working from any version between the last one it acknowledged and the
- * last one sent, so it *holds*, of each instance, the most that any of these gives, or more if more is in use.
+ * Tracks the slots that one router may consider its own. The router may be using any version from the last one
+ * acknowledged to the last one sent. So for each instance it *holds* the maximum over these versions, or the number of
+ * slots in use if that is higher.
  */
 export class RouterLease {
   readonly routerId: RouterId
-  /** It is to be assigned nothing, and to be forgotten once it has let go. */
+  /** A leaving router gets an empty assignment, and is removed once it has released its slots. */
   isLeaving = false
-  /** It is to be left out, and gets nothing any more. */
+  /** A draining router gets no slots. */
   isDraining = false
   demand = 0
-  /** The most that it demanded lately: what its share is measured by, so that shares do not follow every request. */
+  /** The router's recent peak demand. Shares follow this value, so that they do not change with every request. */
   lastingDemand = 0
   #peakDemand = 0
-  /** All of the last round it waited, had no slot, and began nothing: its peers lend it none. */
+  /** True if the router had waiting requests for the whole last round, but had no slot and could not borrow one. */
   isStarved = false
   #begun = 0
   #begunBefore = 0
   #hasFared = true
-  /** What it is to have in the end, and the sum of that. */
+  /** The shares that the router should eventually have, and their sum. */
   target: Shares = NOTHING
   targetTotal = 0
-  /** What it demanded lately when slots were shared out last. */
+  /** The value of `lastingDemand` at the last distribution. */
   sharedByDemand = -1
   /** The instances on which others must release slots before it reaches its target. Undefined if not computed yet. */
   waitsFor: readonly InstanceId[] | undefined
@@ -43,7 +44,7 @@ export class RouterLease {
   sentVersion = 0
   sentInstances: readonly AssignedInstance[] | undefined
   #acked: Shares = NOTHING
-  /** What it said it has, until it works from something newer. */
+  /** The slots that the router reported when it attached. They count until it acknowledges a newer assignment. */
   #believed: Shares = NOTHING
   #unacked: readonly SentShares[] = NONE_SENT
   #held: Shares = NOTHING
@@ -52,7 +53,7 @@ export class RouterLease {
     this.routerId = routerId
   }
 
-  /** Requests in flight and waiting there, now; and how many have ever begun. */
+  /** Records the router's requests that are in flight or waiting, and the total number that have begun. */
   noteDemand(demand: number, begun: number): void {
     this.demand = demand
     this.#begun = begun
@@ -67,7 +68,7 @@ export class RouterLease {
     this.lastingDemand = Math.max(this.lastingDemand, 1)
   }
 
-  /** A turn is over: what was demanded before it counts half. */
+  /** Ends a turn. Demand from before the turn is halved. */
   endTurn(): void {
     this.lastingDemand = Math.max(this.#peakDemand, this.lastingDemand >> 1)
     this.#peakDemand = this.demand
@@ -88,17 +89,17 @@ export class RouterLease {
     return this.#held
   }
 
-  /** What the last version sent (or believed) gives. */
+  /** The shares in the last assignment that was sent, or else those that the router reported. */
   get lastShares(): Shares {
     return this.#unacked.at(-1)?.shares ?? this.#acked
   }
 
-  /** It has slots, or is about to. */
+  /** True if the router has slots, or is about to get some. */
   get isHolder(): boolean {
     return this.targetTotal > 0 || this.lastShares.size > 0
   }
 
-  /** May it have more now that less is held of these? */
+  /** Returns true if the router waits for slots on any of these instances. */
   waitsForAnyOf(freed: ReadonlySet<InstanceId>): boolean {
     return this.waitsFor === undefined || this.waitsFor.some(instanceId => freed.has(instanceId))
   }
@@ -125,7 +126,7 @@ export class RouterLease {
     for (const slots of target.values()) this.targetTotal += slots
   }
 
-  /** @param known what the assignment gives, if the caller has that already */
+  /** @param known the assignment's shares, if the caller has already computed them */
   send(assignment: RouterAssignment, known?: Shares): void {
     const shares = known ?? sharesOf(assignment.instances)
     this.sentVersion = assignment.version
@@ -150,18 +151,18 @@ export class RouterLease {
     return true
   }
 
-  /** Requests in flight there, whatever version it works from. */
+  /** Records the router's in-flight requests, regardless of the assignment version that it uses. */
   noteUse(inUse: Shares): void {
     this.inUse = positive(inUse)
     this.#settle()
   }
 
-  /** It has acknowledged an empty assignment, and uses no slot. */
+  /** True if the router has acknowledged an empty assignment and uses no slot. */
   get hasLetGo(): boolean {
     return this.isLeaving && this.#held.size === 0 && this.#unacked.length === 0
   }
 
-  /** The most that the versions give from which it may be working. */
+  /** Returns the maximum over all assignments that the router may still be using. */
   #given(): Shares {
     let given = this.#acked
     for (const { shares } of this.#unacked) given = mostOf(given, shares)

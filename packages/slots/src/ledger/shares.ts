@@ -16,7 +16,7 @@ export function isEqual(a: Shares, b: Shares): boolean {
   return a.size === b.size && covers(a, b) && covers(b, a)
 }
 
-/** Of each instance, the larger share. */
+/** Returns the larger share for each instance. */
 export function mostOf(a: Shares, b: Shares): Shares {
   if (covers(a, b)) return a
   if (covers(b, a)) return b
@@ -25,7 +25,7 @@ export function mostOf(a: Shares, b: Shares): Shares {
   return most
 }
 
-/** Of each instance, the smaller share. */
+/** Returns the smaller share for each instance. */
 export function leastOf(a: Shares, b: Shares): Shares {
   return positive(new Map([...a].map(([instanceId, slots]) => [instanceId, Math.min(slots, b.get(instanceId) ?? 0)])))
 }

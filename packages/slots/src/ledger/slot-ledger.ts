@@ -21,7 +21,7 @@ import { areSameInstances, isSameInstance } from './same-instances.ts'
 import { covers, NOTHING, only, type Shares } from './shares.ts'
 import type { AssignedInstance } from '../slot.ts'
 
-/** A router that begins nothing for so long, though it asks, cannot borrow: it gets a slot of its own. */
+/** A router that has demand but starts no request for this many turns cannot borrow, so it gets its own slot. */
 const TURNS_PER_ROUND = 10
 
 const NO_INSTANCES: readonly LedgerInstance[] = []
@@ -29,24 +29,25 @@ const NONE_EXPECTED = new ExpectedRouters()
 const NOBODY: readonly RouterId[] = []
 const NO_ASSIGNMENTS: readonly RouterAssignment[] = []
 
-/** So many new slots are dealt out one by one; more, and those of the first instances, are shared out as a whole. */
+/** Up to this many new slots are assigned one by one. More slots, or the first instances, cause a full distribution. */
 const DEALT_SLOTS_MAX = 64
-/** In a large crowd, this share of the instances may go without a new distribution. */
+/** With many routers, this share of the instances may be removed without a full distribution. */
 const FEW_GONE_SHARE = 0.1
 
-/** Versions a router may be behind; then it gets the next one only after an acknowledgement. */
+/** A router with this many unacknowledged versions gets the next one only after an acknowledgement. */
 const UNACKED_VERSIONS_MAX = 8
 
 /**
- * Leases the slots of one service's instances to routers, inside the leader (rules L1 to L13). Only routers that take part
- * (`routerJoined`) get slots, and only they are remembered.
+ * Leases the slots of one service's instances to routers, inside the leader (rules L1 to L13). Only routers that have
+ * joined (`routerJoined`) are tracked and get slots.
  *
- * Never over-subscribed: whatever messages are still under way, the slots that live routers may believe they have of an
- * instance, and the requests they run there, never exceed its slots. A slot changes hands in two steps: it is taken from
- * the old router's assignment, and added to the new one's after the old router has acknowledged *and* uses no more than
- * it has left.
+ * An instance is never oversubscribed: whatever messages are in flight, the slots that live routers may consider
+ * theirs, and the requests that they run there, never exceed its slots. A slot moves in two steps. It is removed from
+ * the old router's assignment, and added to the new router's only after the old router has acknowledged *and* uses no
+ * more slots than it has left.
  *
- * Events only change what is known; `rebalance` decides and answers what is to be sent. Call it after a batch of events.
+ * Events only update the state. `rebalance` decides, and returns the assignments to send. Call it after a batch of
+ * events.
  */
 export class SlotLedger {
   readonly #leases: Map<RouterId, RouterLease> = new Map()
@@ -57,19 +58,19 @@ export class SlotLedger {
   #turn = 0
   #round = 0
   #isTargetStale = true
-  /** Nothing but more instances: their slots go to those who lack most, and no other slots move. */
+  /** Instances that were added without any other change. Their slots go to the neediest routers, and no others move. */
   #added: readonly LedgerInstance[] = NO_INSTANCES
-  /** Targets are what demand asks for: while that stays, another look would change nothing. */
+  /** True if the targets match the demand, so that another rebalance would change nothing. */
   #isAtRest = false
   /** Routers with a pending assignment. Another router may have to release slots first. */
   #lacking: ReadonlySet<RouterLease> = NO_MEMBERS
   /** Routers that lack slots may get them now. */
   #isSendDue = true
-  /** A further router has a pending assignment. */
+  /** True if another router has gained a pending assignment. */
   #isAnyNew = false
   #wasWaiting = false
   #holdersRevision = 0
-  /** The leases by router; undefined: others than before. */
+  /** The leases sorted by router id. Undefined after the set of routers has changed. */
   #sorted: readonly RouterLease[] | undefined
   #isAnybodyLeaving = false
   readonly #expected: ExpectedRouters
@@ -79,7 +80,9 @@ export class SlotLedger {
     this.#expected = expected
   }
 
-  /** Replaces the instances to share out: healthy and not draining. Others are taken away from all routers. */
+  /**
+   * Replaces the healthy, non-draining instances whose slots are distributed. All others are withdrawn from routers.
+   */
   setInstances(instances: readonly LedgerInstance[]): void {
     const countBefore = this.#instances.size
     this.#slots = instances.reduce((sum, { slots }) => sum + slots, 0)
@@ -120,14 +123,14 @@ export class SlotLedger {
     for (const lease of this.#sortedLeases()) this.#aim(lease, only(lease.target, isKept))
   }
 
-  /** An instance as it is shared out now: it costs nothing to give the same one again. */
+  /** Returns the ledger's current object for an instance. Passing the same object to `setInstances` costs nothing. */
   find(instanceId: InstanceId): LedgerInstance | undefined {
     return this.#instances.get(instanceId)
   }
 
   /**
-   * A router's requests in flight and waiting, and how many have ever begun there, on whosever slots. Of an unknown
-   * router: ignored, it may have died since.
+   * Records a router's outstanding requests, and how many have ever begun there on its own or borrowed slots. An
+   * unknown router is ignored, because it may have died since.
    */
   setDemand(routerId: RouterId, demand: number, begun = 0): void {
     this.#leases.get(routerId)?.noteDemand(demand, begun)
@@ -139,9 +142,9 @@ export class SlotLedger {
   }
 
   /**
-   * A router takes part from now on, or attached again; `belief` is what it says it has. It gets a full assignment
-   * next, even an empty one. A router that returns after it was declared dead keeps only the slots that no other has
-   * got since.
+   * Adds a router that has joined or reattached, with the slots that it reports. Its next assignment is a full one,
+   * even if it is empty. A router that returns after it was declared dead keeps only the slots that no other router has
+   * received since.
    */
   routerJoined(routerId: RouterId, belief?: RouterBelief): void {
     const known = this.#leases.get(routerId)
@@ -154,19 +157,19 @@ export class SlotLedger {
     this.#want(lease)
     this.#sorted = undefined
     this.#holdersRevision += 1
-    // One more of very many, who has nothing yet, changes nothing that could not wait for the next look.
+    // With many routers, a new router without slots can wait for the next regular rebalance.
     if (known === undefined && belief === undefined && this.#leases.size > EVERYBODY_MAX) this.#isAtRest = false
     else this.#isTargetStale = true
   }
 
-  /** True while a router takes part, be it only until it has let go. */
+  /** Returns true while a router takes part, including one that is leaving and has not released its slots. */
   has(routerId: RouterId): boolean {
     return this.#leases.has(routerId)
   }
 
   /**
-   * A router is to take part no more (rule L12): it is assigned nothing, and `takeUnsubscribed` names it once it has acknowledged
-   * that and uses nothing.
+   * Starts removing a router (rule L12). It gets an empty assignment, and `takeUnsubscribed` returns it once it has
+   * acknowledged that and uses no slot.
    */
   routerLeaving(routerId: RouterId): void {
     const lease = this.#leases.get(routerId)
@@ -176,7 +179,7 @@ export class SlotLedger {
     this.#isTargetStale = true
   }
 
-  /** A router that was about to leave stays. */
+  /** Cancels `routerLeaving`. */
   routerStays(routerId: RouterId): void {
     if (!this.#isAnybodyLeaving) return
     const lease = this.#leases.get(routerId)
@@ -208,7 +211,7 @@ export class SlotLedger {
     this.#isTargetStale = true
   }
 
-  /** It is not to be left out any more. */
+  /** Cancels `routerDraining`. */
   routerServing(routerId: RouterId): void {
     const lease = this.#leases.get(routerId)
     if (lease === undefined || !lease.isDraining) return
@@ -216,17 +219,17 @@ export class SlotLedger {
     this.#isTargetStale = true
   }
 
-  /** A router is gone for good: it sends nothing any more, and its slots are free. */
+  /** Removes a dead router and frees its slots. */
   routerDead(routerId: RouterId): void {
     if (this.#forget(routerId)) this.#isTargetStale = true
   }
 
   /**
-   * A router works from this version. To be sent again (same version) whenever it uses less of an instance than before
-   * while it uses more than its share.
+   * Records that a router uses this assignment version. A router that uses more than its share acknowledges the same
+   * version again whenever its use of an instance falls.
    *
-   * @param inUseByInstance its requests in flight, counted when or after it took the version on
-   * @returns false when it changes nothing for now: `rebalance`, `takeUnsubscribed` and `isReleased` answer as before
+   * @param inUseByInstance its in-flight requests, counted when or after it applied the version
+   * @returns false if the results of `rebalance`, `takeUnsubscribed` and `isReleased` are unchanged
    */
   ack(routerId: RouterId, version: number, inUseByInstance: Shares): boolean {
     const lease = this.#leases.get(routerId)
@@ -235,7 +238,7 @@ export class SlotLedger {
     if (!lease.acknowledge(version, inUseByInstance)) return false
     this.#held.recount(held, lease.held)
     if (unackedCount >= UNACKED_VERSIONS_MAX) this.#isSendDue = true
-    // Others can have more only when this one has let go of something, and it itself when it had to catch up.
+    // Other routers can gain only if this one released slots. This router can gain only if it had fallen behind.
     return this.#isSendDue || lease.isLeaving || (!covers(lease.held, held) && this.#isFreedWanted())
   }
 
@@ -247,8 +250,8 @@ export class SlotLedger {
   }
 
   /**
-   * A router runs requests there, though it works from nothing that it was sent (rule L13): on slots of another router
-   * that is not there any more. From now on it takes part.
+   * Records requests that a router runs without an assignment, on slots borrowed from a router that is gone (rule L13).
+   * The router takes part from now on.
    */
   noteUse(routerId: RouterId, inUseByInstance: Shares): void {
     if (inUseByInstance.size === 0 && !this.#leases.has(routerId)) return
@@ -307,7 +310,7 @@ export class SlotLedger {
     return isAnyFull && !isAtRest
   }
 
-  /** Changes when `holderIds` may answer something else. */
+  /** Changes whenever `holderIds` may have changed. */
   get holdersRevision(): number {
     return this.#holdersRevision
   }
@@ -319,18 +322,18 @@ export class SlotLedger {
     return holders.slice()
   }
 
-  /** What a router was sent last; undefined: nothing since it joined. */
+  /** Returns the last assignment sent to a router, or undefined if none was sent since it joined. */
   assignmentOf(routerId: RouterId): RouterAssignment | undefined {
     const lease = this.#leases.get(routerId)
     return lease?.sentInstances && { routerId, version: lease.sentVersion, instances: lease.sentInstances }
   }
 
-  /** True when the instance is shared out no more and no live router can still send to it: it may be stopped. */
+  /** Returns true if the instance may be stopped: it is no longer assigned, and no live router can still send to it. */
   isReleased(instanceId: InstanceId): boolean {
     return !this.#instances.has(instanceId) && !this.#expected.isWaiting && this.heldSlots(instanceId) === 0
   }
 
-  /** Slots of an instance that live routers may believe they have, or use. */
+  /** Returns the slots of an instance that live routers may still consider theirs or are using. */
   heldSlots(instanceId: InstanceId): number {
     return this.#held.of(instanceId)
   }
@@ -342,7 +345,7 @@ export class SlotLedger {
     return inUse
   }
 
-  /** For people; not for decisions. */
+  /** Returns the state of each router, for display only. */
   routerStates(): readonly LedgerRouterState[] {
     return [...this.#leases.values()].map(lease => ({
       routerId: lease.routerId,
@@ -365,7 +368,7 @@ export class SlotLedger {
       const wasStarved = lease.isStarved
       lease.endTurn()
       if (isRoundOver) lease.endRound()
-      // Those that starve take turns, whether or not anything else has changed.
+      // Starved routers take turns, even if nothing else has changed.
       if (lease.isStarved || wasStarved || lease.lastingDemand !== lease.sharedByDemand) this.#isAtRest = false
     }
     return !this.#isAtRest && isMoveDue(this.#sortedLeases(), lastTurn, turn)
@@ -407,7 +410,7 @@ export class SlotLedger {
     return this.#sorted
   }
 
-  /** Those among whom slots are shared out. */
+  /** Returns the routers among which slots are distributed. */
   #staying(): readonly RouterLease[] {
     const all = this.#sortedLeases()
     if (!all.some(lease => lease.isLeaving || lease.isDraining)) return all
@@ -432,7 +435,7 @@ export class SlotLedger {
     this.#want(lease)
   }
 
-  /** The router is to be sent something, as far as it is to be had. */
+  /** Marks the router as due for a new assignment, as far as slots are available. */
   #want(lease: RouterLease): void {
     lease.waitsFor = undefined
     this.#lacking = withMember(this.#lacking, lease)

@@ -32,7 +32,7 @@ export class DeadlineHeap {
     this.#siftUp(at)
   }
 
-  /** To be called after a request's ticket became invalid; `liveCount` is how many remain. */
+  /** Call this after a request's ticket has become invalid. `liveCount` is the number of remaining requests. */
   forgetOne(liveCount: number): void {
     if (this.#requests.length > 2 * liveCount + STALE_ENTRIES_SLACK) this.#rebuild()
   }

@@ -1,8 +1,8 @@
 import type { QueuedRequest } from './queued-request.ts'
 
 /**
- * A request of our own goes first unless one of another router has waited longer by this: a slot that need not travel
- * saves two messages. So no request is overtaken by one that began to wait later than that.
+ * A local request goes first unless a remote one has waited at least this much longer, because a local grant saves two
+ * messages. This also bounds how far a request can be overtaken.
  */
 export const AGE_SLACK_MS = 20
 
@@ -34,11 +34,11 @@ export class RequestList {
   }
 }
 
-/** Requests that stand for one another: those of one token, of one priority. Served in order of arrival. */
+/** The waiting requests of one token at one priority. They are served in order of arrival. */
 export class QueueFlow {
   readonly key: number
   readonly own: RequestList = new RequestList()
-  /** Of other routers, by the time since when they wait. */
+  /** Requests of other routers, ordered by when they began to wait. */
   readonly foreign: RequestList = new RequestList()
   /** The round in which it may be served next. */
   round: number

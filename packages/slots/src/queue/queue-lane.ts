@@ -6,8 +6,8 @@ const FLOWS_MAX = 256
 const SHARED_FLOW = 0xffffffff
 
 /**
- * Requests of one priority, by flow. In each round every flow is served once, the one whose first has waited longest before
- * the others; a flow that empties and comes back in the same round waits for the next one (rule Q8).
+ * The requests of one priority, grouped by flow. Each round serves every flow once, starting with the flow whose head
+ * has waited longest. A flow that empties and refills within a round waits for the next round (rule Q8).
  */
 export class QueueLane {
   readonly priority: number
@@ -20,7 +20,7 @@ export class QueueLane {
     this.priority = priority
   }
 
-  /** To be followed by an insertion, and `settle`. */
+  /** Returns the flow for a key. The caller must then insert a request and call `settle`. */
   flowOf(key: number): QueueFlow {
     const known = this.#byKey.get(key)
     if (known !== undefined) {
@@ -34,7 +34,7 @@ export class QueueLane {
     return flow
   }
 
-  /** How many of ours wait in a flow. */
+  /** Returns the number of local requests that wait in a flow. */
   ownCount(key: number): number {
     return this.#byKey.get(key)?.own.length ?? 0
   }
@@ -55,7 +55,7 @@ export class QueueLane {
     flow.position = -1
   }
 
-  /** Whose turn it is. */
+  /** Returns the flow that is served next. */
   nextFlow(isOwn: boolean): QueueFlow | undefined {
     if (this.flows.length === 1 && !isOwn) return this.flows[0]
     let best: QueueFlow | undefined
@@ -68,13 +68,13 @@ export class QueueLane {
     return best
   }
 
-  /** One of the flow is served: its turn in this round is over. */
+  /** Ends the flow's turn in this round, after one of its requests was served. */
   charge(flow: QueueFlow): void {
     this.#round = Math.max(this.#round, flow.round)
     flow.round += 1
   }
 
-  /** Adds our own requests to `list` in the order in which they would be served, until it has so many. */
+  /** Appends local requests to `list` in the order in which they would be served, until it has `countMax` entries. */
   listOwn(list: QueuedRequest[], countMax: number): void {
     const cursors = this.flows.map(({ own, round }) => ({ request: own.head, round }))
     while (list.length < countMax) {
@@ -92,7 +92,7 @@ export class QueueLane {
     }
   }
 
-  /** Empty flows whose next turn has come: as good as new ones. */
+  /** Drops the empty flows whose next turn has come, because they are equivalent to new flows. */
   #forgetIdle(): void {
     for (const [key, flow] of this.#byKey) if (flow.position < 0 && flow.round <= this.#round) this.#byKey.delete(key)
   }

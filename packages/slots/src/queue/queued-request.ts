@@ -53,10 +53,10 @@ export interface QueueLink {
   ticket: number
   deadlineMs: number
   priority: number
-  /** When it began to wait: what decides between those who wait at different routers. */
+  /** When the request began to wait. This orders requests that wait at different routers. */
   sinceMs: number
   flow: QueueFlow | undefined
-  /** It waits at another router. */
+  /** True if the request waits at another router. */
   isForeign: boolean
   previous: QueuedRequest | undefined
   next: QueuedRequest | undefined

@@ -4,9 +4,9 @@ import type { QueueFlow } from './queue-flow.ts'
 import { QueueLane } from './queue-lane.ts'
 import type { QueuedRequest } from './queued-request.ts'
 
-/** What a request brings along. */
+/** The attributes that determine a request's place in the queue. */
 export interface Place {
-  /** `Infinity`: none. */
+  /** `Infinity` means that the request has no deadline. */
   readonly deadlineMs: number
   readonly priority: number
   readonly sinceMs: number
@@ -25,9 +25,9 @@ export class RequestQueue {
   readonly #lanes: QueueLane[] = []
   readonly #deadlines: DeadlineHeap = new DeadlineHeap(this)
   #lastTicket = 0
-  /** Our own requests. */
+  /** The number of local requests. */
   length = 0
-  /** Requests of other routers. */
+  /** The number of requests that wait at other routers. */
   foreignLength = 0
 
   /** A lower bound of the earliest deadline; `Infinity` when the queue is empty. */
@@ -49,7 +49,7 @@ export class RequestQueue {
     this.length += 1
   }
 
-  /** A request of another router stands before those of other routers that began to wait later. */
+  /** Queues a request of another router, ahead of the remote requests that began to wait later. */
   pushForeign(request: QueuedRequest, place: Place): void {
     const lane = this.#laneOf(place.priority)
     const flow = lane.flowOf(place.flow)
@@ -62,21 +62,21 @@ export class RequestQueue {
     this.foreignLength += 1
   }
 
-  /** The next ones of our own to be served, at most so many. They may leave while the caller walks. */
+  /** Returns the next local requests, at most `countMax`. They may leave the queue while the caller iterates. */
   first(countMax: number): readonly QueuedRequest[] {
     const requests: QueuedRequest[] = []
     for (const lane of this.#lanes) if (requests.length < countMax) lane.listOwn(requests, countMax)
     return requests
   }
 
-  /** Takes the next to be served out of the queue. */
+  /** Removes and returns the next request. */
   shift(): QueuedRequest | undefined {
     const lane = this.#lanes[0]
     const flow = lane?.nextFlow(false)
     return this.#serve(lane, flow, flow?.next)
   }
 
-  /** Takes the next of our own. */
+  /** Removes and returns the next local request. */
   shiftOwn(): QueuedRequest | undefined {
     for (const lane of this.#lanes) {
       const flow = lane.nextFlow(true)
@@ -85,7 +85,7 @@ export class RequestQueue {
     return undefined
   }
 
-  /** Takes a request out, wherever it stands; false when it does not stand in this queue. */
+  /** Removes a request from any position. Returns false if it is not in this queue. */
   remove(request: QueuedRequest): boolean {
     const { link } = request
     if (link.queue !== this) return false
@@ -137,7 +137,9 @@ export class RequestQueue {
     return undefined
   }
 
-  /** Those whose deadline has come, earliest first. They still stand in the queue; each is listed once. */
+  /**
+   * Returns the requests past their deadline, earliest first. They stay in the queue, but each is returned only once.
+   */
   due(nowMs: number): readonly QueuedRequest[] {
     return this.#deadlines.popDue(nowMs)
   }

@@ -1,7 +1,7 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { InstanceEntry } from './instance-entry.ts'
 
-/** Another router leaves an instance alone, and says so. */
+/** Another router's report that it has ejected an instance. */
 export interface Accusation {
   readonly instanceId: InstanceId
   /** Routers that see the network from the same place are one accuser. */
@@ -11,22 +11,22 @@ export interface Accusation {
   readonly untilMs: Millis
 }
 
-/** So many must say the same before advice takes an instance away (rule V2). */
+/** This many accusers must agree before an instance is ejected on their advice (rule V2). */
 const ACCUSERS_MIN = 2
 
-/** What other routers say of the instances of one service, and what follows for them here (rules V1–V5). */
+/** Tracks other routers' ejections of one service's instances, and their effect on this router (rules V1–V5). */
 export class Advice {
   readonly #maxMs: number
   #accusations: ReadonlyMap<InstanceId, readonly Accusation[]> = new Map()
-  /** Instances of which something stands. */
+  /** The instances with an active accusation. */
   readonly doubted: Set<InstanceEntry> = new Set()
 
-  /** @param maxMs no accusation stands longer, however long it says */
+  /** @param maxMs the maximum lifetime of an accusation, whatever it asks for */
   constructor(maxMs: number) {
     this.#maxMs = maxMs
   }
 
-  /** Replaces all that was said before; what is not said any more does not stand. */
+  /** Replaces all accusations. Those that are not repeated end. */
   replace(accusations: readonly Accusation[]): void {
     const byInstance = new Map<InstanceId, Accusation[]>()
     for (const accusation of accusations) {
@@ -41,7 +41,7 @@ export class Advice {
     return this.#accusations.has(instanceId)
   }
 
-  /** Works out anew what stands against an instance. */
+  /** Recomputes the effect of the active accusations on an instance. */
   weigh(entry: InstanceEntry, nowMs: number): void {
     const endByAccuser = new Map<string, number>()
     for (const { accuser, receivedAtMs, untilMs } of this.#accusations.get(entry.instanceId) ?? []) {
@@ -57,7 +57,7 @@ export class Advice {
     else this.doubted.delete(entry)
   }
 
-  /** When something ends that stands now. */
+  /** When the next active accusation ends. */
   get nextEndMs(): number {
     let next = Number.POSITIVE_INFINITY
     for (const { doubtedUntilMs, advisedUntilMs } of this.doubted)

@@ -1,24 +1,24 @@
 import type { Millis } from '@waiter/base'
 
-/** How long a request that its backend works on asynchronously is looked after, as it asked itself. */
+/** The timing that an asynchronous request has asked for. */
 export interface AsyncTimes {
-  /** Longest that a result waits for its client, and that checks may go unanswered. */
+  /** The longest time that a result waits for its client, and that status checks may go unanswered. */
   readonly requestTimeoutMs: number
   readonly checkIntervalMs: number
 }
 
-/** Where an answer's `location` leads: nowhere, to the instance itself, or away from it. */
+/** Where a response's `location` header points: nowhere, to the instance itself, or elsewhere. */
 export type LocationKind = 'none' | 'own' | 'foreign'
 
-/** What became of asking the instance for the status of its work. */
+/** The result of a status check of an asynchronous request. */
 export type StatusCheck =
   | { readonly kind: 'answered'; readonly status: number; readonly location: LocationKind }
-  /** It took the question and said nothing in time: it may be busy with that very work. */
+  /** The check timed out. The instance may be busy with the request itself. */
   | { readonly kind: 'unanswered' }
   /** The connection failed or broke. */
   | { readonly kind: 'unreachable' }
 
-/** What to do next: ask again at that time, or give the slot back with this status. */
+/** The next step: check again at the given time, or release the slot with the given status. */
 export type AsyncVerdict =
   | { readonly kind: 'check'; readonly atMs: Millis }
   | { readonly kind: 'end'; readonly status: 'success' | 'instance-error' }
@@ -31,11 +31,11 @@ export interface AsyncCall {
   readonly location: LocationKind
 }
 
-/** So many checks within the request's time. */
+/** The limit on status checks within the request's timeout. */
 export const ASYNC_CHECKS_MAX = 50
-/** Whatever a request wishes, an instance is not asked more often. */
+/** The minimum interval between status checks, whatever the request asks for. */
 export const ASYNC_CHECK_INTERVAL_MS_MIN = 50
-/** Whatever an instance says, a slot is not kept longer: four hours. */
+/** An asynchronous request holds its slot for at most four hours, whatever the instance responds. */
 export const ASYNC_SLOT_MS_MAX = 14_400_000
 
 const ENDED: AsyncVerdict = { kind: 'end', status: 'success' }
@@ -54,12 +54,12 @@ export class AsyncMonitor {
     this.#startedAtMs = startedAtMs
   }
 
-  /** When to ask for the first time. */
+  /** When the first status check is due. */
   get firstCheckAtMs(): Millis {
     return this.#startedAtMs + this.#intervalMs(this.#startedAtMs)
   }
 
-  /** The instance was asked for the status. */
+  /** Handles the result of a status check. */
   onCheck(check: StatusCheck, nowMs: Millis): AsyncVerdict {
     const ageMs = nowMs - this.#startedAtMs
     if (check.kind === 'unreachable') return LOST
@@ -74,7 +74,7 @@ export class AsyncMonitor {
     return { kind: 'check', atMs: Math.min(nowMs + this.#intervalMs(nowMs), this.#startedAtMs + ASYNC_SLOT_MS_MAX) }
   }
 
-  /** Grows with age, so that the longest work costs a few hundred questions. */
+  /** Returns the check interval. It grows with age, so that the longest request costs a few hundred checks. */
   #intervalMs(nowMs: Millis): number {
     const { requestTimeoutMs, checkIntervalMs } = this.#times
     const spreadMs = Math.max(requestTimeoutMs, nowMs - this.#startedAtMs) / ASYNC_CHECKS_MAX
@@ -82,7 +82,7 @@ export class AsyncMonitor {
   }
 }
 
-/** Is the request over once its client has got this answer (rule AS6)? */
+/** Returns true if this response to the client ends the asynchronous request (rule AS6). */
 export function endsAsyncRequest({ about, method, status, location }: AsyncCall): boolean {
   if (about === 'result') return true
   if (method === 'DELETE') return status === 200 || status === 204

@@ -1,10 +1,12 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { AssignedInstance, Slot } from '../slot.ts'
 
-/** An instance without a request for so long has been asked for its health since: what it owed before says nothing any more. */
+/**
+ * After this long without a request, an instance has had a health check, so earlier unanswered requests are ignored.
+ */
 const FORGIVEN_AFTER_MS = 15_000
 
-/** What the machine remembers of one instance; handed out as a `Slot`. */
+/** The machine's state of one instance. It is handed out as a `Slot`. */
 export class InstanceEntry implements Slot {
   readonly instanceId: InstanceId
   host = ''
@@ -14,21 +16,21 @@ export class InstanceEntry implements Slot {
   inUse = 0
   isExpired = false
   isRetired = false
-  /** Some of what runs there runs on slots that are not ours. */
+  /** True if some requests on this instance run on borrowed slots. */
   hasAdopted = false
-  /** May be granted: assigned, and not ejected unless it is the floor. Whether a slot is free is another matter. */
+  /** True if the instance is assigned, and is either not ejected or the last resort. It may still have no free slot. */
   isUsable = false
 
-  /** Failures since the last request that went well. */
+  /** The number of failures since the last successful request. */
   consecutiveFailures = 0
-  /** Ejections since then, by kind; they set the length of the next one. */
+  /** The ejections of each kind since the last success. They determine the length of the next ejection. */
   suspicionCount = 0
   refusalCount = 0
   /** Ends of the two kinds of ejection; 0 when there is none. */
   suspectedUntilMs = 0
   definiteUntilMs = 0
 
-  /** Until when some other router advises against it, and until when enough of them do (rules V1, V2); 0 when none does. */
+  /** Until when any router advises against the instance, and until when enough do (rules V1, V2). 0 means none. */
   doubtedUntilMs = 0
   advisedUntilMs = 0
   /** Accusations received until then are dismissed, because a request succeeded. */
@@ -38,11 +40,11 @@ export class InstanceEntry implements Slot {
   rank = 0
   position = -1
   bucket = 0
-  /** How long it takes to answer, lately, and the class of that; 0: not known. */
+  /** The instance's recent latency and its latency class. 0 means unknown. */
   latencyMs = 0
   latencyClass = 0
 
-  /** Since when requests have run there without an answer to any of them (rule R7); `Infinity`: it owes none. */
+  /** Since when the instance has had requests without responding to any (rule R7), or `Infinity`. */
   unansweredSinceMs: number = Number.POSITIVE_INFINITY
   /** When the last request there ended. */
   #endedAtMs: number = Number.NEGATIVE_INFINITY
@@ -60,13 +62,13 @@ export class InstanceEntry implements Slot {
     this.isRetired = false
   }
 
-  /** A request begins there; it is counted already. */
+  /** Records the start of a request, which `inUse` must already include. */
   noteBegin(nowMs: number): void {
     const isForgiven = this.inUse === 1 && nowMs - this.#endedAtMs > FORGIVEN_AFTER_MS
     if (isForgiven || this.unansweredSinceMs === Number.POSITIVE_INFINITY) this.unansweredSinceMs = nowMs
   }
 
-  /** A request has ended there; it is not counted any more. */
+  /** Records the end of a request, which `inUse` must no longer include. */
   noteEnd(isAnswered: boolean, nowMs: number): void {
     this.#endedAtMs = nowMs
     if (isAnswered) this.unansweredSinceMs = this.inUse > 0 ? nowMs : Number.POSITIVE_INFINITY
@@ -80,7 +82,7 @@ export class InstanceEntry implements Slot {
     return this.suspectedUntilMs > 0 || this.definiteUntilMs > 0
   }
 
-  /** Could be granted as far as this router itself knows. */
+  /** True if the instance is usable, ignoring the advice of other routers. */
   get isSound(): boolean {
     return this.isAssigned && !this.isEjected
   }

@@ -19,7 +19,7 @@ export interface InstancePoolOptions {
 }
 
 /**
- * The instances a router may use, which of them have a free slot, and which are left alone for a while.
+ * Tracks the instances that a router may use, which of them have a free slot, and which are ejected.
  *
  * Invariant: the pickers list exactly the entries with `freeSlots > 0`, and `slotsAvailable` is their sum.
  */
@@ -32,16 +32,16 @@ export class InstancePool {
   readonly #prng: Prng
   #loadBalancing: LoadBalancing
   #picker: Picker
-  /** Lists the doubted ones instead (rule V1); made when the first is. */
+  /** The picker for instances that other routers advise against (rule V1). It is created on first use. */
   #lastChoice: Picker | undefined
   readonly #advice: Advice
   /** In the order of preference. */
   #assigned: readonly InstanceEntry[] = []
-  /** Assigned and not ejected. */
+  /** The number of instances that are assigned and not ejected. */
   #soundCount = 0
-  /** Ejected, yet usable because nothing else is (rule E3). */
+  /** The ejected instance that stays usable because no other one is (rule E3). */
   #floor: InstanceEntry | undefined
-  /** Changes whenever the suspicions of assigned instances may have. */
+  /** Changes whenever the suspicions of assigned instances may have changed. */
   suspicionVersion = 0
   slotsAssigned = 0
   slotsInUse = 0
@@ -79,12 +79,12 @@ export class InstancePool {
     this.#rebuild()
   }
 
-  /** Holds for the next assignment: until then instances keep the slots that they have. */
+  /** Sets the concurrency level for the next assignment. Until then, instances keep their slots. */
   setConcurrencyLevel(concurrencyLevel: number): void {
     this.#concurrencyLevel = concurrencyLevel
   }
 
-  /** Takes a new assignment; answers the instances that are newly gone from it and idle already. */
+  /** Applies a new assignment. Returns the instances that it removed and that are already idle. */
   assign(assignment: readonly AssignedInstance[], nowMs: number): readonly InstanceId[] {
     const idle: InstanceId[] = []
     const assigned = new Set<InstanceId>()
@@ -105,7 +105,7 @@ export class InstancePool {
     return idle
   }
 
-  /** Slots that were taken away while in use are ours again, as many as are in use now. */
+  /** Restores the slots that were withdrawn while in use, up to the number that are in use now. */
   keepInUse(): void {
     let isChanged = false
     for (const entry of this.#entries.values()) {
@@ -158,7 +158,7 @@ export class InstancePool {
     return this.#picker.observe !== undefined
   }
 
-  /** Takes how long the instance took to answer; `Infinity`: it failed. */
+  /** Records a response's latency. `Infinity` means a failure. */
   observe(entry: InstanceEntry, latencyMs: number): void {
     const picker = this.#pickerOf(entry)
     if (picker.observe !== undefined && latencyMs >= 0) picker.observe(entry, latencyMs, entry.freeSlots > 0)
@@ -198,7 +198,7 @@ export class InstancePool {
     return entry
   }
 
-  /** Something went well: the failure history is void. A definite ejection runs out by itself (rule E4). */
+  /** Clears the failure history after a success. A definite ejection still lasts until it expires (rule E4). */
   clearFailures(entry: InstanceEntry, nowMs: number): void {
     if (entry.isDoubted) {
       entry.acquittedAtMs = nowMs
@@ -234,7 +234,7 @@ export class InstancePool {
     }
   }
 
-  /** Takes what other routers say of these instances, instead of all they said before (rules V1–V5). */
+  /** Replaces the accusations of other routers against these instances (rules V1–V5). */
   advise(accusations: readonly Accusation[], nowMs: number): void {
     this.#advice.replace(accusations)
     for (const entry of this.#entries.values())
@@ -251,7 +251,7 @@ export class InstancePool {
     this.#settleNextReadmit()
   }
 
-  /** Rule V3: advice is heeded while it takes no more instances than it leaves. */
+  /** Follows advice only while it ejects no more instances than it leaves (rule V3). */
   #settleAdvice(): void {
     const { doubted } = this.#advice
     if (doubted.size === 0) return
@@ -287,7 +287,7 @@ export class InstancePool {
     entry.assign(instance)
     entry.slots = Math.min(entry.slots, this.#concurrencyLevel)
     if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures) this.#suspects.add(entry)
-    // Everything is listed anew after this.
+    // The pickers are rebuilt after this.
     if (this.#advice.concerns(entry.instanceId)) this.#advice.weigh(entry, nowMs)
   }
 
@@ -310,7 +310,7 @@ export class InstancePool {
     return changed
   }
 
-  /** Brings everything derived in line after ejections of this entry changed. */
+  /** Updates all derived state after this entry's ejections have changed. */
   #settle(entry: InstanceEntry): void {
     const wasSound = entry.isAssigned && !this.#ejected.has(entry)
     if (entry.isEjected) this.#ejected.add(entry)
@@ -360,7 +360,7 @@ export class InstancePool {
     else this.#pickerOf(entry).remove(entry)
   }
 
-  /** Deals ranks anew and lists everything free; O(n log n), only on a new assignment. */
+  /** Recomputes the ranks and refills the pickers. This costs O(n log n), and runs only on a new assignment. */
   #rebuild(): void {
     const assigned = [...this.#entries.values()].filter(entry => entry.isAssigned)
     assigned.sort((a, b) => compareByPreference(this.#loadBalancing, a, b))

@@ -8,7 +8,7 @@ import type { Accusation } from './advice.ts'
 import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
 import { InstancePool } from './instance-pool.ts'
 
-/** What a service's reservation machine is made of. */
+/** The settings of a service's reservation machine. */
 export interface ReservationMachineOptions {
   readonly loadBalancing: LoadBalancing
   /** No instance ever gets more requests than this from here, whatever an assignment says. */
@@ -51,7 +51,7 @@ export interface InstanceSlotState {
   readonly isUsable: boolean
   readonly consecutiveFailures: number
   readonly ejectedUntilMs: number | null
-  /** Other routers advise against it until then. */
+  /** Other routers advise against the instance until this time. */
   readonly doubtedUntilMs: number | null
 }
 
@@ -72,7 +72,7 @@ export class ReservationMachine {
   #waitingElsewhere = 0
   #failure: QueueFailure | undefined
   #isServing = false
-  /** The latest that any caller said. */
+  /** The latest time that any caller has passed in. */
   #nowMs: number = Number.NEGATIVE_INFINITY
 
   constructor(options: ReservationMachineOptions) {
@@ -81,7 +81,8 @@ export class ReservationMachine {
   }
 
   /**
-   * Grants a slot if one is free and no request waits for it. `undefined` otherwise: then `enqueue` says why, or waits.
+   * Grants a slot if one is free and no request is waiting. Otherwise it returns undefined, and the caller should
+   * `enqueue`.
    */
   reserve(nowMs: number): Slot | undefined {
     if (!this.#queue.isEmpty || this.#failure !== undefined) return undefined
@@ -94,7 +95,7 @@ export class ReservationMachine {
     return slot
   }
 
-  /** Grants a slot of this very instance, if it has a free one: for work that runs there already. */
+  /** Grants a free slot of this specific instance, for work that is already running there. */
   reserveOn(instanceId: InstanceId): Slot | undefined {
     const entry = this.#pool.entries.get(instanceId)
     if (entry === undefined || !this.#pool.takeFrom(entry)) return undefined
@@ -105,8 +106,8 @@ export class ReservationMachine {
   /**
    * Ends one grant. A slot that becomes free goes to the head of the queue before this returns.
    *
-   * @param latencyMs how long the instance took to answer; negative: not known; `Infinity`: what it answered was a failure
-   * @returns true when this was the last request on a retired instance, which the leader waits for
+   * @param latencyMs the response time; negative if it is unknown, and `Infinity` if the response was a failure
+   * @returns true if this was the last request on a retired instance, which the leader waits for
    */
   release(slot: Slot, status: ReleaseStatus, nowMs: number, latencyMs = -1): boolean {
     assert(slot instanceof InstanceEntry && slot.inUse > 0, 'a slot is released once for each grant')
@@ -132,13 +133,13 @@ export class ReservationMachine {
   }
 
   /**
-   * Lets a request wait for a slot.
+   * Queues a request for a slot.
    *
-   * @param deadlineMs when it gives up with `queue-timeout`
-   * @param priority bigger ones are served first; equal ones in order of arrival
-   * @param sinceMs when it began to wait, for the comparison with requests of other routers
-   * @param flow whose it is (`flowOf`): flows of one priority are served in turns
-   * @returns why it may not wait, or undefined when it was accepted (it may have been granted already)
+   * @param deadlineMs when the request fails with `queue-timeout`
+   * @param priority higher priorities are served first, and equal ones in order of arrival
+   * @param sinceMs when the request began to wait, for the comparison with requests of other routers
+   * @param flow the key from `flowOf`; flows of one priority are served in turns
+   * @returns why the request was refused, or undefined if it was accepted (it may have been granted already)
    */
   enqueue(request: QueuedRequest, deadlineMs: number, priority = 0, sinceMs = 0, flow = 0): QueueFailure | undefined {
     if (this.#failure !== undefined) return this.#failure
@@ -157,7 +158,7 @@ export class ReservationMachine {
     return undefined
   }
 
-  /** The request does not want a slot any more; false when it was answered already. */
+  /** Removes a request from the queue. Returns false if it was already granted or failed. */
   cancel(request: QueuedRequest): boolean {
     return this.#queue.remove(request)
   }
@@ -167,7 +168,7 @@ export class ReservationMachine {
     return this.#queue.first(Number.POSITIVE_INFINITY)
   }
 
-  /** Takes the head of the queue away unanswered, to serve it with a slot borrowed from another router. */
+  /** Removes the head of the queue without calling it back, so that it can be served with a borrowed slot. */
   takeNextRequest(nowMs: number = this.#nowMs): QueuedRequest | undefined {
     for (;;) {
       const request = this.#queue.shiftOwn()
@@ -176,14 +177,14 @@ export class ReservationMachine {
     }
   }
 
-  /** The next ones to be served here, at most so many: what this router asks others for. */
+  /** Returns the next local requests, at most `countMax`. This router asks lenders for slots for them. */
   nextRequests(countMax: number): readonly QueuedRequest[] {
     return this.#queue.first(countMax)
   }
 
   /**
-   * Lets a request of another router wait for a slot of ours; it may have been granted when this returns. When its deadline
-   * comes, it is forgotten: its own router knows.
+   * Queues another router's request for a local slot. It may be granted before this returns. At its deadline it is
+   * dropped silently, because its own router handles the timeout.
    */
   enqueueForeign(request: QueuedRequest, place: Place): void {
     this.#queue.pushForeign(request, place)
@@ -227,15 +228,15 @@ export class ReservationMachine {
   }
 
   /**
-   * There is no leader to give slots back to: what was taken away while in use serves on, because no other router can
-   * have got it before we acknowledged that it is not in use. Until the next `update`.
+   * Restores the slots that were withdrawn while in use, until the next `update`. Call it when there is no leader. This
+   * is safe, because no other router can get such a slot before this one has acknowledged that it is free.
    */
   keepInUse(): void {
     this.#pool.keepInUse()
     this.#serve()
   }
 
-  /** Leaves an instance alone for a while; `suspected` spares the last usable one. False: no such instance. */
+  /** Ejects an instance for a while; `suspected` spares the last usable one. Returns false for an unknown instance. */
   eject(instanceId: InstanceId, periodMs: number, nowMs: number, kind: EjectionKind = 'suspected'): boolean {
     const entry = this.#pool.entries.get(instanceId)
     if (entry === undefined) return false
@@ -246,8 +247,8 @@ export class ReservationMachine {
   }
 
   /**
-   * Takes what other routers say of this service's instances now: all of it, again whenever it changes. Advice: it makes
-   * an instance the last choice, or leaves it alone when enough agree, but never most of them (rules V1–V5).
+   * Replaces all accusations of other routers against this service's instances. An accused instance becomes the last
+   * choice, and is ejected if enough routers agree. Advice never ejects most of the instances (rules V1–V5).
    */
   advise(accusations: readonly Accusation[], nowMs: number): void {
     this.#nowMs = nowMs
@@ -256,7 +257,7 @@ export class ReservationMachine {
   }
 
   /**
-   * Does what time demands: readmits instances, serves requests, then gives up those whose deadline has come.
+   * Handles the timer: readmits instances, serves requests, then fails those that are past their deadline.
    *
    * @returns the new `wakeAtMs`
    */
@@ -267,14 +268,14 @@ export class ReservationMachine {
     const due = this.#queue.due(nowMs)
     const tickets = due.map(request => request.link.ticket)
     due.forEach((request, index) => {
-      // An earlier callback may have answered this one, and even let it wait again.
+      // An earlier callback may have completed this request, and may even have queued it again.
       if (request.link.ticket === tickets[index] && this.#queue.remove(request)) request.failed(QUEUE_TIMEOUT)
     })
     this.#queue.settleDeadlines()
     return this.wakeAtMs
   }
 
-  /** When `expire` wants to be called; may be too early, never too late. `Infinity`: nothing is due. */
+  /** When `expire` must be called, or `Infinity` if nothing is due. This may be too early, but is never too late. */
   get wakeAtMs(): number {
     return Math.min(this.#queue.earliestDeadlineMs, this.#pool.nextReadmitMs)
   }
@@ -285,7 +286,7 @@ export class ReservationMachine {
     this.#serve()
   }
 
-  /** The reason given to `fail` does not hold any more. */
+  /** Clears the failure that `fail` has set. */
   clearFailure(): void {
     this.#failure = undefined
     this.#serve()
@@ -303,7 +304,7 @@ export class ReservationMachine {
     if (settings.maxQueueLength !== undefined) this.#maxQueueLength = settings.maxQueueLength
   }
 
-  /** Takes how many requests of the same service wait in other machines: the limit is for all of them together. */
+  /** Sets how many requests for the service wait in other machines, because the queue limit applies to all together. */
   noteWaitingElsewhere(count: number): void {
     this.#waitingElsewhere = count
   }
@@ -318,7 +319,7 @@ export class ReservationMachine {
     return this.#queue.foreignLength
   }
 
-  /** Whether the latency given to `release` makes a difference: where it does not, working it out is a waste. */
+  /** True if the latency passed to `release` is used. Otherwise the caller need not measure it. */
   get wantsLatency(): boolean {
     return this.#pool.wantsLatency
   }
@@ -344,7 +345,7 @@ export class ReservationMachine {
     return { slotsAssigned, slotsInUse, slotsAvailable, waiting: this.#queue.length, ejectedInstanceIds }
   }
 
-  /** Requests in flight by instance, only those with any: what a router acknowledges an assignment with. */
+  /** Returns the in-flight requests of each busy instance. A router sends these with its acknowledgements. */
   inUseByInstance(): Map<InstanceId, number> {
     const inUse = new Map<InstanceId, number>()
     for (const entry of this.#pool.entries.values()) if (entry.inUse > 0) inUse.set(entry.instanceId, entry.inUse)
@@ -356,7 +357,10 @@ export class ReservationMachine {
     return [...this.#pool.suspects].map(entry => entry.instanceId)
   }
 
-  /** Suspicions of this router that hold now: what it advises others (rule V6). Definite ejections are over too soon. */
+  /**
+   * Returns the active suspicions, which are shared with other routers (rule V6). Definite ejections are too short to
+   * share.
+   */
   suspicions(): readonly Suspicion[] {
     const found: Suspicion[] = []
     for (const { instanceId, isRetired, suspectedUntilMs, consecutiveFailures } of this.#pool.ejected)
@@ -369,7 +373,7 @@ export class ReservationMachine {
     return this.#pool.suspicionVersion
   }
 
-  /** For how long requests have run on an instance without an answer to any of them; undefined: none runs. */
+  /** Returns how long an instance has had requests without responding to any, or undefined if it has none. */
   unansweredMs(instanceId: InstanceId, nowMs: number): number | undefined {
     const entry = this.#pool.entries.get(instanceId)
     if (entry === undefined || entry.inUse === 0 || entry.unansweredSinceMs === Number.POSITIVE_INFINITY)
@@ -377,7 +381,7 @@ export class ReservationMachine {
     return Math.max(0, nowMs - entry.unansweredSinceMs)
   }
 
-  /** For people; not for decisions. */
+  /** Returns the state of each instance, for display only. */
   instanceStates(): readonly InstanceSlotState[] {
     return [...this.#pool.entries.values()].map(entry => ({
       instanceId: entry.instanceId,
@@ -429,7 +433,7 @@ export class ReservationMachine {
     try {
       while (!this.#queue.isEmpty) {
         if (this.#failure !== undefined) {
-          // Others know the reason as well; their requests stay registered in case that it ends.
+          // Other routers know of the failure too. Their requests stay queued in case the failure ends.
           if (this.#queue.length === 0) return
           this.#queue.shiftOwn()?.failed(this.#failure)
           continue
