@@ -1,6 +1,6 @@
 import type { Clocks } from '@waiter/base'
 
-/** What runs later; tests and simulations drive their own. */
+/** Schedules tasks. Tests and simulations provide their own implementation. */
 export interface Turns {
   /** Runs `task` after `delayMs`; the returned function cancels it. */
   schedule(delayMs: number, task: () => void): () => void
@@ -8,7 +8,7 @@ export interface Turns {
   soon(task: () => void): void
 }
 
-/** Time as the leader needs it. It measures with `nowMs`; the wall clock is for what is stored or shown. */
+/** The leader's clock. `nowMs` measures durations; the wall clock is for times that are stored or shown. */
 export interface LeaderClock extends Turns, Clocks {}
 
 /** A clock for durations. It is never set back. */
@@ -20,7 +20,7 @@ const { timeOrigin } = performance
 
 /** The system's clock. */
 export const systemClock: LeaderClock & MonotonicClock = {
-  // A large number from the start: 0 stands for long ago.
+  // The value starts large, so that 0 can mean "long ago".
   nowMs: () => timeOrigin + performance.now(),
   wallMs: Date.now,
   elapsedMs: () => performance.now(),

@@ -11,7 +11,7 @@ const ROUTE_MS_MAX = 2_000
 interface ColdStart {
   readonly orderedMs: Millis
   scheduledMs?: Millis
-  /** When the instance was reported that followed the last failure. */
+  /** When the first instance after the last failure was reported. */
   retriedMs?: Millis
   hasFailed?: boolean
   healthyMs?: Millis
@@ -24,12 +24,12 @@ export class ColdStarts {
   #open: ColdStart | undefined
   #done: readonly ColdStart[] = []
 
-  /** Does nothing during a cold start. @param isScheduled an instance runs already */
+  /** Starts a measurement, unless one is in progress. @param isScheduled true if an instance is already running */
   begin(nowMs: Millis, isScheduled: boolean): void {
     this.#open ??= { orderedMs: nowMs, ...(isScheduled && { scheduledMs: nowMs }) }
   }
 
-  /** No instance is wanted any more. */
+  /** Cancels the measurement, because no instance is wanted any more. */
   cancel(): void {
     this.#open = undefined
   }

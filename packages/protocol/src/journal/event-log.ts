@@ -9,7 +9,7 @@ export interface LoggedEvent {
   readonly kind: EventKind
   readonly instanceId: InstanceId | null
   readonly cause: string
-  /** By how much it changed the number of healthy instances. */
+  /** The change in the number of healthy instances that the event caused. */
   readonly gain: number
 }
 
@@ -32,7 +32,7 @@ export class EventLog {
     return this.#details.includes(instanceId)
   }
 
-  /** In the order in which they were added. */
+  /** Returns the events in the order in which they were added. */
   list(): LoggedEvent[] {
     return this.#times.map((atMs, at) => {
       const [kind, instanceId, cause, gain] = this.#details.slice(at * DETAILS, (at + 1) * DETAILS) as Details

@@ -13,9 +13,9 @@ export class ServiceJournal {
   revision = 0
   /** Grows with each report and review, which may change figures and reasons. */
   updates = 0
-  /** Why instances were ordered last. */
+  /** The reason for the most recent order of instances. */
   orderCause = 'The cause is unknown: the leader has changed since.'
-  /** False if it ran before this leader did. */
+  /** False if the service was already running before this leader took over. */
   isComplete = false
   readonly #log = new EventLog()
   #state: StatusState | undefined
@@ -56,7 +56,7 @@ export class ServiceJournal {
     this.revision += 1
   }
 
-  /** Takes an instance's latest record. The record of an unknown instance may tell its whole life. */
+  /** Handles an instance's latest record. The first record of an instance may cover its whole lifetime. */
   observe(record: InstanceRecord, before: InstanceRecord | undefined, definition: ServiceDefinition): void {
     const { instanceId, state, startedAtMs, healthyAtMs, endedAtMs } = record
     if (before === undefined ? this.#isListedAgain(record) : before.endedAtMs !== null) return
@@ -70,7 +70,9 @@ export class ServiceJournal {
     add(endedAtMs, state === 'failed' ? 'instance-failed' : 'instance-stopped', describeEnd(record, definition), gain)
   }
 
-  /** Takes a change that has happened just now. Records do not tell when an instance fell ill or recovered. */
+  /**
+   * Records a change at the present time, because records do not say when an instance became unhealthy or recovered.
+   */
   observeNow(record: InstanceRecord, before: InstanceRecord | undefined, clocks: Clocks): void {
     const { instanceId, state } = record
     if (state === before?.state) return

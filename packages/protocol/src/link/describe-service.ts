@@ -8,7 +8,7 @@ import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 
 /** Fewer errors in a minute may be chance. */
 const ERRORS_MIN = 3
-/** From these shares of errors on, a service needs attention, and counts as failing. */
+/** At these error rates, a service needs attention or counts as failing. */
 const ERROR_SHARE_ATTENTION = 0.1
 const ERROR_SHARE_FAILING = 0.5
 const OUTPUT_LINES_MAX = 10
@@ -77,7 +77,7 @@ function findTrouble({ summary: { problem, startTrouble, recentFailure }, recent
   return startTrouble || recentFailure || undefined
 }
 
-/** What the instances tell: which ones run, and how the last one failed. */
+/** Describes the running instances and the most recent failure. */
 export function describeInstances({
   definition,
   summary,
@@ -111,7 +111,7 @@ function outputOf(record: InstanceRecord | undefined): readonly string[] {
   return text === '' ? [] : text.split(/\r?\n/).slice(-OUTPUT_LINES_MAX)
 }
 
-/** As much as a leader of release 0.1.0 tells. Waiting requests are those for which there is no slot. */
+/** Derives the details from the view of a 0.1.0 leader. Requests without a slot count as waiting. */
 export function detailsOfView(view: ServiceView): ServiceDetails {
   const { definition, summary, instances, scaling } = view
   const journal = new ServiceJournal()

@@ -24,7 +24,7 @@ export interface MergedOutput {
   readonly chunks: readonly OutputChunk[]
   /** Where the next read continues in each source. */
   readonly positions: readonly (readonly [source: string, position: number])[]
-  /** There is more than the limits of the query allow. */
+  /** True if the query's limits cut the output short. */
   readonly isCut: boolean
   readonly warnings: readonly string[]
 }
@@ -41,49 +41,49 @@ export interface InstanceLease {
   readonly logDirectory: string | null
 }
 
-/** Why no instance of a service comes up. */
+/** The reason why no instance of a service can start. */
 export interface ServiceProblem {
   /** For example `bad-startup-command`. */
   readonly key: string
   readonly message: string
-  /** Facts for people: exit code, last lines of stderr. */
+  /** Details for users, such as the exit code and the last lines of stderr. */
   readonly details: Readonly<Record<string, unknown>>
 }
 
-/** A newer version of a token that is to take over from an older one. */
+/** A request to roll out a token's new version over an older one. */
 export interface SuccessionRequest {
   readonly definition: ServiceDefinition
   readonly sourceTokens: readonly SourceToken[]
   /** The service that carries the load now. */
   readonly predecessorId: ServiceId
-  /** The part of the load that is to move, 0 to 1. */
+  /** The share of the load that moves to the new version, from 0 to 1. */
   readonly share: number
-  /** Take it back when it turns out bad. */
+  /** Whether to roll the new version back if it turns out to be bad. */
   readonly withdrawIfBad: boolean
-  /** The token whose change made the newer version, and which version of it that is. */
+  /** The token whose change created the new version, and that token's version. */
   readonly token: string
   readonly version: string
 }
 
-/** How far a version has come in taking over from another one. */
+/** The progress of a rollout. */
 export interface SuccessionState {
   readonly predecessorId: ServiceId
   readonly token: string
   readonly version: string
-  /** `pending`: it must grow first; `ready`: it serves, on probation; `withdrawn`: it turned out bad. */
+  /** `pending`: the version is still scaling up. `ready`: it serves on probation. `withdrawn`: it was rolled back. */
   readonly kind: 'pending' | 'ready' | 'withdrawn'
   readonly reason: string
-  /** Instances that it needs. */
+  /** The number of instances that the new version needs. */
   readonly wanted: number
 }
 
-/** A way in which a service was reached: through these tokens; without any: on the fly. */
+/** The tokens through which a service was reached. An empty list means that it was described by headers. */
 export interface ReferenceRow {
   readonly serviceId: ServiceId
   readonly sourceTokens: readonly SourceToken[]
 }
 
-/** What the leader says of a service in general. */
+/** The leader's summary of a service, which is the same for all routers. */
 export interface ServiceSummary {
   readonly status: 'Failing' | 'Inactive' | 'Starting' | 'Running'
   readonly healthy: number
@@ -91,22 +91,24 @@ export interface ServiceSummary {
   readonly requested: number
   readonly scalingState: 'scale-up' | 'scale-down' | 'stable'
   readonly problem: ServiceProblem | null
-  /** Why no further instance comes up at present, though that is tried again and again (no free port, all fail). */
+  /** Why further instances cannot start despite retries, for example because no port is free or every start fails. */
   readonly startTrouble: string | null
-  /** What is known of instances that have not started yet. Absent or null: nothing, or the leader is of an earlier release. */
+  /** The progress of starting instances. Absent or null if there is none, or if the leader runs an earlier release. */
   readonly startProgress?: string | null
-  /** The line that says most of what a failed instance wrote about either, for who manages the service. */
+  /** The most relevant output line of a failed instance. Only users who manage the service may see it. */
   readonly startOutput?: string | null
-  /** How an instance that served has failed lately: requests were cut with it. */
+  /** Describes the recent failure of a serving instance, which aborted its requests. */
   readonly recentFailure?: string | null
-  /** Since when it has no healthy instance, by the leader's wall clock. Absent or 0: it has one, or the leader is of 0.1.0. */
+  /**
+   * Since when the service has had no healthy instance (leader's wall clock). Absent or 0 if it has one, and in 0.1.0.
+   */
   readonly startingSinceMs?: Millis
   readonly sourceTokens: readonly (readonly SourceToken[])[]
-  /** Reached without any token at least once. */
+  /** True if a request has reached the service without a token. */
   readonly isOnTheFly: boolean
-  /** Nothing leads to it any more: a newer version has replaced it. */
+  /** True if a newer version has replaced the service, so that no token refers to it. */
   readonly isStale: boolean
-  /** Versions that it takes over from. */
+  /** The rollouts in which this service replaces older versions. */
   readonly successions: readonly SuccessionState[]
   /** Sums over all routers. */
   readonly outstanding: number
@@ -114,7 +116,7 @@ export interface ServiceSummary {
   readonly lastRequestMs: Millis
 }
 
-/** A service as one router may use it; replaces what that router knew of it. */
+/** One router's assignment for a service. It replaces the router's previous state of that service. */
 export interface ServiceLeases {
   readonly definition: ServiceDefinition
   readonly leases: readonly InstanceLease[]
@@ -123,13 +125,13 @@ export interface ServiceLeases {
   readonly waitingElsewhere?: number
   /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]
-  /** Other routers that lend slots of it. */
+  /** The other routers that lend slots of this service. */
   readonly lenderIds?: readonly RouterId[]
 }
 
 /** What a router must apply at once. */
 export interface AssignmentChange {
-  /** True: services that are not listed are gone. */
+  /** If true, the services that are not listed have been removed. */
   readonly isFull: boolean
   readonly upserts: readonly ServiceLeases[]
   readonly removals: readonly ServiceId[]
@@ -141,19 +143,19 @@ export interface AssignmentChange {
 /** One service's figures on one router. */
 export interface ServiceLoadRow {
   readonly serviceId: ServiceId
-  /** Accepted and not finished, queued ones included. */
+  /** Requests that were accepted and have not finished, including queued ones. */
   readonly outstanding: number
   readonly waiting: number
   readonly total: number
   readonly lastRequestMs: Millis
   readonly instances: readonly InstanceLoadRow[]
-  /** Requests that ended with a backend's answer or its failure to give one, since this router started. */
+  /** Requests that ended with a backend response or a backend failure, since this router started. */
   readonly finished: number
-  /** Of those: status 500 and above, broken connections, no answer in time. */
+  /** The finished requests with a status of 500 or above, a broken connection, or a timeout. */
   readonly failed: number
-  /** Of `finished`, by `latencyBucket`. */
+  /** A histogram of the finished requests, indexed by `latencyBucket`. */
   readonly latencyCounts: readonly number[]
-  /** How long the slowest request took that ended well lately. */
+  /** The duration of the slowest recent successful request. */
   readonly slowestSuccessMs?: number
   /** Requests that got no slot: queue time-outs, full queues and deployment errors. */
   readonly refused?: number
@@ -179,8 +181,8 @@ export interface InstanceLoadRow {
   /** For how much longer clients may ask the instance about asynchronous requests. */
   readonly asyncMs?: number | undefined
   /**
-   * For how long requests have run there without an answer to any of them, or a part of one; undefined: none runs, or that is not
-   * known. With `inUse` 0: of a request on the slot of another router.
+   * How long the instance has had requests without sending any part of a response. Undefined if it has none, or if that
+   * is unknown. If `inUse` is 0, the value refers to a request on a borrowed slot.
    */
   readonly unansweredMs?: number | undefined
 }
@@ -191,13 +193,13 @@ export interface ServiceUseRow {
   readonly instances: readonly { readonly instanceId: InstanceId; readonly inUse: number }[]
 }
 
-/** What this router works from: slots it was assigned, and requests that run. */
+/** The assigned slots and in-flight requests of one service, which a router reports when it attaches. */
 export interface ServiceBeliefRow {
   readonly serviceId: ServiceId
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number; readonly inUse: number }[]
 }
 
-/** What the agent asks of the router that it serves. Every call is synchronous. */
+/** The interface that a router provides to its agent. Every call is synchronous. */
 export interface AgentHost {
   applyAssignment(change: AssignmentChange): void
   /** The leader is unreachable, so its data about other routers may be outdated. */
@@ -208,11 +210,15 @@ export interface AgentHost {
   markLoaded?(): void
   /** Requests in flight of the given services, all instances. */
   collectUse(serviceIds: readonly ServiceId[]): readonly ServiceUseRow[]
-  /** The same for services with more requests on some instance than is assigned, and once more when that has passed. */
+  /**
+   * Like `collectUse`, for services that exceed their assigned slots on some instance, and once more when that ends.
+   */
   collectReducedUse(): readonly ServiceUseRow[]
-  /** For a leader that knows nothing yet. */
+  /** Returns the router's slots and in-flight requests, for a leader that does not know them yet. */
   collectBeliefs(): readonly ServiceBeliefRow[]
-  /** Services for which requests wait while no instance is assigned: asked for again from every new leader. */
+  /**
+   * Returns the services that have waiting requests but no instance. They are requested again from every new leader.
+   */
   collectNeeds(): readonly { definition: ServiceDefinition; sourceTokens: readonly SourceToken[] }[]
   /** Routers with which slots are lent or borrowed: a new leader waits for them, or declares them dead. */
   collectRelated(): readonly RouterId[]
@@ -222,7 +228,7 @@ export interface AgentHost {
   collectSuccessions(): readonly SuccessionRequest[]
 }
 
-/** A service in full, for people who ask. */
+/** The full state of a service, for display. */
 export interface ServiceView {
   readonly definition: ServiceDefinition
   readonly summary: ServiceSummary
@@ -234,7 +240,7 @@ export interface ServiceView {
   readonly externalMetrics?: readonly ExternalMetricsRow[]
 }
 
-/** The leader's answer to "what runs?". */
+/** The leader's view of all running services. */
 export interface ClusterView {
   readonly term: Term
   readonly leaderId: string
@@ -246,25 +252,23 @@ export interface ClusterView {
 export interface InstanceSignal {
   readonly serviceId: ServiceId
   readonly instanceId: InstanceId
-  /**
-   * `expire`: is replaced, then stopped. `soft-kill`: finishes what runs, is stopped. `force-kill`: is stopped at once.
-   */
+  /** `expire` replaces the instance, then stops it. `soft-kill` drains it first. `force-kill` stops it immediately. */
   readonly kind: 'expire' | 'soft-kill' | 'force-kill'
-  /** How long what runs may go on (`soft-kill`); 0: as long as on a scale-down. */
+  /** The drain timeout for `soft-kill`. With 0, the timeout of a scale-down applies. */
   readonly drainTimeoutMs: number
 }
 
-/** What all routers said to one question. */
+/** The responses of all routers to one question. */
 export interface RouterAnswers {
   readonly answers: readonly { readonly routerId: RouterId; readonly answer: unknown }[]
-  /** Attached, but without an answer in time. */
+  /** The attached routers that did not respond in time. */
   readonly silentRouterIds: readonly RouterId[]
 }
 
 /** Answers a question that the leader passes on. The topic determines the type of the argument. */
 export type AnswerQuestion = (topic: string, argument: unknown) => Promise<unknown>
 
-/** What one instance of a bypass service said of itself. */
+/** The load that one instance of a bypass service has reported. */
 export interface ExternalMetricsRow {
   readonly serviceId: ServiceId
   readonly instanceId: InstanceId
@@ -272,7 +276,7 @@ export interface ExternalMetricsRow {
   readonly activeRequests: number
   /** The report as it came. Absent or empty if it was not kept. */
   readonly reportJson?: string
-  /** 0: it said nothing of that. */
+  /** The time of the instance's last request, or 0 if it reported none. */
   readonly lastRequestMs: Millis
 }
 
@@ -281,13 +285,13 @@ export interface InstancesChange {
   readonly isFull: boolean
   readonly services: readonly {
     readonly serviceId: ServiceId
-    /** Undefined: the service is gone. */
+    /** Undefined if the service has been deleted. */
     readonly definition: ServiceDefinition | undefined
     readonly instances: readonly InstanceRecord[]
   }[]
 }
 
-/** A router's line to the leader. */
+/** A router's connection to the leader. */
 export interface LeaderLink {
   /** Who leads, as far as this router knows; `isConnected` says whether it is reachable now. */
   readonly leader: { readonly isConnected: boolean; readonly leaderId: string | null; readonly term: Term }
@@ -295,25 +299,27 @@ export interface LeaderLink {
   readonly platforms?: readonly PlatformStatus[]
   /** A request waits for this service and no instance is assigned: tells the leader at once. */
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
-  /** A newer version is to take over: have it started as large as it must be, and say in its summary when it is. */
+  /** Asks the leader to scale up a new version for a takeover. The service's summary says when it is ready. */
   wantSuccession(request: SuccessionRequest): void
   /**
    * Subscribes to a service for which this router has no request. With many routers, only some follow each service. An
    * unknown service is reported as removed.
    */
   followService(serviceId: ServiceId): void
-  /** A figure of some service changed, or a service was reached in a new way: it travels with the next report, at once if the last one is long enough ago. */
+  /**
+   * Signals a changed load or a new reference. It is sent with the next report, immediately if the interval has passed.
+   */
   noteLoadChange(): void
   /** While this router is draining, the leader gives it no slots. That holds after a change of leader, too. */
   setDraining(isDraining: boolean): void
-  /** A request on a taken-away or shrunk instance finished. */
+  /** Signals that a request has finished on an instance whose slots were withdrawn or reduced. */
   noteReducedUse(): void
   /** @throws WaiterError WTR_CONTROL_UNREACHABLE */
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
-  /** This and the next call give undefined if the leader is of release 0.1.0. */
+  /** This call and the next resolve to undefined if the leader runs release 0.1.0. */
   readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
   explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined>
-  /** What follows from `viewServices`, for such a leader. */
+  /** Derives service details from `viewServices`, for a leader of release 0.1.0. */
   describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]>
   deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }>
   listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]>
@@ -321,15 +327,18 @@ export interface LeaderLink {
   readOutput(query: OutputQuery): Promise<MergedOutput>
   /** The answer to each query, or null if it may have lines. Undefined if the leader's release lacks this call. */
   probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[] | undefined>
-  /** `isFound` false: no such instance runs. Resolves when it is under way, not when the instance is gone. */
+  /**
+   * Resolves when the signal is accepted, not when the instance has stopped. `isFound` is false for an unknown
+   * instance.
+   */
   signalInstance(signal: InstanceSignal): Promise<{ readonly isFound: boolean }>
-  /** Puts a question to every attached router, this one included. */
+  /** Sends a question to every attached router, including this one. */
   askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers>
-  /** `isUsed` false: nothing in it was news of an instance that runs. */
+  /** `isUsed` is false if every report was stale or named no running instance. */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }>
   /** The requests that a token got in the last `seconds`, as far as the present leader saw them. */
   readDemand(token: string, seconds: number): Promise<RecordedDemand>
-  /** Everything first, then what changes; ends with the connection, or when `signal` aborts. */
+  /** Streams a full list, then changes. The stream ends with the connection, or when `signal` aborts. */
   watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange>
   close(): void
 }

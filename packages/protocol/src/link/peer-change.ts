@@ -1,13 +1,13 @@
 import type { RouterId } from '@waiter/base'
 
-/** What the leader says of other routers. */
+/** The leader's update about other routers. */
 export interface PeerChange {
   /** If true, unlisted routers must not be asked any more. Only those in `dead` are known to have ended. */
   readonly isFull: boolean
   readonly peers: readonly {
     readonly routerId: RouterId
     readonly address: string
-    /** Where it gossips; absent or empty: it does not. */
+    /** The router's gossip address. Absent or empty if it does not gossip. */
     readonly gossipAddress?: string
   }[]
   readonly dead: readonly RouterId[]

@@ -19,11 +19,9 @@ import type {
   SuccessionState,
 } from './leader-link.ts'
 
-/** Converters between wire messages and what the code works with; the JSON inside comes from our own nodes. */
+/** Converts between wire messages and internal types. Embedded JSON is trusted, because it comes from cluster nodes. */
 
-/**
- * @param known definitions that this stream brought before: each travels once
- */
+/** @param known the definitions received earlier on this stream; each is sent only once */
 export function toAssignmentChange(
   message: proto.Assignment,
   known: Map<ServiceId, ServiceDefinition>,
@@ -59,7 +57,7 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
   }
 }
 
-/** What does not change, and goes to many routers, is rendered once: definitions, and what led to a service. */
+/** Caches the JSON of definitions and references, which are immutable and are sent to many routers. */
 let rendered = new WeakMap<object, string>()
 let lookups = 0
 /** Most definitions are sent only while their service is new, so the cache is emptied after so many lookups. */

@@ -1,7 +1,7 @@
 import { type CallOptions, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
 
-/** A call that takes longer than this is answered with an error: a person waits behind it. */
+/** The default timeout of a call. It is short because a user is waiting for the result. */
 export const CALL_TIMEOUT_MS = 5_000
 
 type Start<Response> = (
@@ -42,7 +42,7 @@ export function notLeader(leaderId: string): WaiterError {
   })
 }
 
-/** A failed call as gRPC tells it: the `WTR_` code leads the text; nothing of the cause travels. */
+/** Converts an error to a gRPC error. Its text starts with the `WTR_` code, and its cause is not sent. */
 export function toServiceError(error: unknown): ServiceError {
   const isKnown = error instanceof WaiterError
   const details = isKnown ? `${error.code}: ${error.message}` : 'WTR_INTERNAL: internal error'
@@ -58,7 +58,7 @@ const STATUS_KEY = 'waiter-status'
 /** The call had no effect, or its outcome is unknown. A retry may succeed. */
 const UNREACHABLE: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.UNAUTHENTICATED])
 
-/** Rebuilds the failure that the far side described. */
+/** Rebuilds the error that the remote node sent. */
 export function fromServiceError(error: ServiceError): WaiterError {
   // A refused proof is a problem between nodes. The client is not at fault, and may retry.
   const isUnreachable = error.code !== undefined && UNREACHABLE.has(error.code)

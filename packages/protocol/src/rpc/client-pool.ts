@@ -1,7 +1,7 @@
-/** More control nodes than a cluster has, so that the addresses of restarted ones leave nothing behind. */
+/** This exceeds the number of control nodes in a cluster, and keeps the clients of old addresses from piling up. */
 const CLIENTS_MAX = 16
 
-/** One client for each control node that is called; the longest known goes first when there are too many. */
+/** Keeps one client for each control node. Beyond the limit, the oldest client is closed. */
 export class ClientPool<Client extends { close(): void }> {
   readonly #clients = new Map<string, Client>()
   readonly #create: (address: string) => Client

@@ -6,9 +6,7 @@ import { channelOptions } from './channel-options.ts'
 import { CoordinatorClient } from './coordinator-service.ts'
 import type { NodeAuth } from './node-auth.ts'
 
-/**
- * Makes clients of what other processes offer. Nothing connects before its first call; the caller closes each client.
- */
+/** Creates gRPC clients for other processes. A client connects on its first call, and the caller must close it. */
 export interface RpcClients {
   cluster(address: string): ClusterServiceClient
   coordinator(address: string): CoordinatorServiceClient

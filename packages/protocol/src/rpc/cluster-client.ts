@@ -19,12 +19,12 @@ import type { ControlReport, MembersView } from './cluster-service.ts'
 import { type ControlLocator, leaderChange } from './control-locator.ts'
 import type { NodeAuth } from './node-auth.ts'
 
-/** The wire and the far side's own timer need a moment more than the work. */
+/** Extra time for the network and the remote timer, added to a call's own timeout. */
 const ANSWER_SLACK_MS = 500
-/** A leader may be about to be found. */
+/** How long a call waits for an election to finish. */
 const LEADER_WAIT_MS = 1_500
 
-/** It is repeated until it succeeds. */
+/** The timeout of an announcement, which is retried until it succeeds. */
 const ANNOUNCE_MS = 1_000
 
 /** A control process that hangs must not make a scrape time out. A leader may wait a second for a silent member. */
@@ -32,20 +32,20 @@ const MEASURE_MS = 3_000
 
 /** Calls to the group of control nodes. */
 export interface ClusterCalls {
-  /** Puts a command to the member there. Never rejects for its sake. */
+  /** Proposes a command to the member at this address. A failure of that member is returned, not thrown. */
   propose(address: string, command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
-  /** The leader's view; another member's when there is none. */
+  /** Returns the leader's view of the group, or another member's view if there is no leader. */
   members(locator: ControlLocator): Promise<MembersView>
   measure(address: string): Promise<ControlReport>
   transferLeader(locator: ControlLocator, nodeId: string): Promise<void>
   leave(locator: ControlLocator, request: LeaveRequest): Promise<void>
-  /** Asks the member there to be taken in. */
+  /** Asks the member at this address to add this node to the group. */
   join(address: string, request: JoinRequest): Promise<JoinResponse>
   announce(address: string, request: AnnounceRequest): Promise<AnnounceResponse>
   close(): void
 }
 
-/** Connects when it is called first. */
+/** Creates the cluster calls. Connections are opened on first use. */
 export function createClusterCalls(auth: NodeAuth): ClusterCalls {
   const clients = new ClientPool(createRpcClients(auth).cluster)
   return {

@@ -33,7 +33,7 @@ export interface LeaderNews {
   readonly term: Term
   readonly leaderId: string
   readonly address: string
-  /** Where all control nodes are; of a later version counts more. */
+  /** The addresses of all control nodes. A list with a higher version replaces one with a lower version. */
   readonly members: readonly MemberAddress[]
   readonly membersVersion: number
 }
@@ -46,19 +46,19 @@ export interface MembersView {
   readonly commitIndex: number
   readonly appliedIndex: number
   readonly members: readonly ClusterMember[]
-  /** Those that run instances; empty: this node does not lead. */
+  /** The hosts that run instances. Empty unless this node is the leader. */
   readonly hosts: readonly HostState[]
-  /** Those that are attached; empty: this node does not lead. */
+  /** The attached routers. Empty unless this node is the leader. */
   readonly routers: readonly RouterState[]
 }
 
 export type ControlReport = MembersView & ControlMeasures
 
-/** A member of the group, as others call it. */
+/** The operations that a control node offers to other nodes. */
 export interface ClusterNode {
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   leaderNews(): LeaderNews
-  /** @returns what ends that */
+  /** @returns a function that removes the listener */
   onLeaderNews(listener: () => void): () => void
   members(): Promise<MembersView>
   measure?(): ControlMeasures
@@ -72,7 +72,7 @@ export interface ClusterNode {
   leave(request: LeaveRequest): Promise<void>
 }
 
-/** Offers a member of the group to the other nodes. */
+/** Creates the gRPC handlers through which other nodes call this control node. */
 export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterServiceServer {
   let watches = 0
   const unary = async <T>(callback: sendUnaryData<T>, work: () => Promise<T>): Promise<void> => {
@@ -95,7 +95,7 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
         return
       }
       watches += 1
-      // Few and small: what a slow reader has not taken is at most one message per election.
+      // Backpressure is not needed: there is at most one small message per election.
       const unsubscribe = node.onLeaderNews(() => call.write(toWatchResponse(node.leaderNews())))
       let isOver = false
       const end = (): void => {

@@ -1,6 +1,6 @@
 import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js'
 
-/** Options of a channel, in milliseconds: how long a host may take to accept a connection, and its process to speak HTTP/2 then. */
+/** Channel options, in milliseconds: the timeouts for the TCP connection and for the HTTP/2 handshake. */
 export const ACCEPT_MS_MAX = 'waiter.accept_ms_max'
 export const HANDSHAKE_MS_MAX = 'waiter.handshake_ms_max'
 
@@ -24,11 +24,11 @@ function limitTime(connect: Connect): Connect {
         ending.abort()
         reject(new Error(`no answer within ${limitMs} ms`))
       }
-      // What came while this process was busy counts first.
+      // Let I/O that arrived while this process was busy run before the timeout.
       const own = setTimeout(() => setImmediate(() => own === timer && end()), limitMs)
       timer = own
     }
-    // It is handed to `net.connect` as it is. The signal closes the socket, however far the connection has come.
+    // grpc-js passes this object to `net.connect` unchanged. The signal closes the socket at any stage of connecting.
     const limited = { ...address, signal: ending.signal }
     const watched: typeof secureConnector = {
       waitForReady: () => secureConnector.waitForReady(),

@@ -5,11 +5,11 @@ import type { ClusterServiceClient, MemberAddress, WatchLeaderResponse } from '.
 import type { RpcClients } from './clients.ts'
 import type { ControlLocator } from './control-locator.ts'
 
-/** A lost watch is opened anew after this, doubling up to the maximum. */
+/** The first delay before a broken watch is reopened. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 20
 const RETRY_MS_MAX = 500
 
-/** Who leads. */
+/** The current leader, as far as it is known. */
 export interface KnownLeader {
   readonly term: Term
   readonly leaderId: string
@@ -19,7 +19,7 @@ export interface KnownLeader {
 export interface ControlDirectoryOptions {
   /** The gRPC addresses of the control nodes, as `host:port`. */
   readonly controls: readonly string[]
-  /** The control nodes say where all of them are. */
+  /** Called when the control nodes send the list of their addresses. */
   readonly onMembers?: (members: readonly MemberAddress[], version: number) => void
   readonly clients: Pick<RpcClients, 'cluster'>
   /** See `confirmTerm`. Without it, a leader of a lower term is never followed. */
@@ -29,12 +29,12 @@ export interface ControlDirectoryOptions {
 }
 
 /**
- * Knows who leads by listening to all control nodes: the others tell of a new leader while a router may still wait for
- * an old one that hangs.
+ * Finds the leader by watching all control nodes, so that a router learns of a new leader even if the old one hangs.
  *
- * Terms only grow, unless the cluster is restored or founded again. So a leader of a lower term is followed if it proves that it
- * has a majority now, which a deposed leader cannot. As long as a node of the known term answers, the former cluster still exists
- * and is preferred: one node that has lost its disk and founded a cluster of its own must not take the routers along.
+ * Terms only grow, unless the cluster is restored or bootstrapped again. So a leader of a lower term is followed if it
+ * proves that it has a majority now, which a deposed leader cannot. As long as a node of the known term responds, the
+ * former cluster still exists and is preferred: one node that has lost its disk and bootstrapped its own cluster must
+ * not take the routers along.
  */
 export class ControlDirectory implements ControlLocator {
   readonly #options: Omit<ControlDirectoryOptions, 'controls'>
@@ -90,7 +90,7 @@ export class ControlDirectory implements ControlLocator {
     return () => this.#listeners.delete(listener)
   }
 
-  /** A control node came back at another address, or others belong to the group now. */
+  /** Replaces the addresses to watch, after a control node has moved or the membership has changed. */
   setControls(controls: readonly string[]): void {
     this.#fromLauncher = controls
     this.#followAll()
@@ -201,7 +201,7 @@ function namesLeader({ leaderId, address }: WatchLeaderResponse): boolean {
   return leaderId !== '' && address !== ''
 }
 
-/** Listens to one control node, again and again. */
+/** Watches one control node, and reconnects when the stream breaks. */
 class ControlWatch {
   readonly #client: ClusterServiceClient
   readonly #clock: MonotonicClock

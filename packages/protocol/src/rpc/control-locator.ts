@@ -1,27 +1,27 @@
 import type { Term } from '@waiter/base'
 
-/** Where the control nodes are, for those who call them. All addresses are `host:port`. */
+/** Locates the control nodes for their clients. All addresses are `host:port`. */
 export interface ControlLocator {
-  /** Of the leader, as far as is known; it may be gone. */
+  /** Returns the address of the last known leader, which may be down. */
   leader(): string | undefined
-  /** Of whom to ask when any control node will do: the leader if it is reachable, else another that is. */
+  /** Returns an address for calls that any control node can serve: the leader if it is reachable, else another node. */
   any(): string
-  /** Whether another node may lead after this one. */
+  /** True if the cluster has other control nodes that could become the leader. */
   readonly hasOthers: boolean
   /** The first known leader since the cluster was last restored or founded again. Terms from before then do not count. */
   readonly restored?: { readonly term: Term } | undefined
   /** Changes whenever the cluster may have been replaced: with each new leader, and each lost connection. */
   readonly generation?: number
-  /** Calls the listener when another one leads. @returns what ends that */
+  /** Calls the listener when the leader changes. @returns a function that removes the listener */
   onLeader(listener: () => void): () => void
 }
 
-/** The only control node there is. */
+/** Returns a locator for a cluster with a single control node. */
 export function onlyControl(address: string): ControlLocator {
   return { leader: () => address, any: () => address, hasOthers: false, onLeader: () => () => undefined }
 }
 
-/** Resolves when another one leads, or after `ms`. */
+/** Resolves when the leader changes, or after `ms`. */
 export function leaderChange(locator: ControlLocator, ms: number): Promise<void> {
   return new Promise(resolve => {
     const end = (): void => {

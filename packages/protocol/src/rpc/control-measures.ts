@@ -20,6 +20,6 @@ export interface ControlMeasures {
   readonly diskWaitMs: number
   /** Absent unless the tokens are in Redis. */
   readonly redis?: SharedHealth | undefined
-  /** Empty unless it leads. */
+  /** Empty unless this node is the leader. */
   readonly services: readonly InstanceCounts[]
 }

@@ -3,7 +3,7 @@ import { ClusterServiceService } from '../generated/waiter/v1/cluster.ts'
 import { CoordinatorServiceService } from '../generated/waiter/v1/coordinator.ts'
 import { KeyValueServiceService } from '../generated/waiter/v1/key_value.ts'
 
-/** Streams on which the far side says something unasked. */
+/** The streams on which the server sends a first message without being asked. */
 const GREETED: ReadonlySet<string> = new Set([
   ClusterServiceService.watchLeader.path,
   CoordinatorServiceService.attach.path,
@@ -12,7 +12,7 @@ const GREETED: ReadonlySet<string> = new Set([
   KeyValueServiceService.watch.path,
 ])
 
-/** Ends a stream that does not begin in time: its caller would wait for ever, and could ask another node instead. */
+/** Cancels a stream whose first message is late, so that the caller can try another node instead of waiting forever. */
 export function limitGreeting(limitMs: number): Interceptor {
   return (options, nextCall) => {
     if (!GREETED.has(options.method_definition.path)) return new InterceptingCall(nextCall(options))

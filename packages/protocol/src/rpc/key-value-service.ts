@@ -23,7 +23,7 @@ import { serveStream } from './serve-stream.ts'
 
 const RECOVERIES: readonly Recovery[] = ['write-back', 'accept-loss', 'confirm']
 
-/** Offers a store to the other nodes. Failures keep their `WTR_` code so that the far side can rebuild them. */
+/** Creates the gRPC handlers for a store. Errors keep their `WTR_` code, so that the client can rebuild them. */
 export function createKeyValueHandlers(
   store: KeyValueStore & Partial<WriteSessions>,
   log: Logger,

@@ -5,19 +5,19 @@ import { CALL_TIMEOUT_MS, type ClientCall, callUnary } from './call-unary.ts'
 import type { ClientPool } from './client-pool.ts'
 import { type ControlLocator, leaderChange } from './control-locator.ts'
 
-/** So long a failed call waits for news of another node that could be asked. */
+/** How long a failed call waits for a leader change before it is retried. */
 const NEWS_MS = 200
 /** No attempt is begun with less time left. */
 const ATTEMPT_MS_MIN = 50
-/** gRPC says this when a call could not even begin. */
+/** The gRPC error text for a call that was never sent. */
 const NEVER_SENT = /^No connection established/
 
 /** Begins a call of one of the store's methods. */
 export type StartCall<Response> = ClientCall<KeyValueServiceClient, Response>
 
 /**
- * Calls whichever control node is best asked: the leader, if it can be reached. One that no longer leads is not waited for,
- * since it may have been cut off, and would not answer: the call is made again at its successor.
+ * Calls the leader, or another control node if the leader is unreachable. When the leader changes, a pending call is
+ * retried at the new leader, because the old one may be partitioned and never respond.
  */
 export class LedCalls {
   readonly #locator: ControlLocator
@@ -32,7 +32,7 @@ export class LedCalls {
     return this.#locator.generation ?? 0
   }
 
-  /** @param mayRepeat asked after each failed attempt whether there may be another; called also when there will be none */
+  /** @param mayRepeat returns whether to retry; it is called after every failed attempt, including the last */
   async call<Response>(start: StartCall<Response>, mayRepeat: (error: unknown) => boolean): Promise<Response> {
     const giveUpAtMs = performance.now() + CALL_TIMEOUT_MS
     for (;;) {
@@ -67,12 +67,12 @@ export class LedCalls {
   }
 }
 
-/** Nothing has happened: the call did not even begin. */
+/** Returns true if the call was never sent, so it had no effect. */
 export function wasNeverSent(error: unknown): boolean {
   return isCodeOf(error, 'WTR_CONTROL_UNREACHABLE') && NEVER_SENT.test((error.cause as ServiceError).details)
 }
 
-/** Another control node may do better. */
+/** Returns true if the call may succeed at another control node. */
 export function mayDoElsewhere(error: unknown): boolean {
   return isCodeOf(error, 'WTR_CONTROL_UNREACHABLE') || isCodeOf(error, 'WTR_STORE_UNAVAILABLE')
 }

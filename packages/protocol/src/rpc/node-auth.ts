@@ -29,12 +29,12 @@ const NODE_ID = /^[A-Za-z0-9._-]{1,128}$/
 export interface NodeAuth {
   /** Adds a proof to every call that a client makes. */
   readonly clientInterceptor: Interceptor
-  /** Refuses calls without one. */
+  /** Rejects calls without a valid proof. */
   readonly serverInterceptor: ServerInterceptor
   /** How a client connects: in the clear, or by mutual TLS. */
   readonly channelCredentials: ChannelCredentials
   readonly channelOptions: ClientOptions
-  /** How a server lets others connect. */
+  /** The server's credentials: plaintext, or mutual TLS. */
   readonly serverCredentials: ServerCredentials
 }
 
@@ -56,7 +56,7 @@ export interface NodeAuthOptions {
   readonly clocks?: Clocks
 }
 
-/** The caller has shown already that it has the secret. */
+/** Describes a clock skew in an error. This is safe, because the caller has already proved that it has the secret. */
 function describeSkew(skewMs: number): string {
   const MS_PER_S = 1_000
   const seconds = Math.round(Math.abs(skewMs) / MS_PER_S)
@@ -65,15 +65,15 @@ function describeSkew(skewMs: number): string {
 }
 
 /**
- * A proof counts once: its nonce is remembered, and after a restart, which forgets nonces, no proof from before counts.
- * (A node whose clock is slow by some seconds is refused for that long after a restart, and tries again.)
- * Proofs tell the time by the wall clock, the only one that hosts share.
+ * Creates the authentication between nodes. Each proof is accepted once, because its nonce is recorded. A restart loses
+ * the nonces, so proofs from before the restart are rejected. (A node whose clock is some seconds slow is rejected for
+ * that long, and retries.) Proofs use the wall clock, the only clock that hosts share.
  */
 export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: NodeAuthOptions): NodeAuth {
   const keys = secrets.map(secret => Buffer.from(hkdfSync('sha256', secret, 'waiter', 'node-auth v1', 32)))
   const [newest] = keys
   if (newest === undefined) throw new RangeError('a cluster needs a secret')
-  /** As the wall clock would have shown it then, had it been right as it is now. */
+  /** The start time of this process, adjusted when the wall clock is set. */
   let startedAtMs = clocks.wallMs()
   const setClock = new SetClock(clocks)
   const seenNonces = new Set<string>()

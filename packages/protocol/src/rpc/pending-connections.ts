@@ -3,12 +3,12 @@ import { ServerInterceptingCall, type ServerInterceptor } from '@grpc/grpc-js'
 
 /** The bounds of {@link PendingConnections}. */
 export interface PendingLimits {
-  /** The oldest goes when there are more. */
+  /** The limit on pending connections. Beyond it, the oldest is closed. */
   readonly max: number
   readonly ageMsMax: number
 }
 
-/** A thousand routers may come back at once. Nodes connect when they have something to say, and say it. */
+/** A thousand routers may reconnect at once. Nodes make their first call immediately after connecting. */
 export const PENDING_LIMITS: PendingLimits = { max: 1_024, ageMsMax: 10_000 }
 
 interface FarEnd {
@@ -42,7 +42,7 @@ export class PendingConnections {
     if (this.#sockets.size > this.#limits.max) oldest?.destroy()
   }
 
-  /** Follows the interceptor that checks proofs: what comes here is a member's. */
+  /** Must run after the interceptor that checks proofs, so that only calls of cluster members reach it. */
   readonly interceptor: ServerInterceptor = (_method, call) =>
     new ServerInterceptingCall(call, {
       start: next =>

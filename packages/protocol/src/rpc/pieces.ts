@@ -1,14 +1,14 @@
 /**
- * What grows with the number of services does not fit into one message for ever. It goes in pieces, each as soon as the far side has
- * taken those before it: so a leader with many routers holds a few pieces for each, not everything.
+ * Data that grows with the number of services may not fit into one message, so it is split into pieces. Each piece is
+ * sent when the receiver has taken the previous ones, so a leader buffers only a few pieces per router.
  */
 
-/** Characters after which a piece is large enough. */
+/** A piece is complete when it reaches this many characters. */
 export const PIECE_SIZE: number = 1024 * 1024
-/** The same for who understands no pieces: nearly all that one message may have (`RPC_MESSAGE_BYTES_MAX`). */
+/** The size limit for receivers that cannot join pieces. It is just below `RPC_MESSAGE_BYTES_MAX`. */
 export const WHOLE_SIZE: number = 60 * 1024 * 1024
 
-/** Makes something of one item after another, until that is a piece. The rest is left. */
+/** Converts items until their total size fills one piece. The remaining items are not consumed. */
 export function* fillPiece<Item, Made>(
   items: Iterable<Item>,
   make: (item: Item) => Made,

@@ -28,12 +28,12 @@ import { LedCalls, mayDoElsewhere, wasNeverSent } from './led-calls.ts'
 import type { NodeAuth } from './node-auth.ts'
 import { RemoteWrites } from './remote-writes.ts'
 
-/** A control node is patient with large ones for 30 s. */
+/** The timeout of a bulk write. A control node allows 30 s for a large one. */
 const WRITE_ALL_MS = 40_000
 
 /**
- * The cluster's store as seen from a router: the same port, over gRPC to a control node. Any will do, the leader is asked first;
- * when it is gone or leads no more before it has answered, the next one is asked (`LedCalls`, `RemoteWrites`).
+ * Creates a router's client of the cluster's store, over gRPC. It calls the leader first. If the leader fails or
+ * changes before it responds, the call is retried at another control node (`LedCalls`, `RemoteWrites`).
  */
 export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyValueStore {
   const clients = new ClientPool(createRpcClients(auth).keyValue)
@@ -45,7 +45,7 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       return response.entry
     },
     compareAndSet: async (key, expected, value): Promise<Outcome> => {
-      // Here too: the wire would turn what is not well-formed into something else.
+      // Check the key on the client too, because encoding would silently change malformed Unicode.
       checkKey(key)
       if (value !== undefined) checkValue(value)
       return await writes.compareAndSet({ key, expected, value })
@@ -53,7 +53,7 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
     compareAndSetAll: async (list): Promise<Outcome> => {
       checkWrites(list)
       const request = { writes: list.map(write => ({ ...write })) }
-      // Not tried again here: the node that is asked does, under one name.
+      // The client does not retry this call. The control node retries it under a single request id.
       const { written, version, current } =
         bytesOf(list) > VALUE_BYTES_MAX
           ? await callUnary<CompareAndSetAllResponse>(
@@ -80,7 +80,7 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       const address = locator.any()
       const watching = clients.get(address).watch({ prefix })
       const cancel = (): void => watching.cancel()
-      // The new leader has the news first; a node that hangs would never say that it has none any more.
+      // Reopen the watch when the leader changes: the new leader gets updates first, and a hung node would stay silent.
       const unsubscribe = locator.onLeader(() => {
         if (locator.leader() !== address) cancel()
       })

@@ -4,12 +4,12 @@ import { type OnceOutcome, type Outcome, outcomeUnknown, type Write, WriteGate }
 import type { CompareAndSetResponse, OpenSessionResponse } from '../generated/waiter/v1/key_value.ts'
 import { type LedCalls, mayDoElsewhere, wasNeverSent } from './led-calls.ts'
 
-/** What a control node answers that knows no sessions: of an earlier release, or with a store of its own. */
+/** The session id from a control node without sessions: one of an earlier release, or one with its own store. */
 const NO_SESSION = 0
 
 /**
- * Writes of one router. Each has a name within the router's session, so that it can be put to the next leader when the former one
- * has died or was cut off meanwhile, and is applied once.
+ * Sends one router's writes. Each has an id within the router's session, so it can be retried at the next leader after
+ * a crash or a partition, and is still applied only once.
  */
 export class RemoteWrites {
   readonly #calls: LedCalls

@@ -17,7 +17,7 @@ export const RPC_MESSAGE_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** A running control-plane listener. */
 export interface RpcServer {
-  /** Where others reach it: `127.0.0.1:41234`. */
+  /** The address at which other nodes reach this listener, such as `127.0.0.1:41234`. */
   readonly address: string
   /** Ends open streams at once; callers reconnect elsewhere. */
   close(): void
@@ -29,7 +29,7 @@ export interface RpcService {
   readonly handlers: UntypedServiceImplementation
 }
 
-/** gRPC says in its text what the system said. */
+/** Converts a failure to listen into a `WaiterError`. The system's error code appears only in the error's text. */
 function listenFailed({ host, port }: HostAndPort, cause: Error): WaiterError {
   const why = cause.message.includes('EADDRINUSE')
     ? 'the port is in use: stop what uses it, or choose others with --cluster-port (cluster-config.port)'
@@ -54,7 +54,7 @@ export async function startRpcServer(
   auth: NodeAuth,
   pendingLimits: PendingLimits = PENDING_LIMITS,
 ): Promise<RpcServer> {
-  // Its log adds nothing to the errors that it returns.
+  // The log of grpc-js adds nothing to the errors that it returns.
   setLogVerbosity(logVerbosity.NONE)
   const pending = new PendingConnections(pendingLimits)
   const server = new Server({
@@ -68,7 +68,7 @@ export async function startRpcServer(
   for (const service of services) server.addService(service.definition, service.handlers)
   const injector = server.createConnectionInjector(auth.serverCredentials)
   const sockets = new Set<Socket>()
-  // A listener of our own: that of grpc-js takes any number of silent connections.
+  // Use a separate listener, because the one in grpc-js accepts any number of idle connections.
   const listener = createServer({ noDelay: true }, socket => {
     sockets.add(socket)
     socket.once('close', () => sockets.delete(socket))

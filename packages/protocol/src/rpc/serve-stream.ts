@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { ServerWritableStream } from '@grpc/grpc-js'
 import { toServiceError } from './call-unary.ts'
 
-/** Sends what is produced for as long as the caller listens, no faster than it takes it. */
+/** Streams the produced messages until the caller cancels, and respects backpressure. */
 export async function serveStream<T>(
   call: ServerWritableStream<unknown, T>,
   produce: (signal: AbortSignal) => AsyncIterable<T>,
@@ -18,7 +18,7 @@ export async function serveStream<T>(
     call.end()
   } catch (error) {
     if (ended.signal.aborted) return
-    // Not `destroy`: that ends the stream without a word, and the far side would wait for ever.
+    // `destroy` would end the stream without a status, and the client would wait forever.
     call.emit('error', toServiceError(error))
   }
 }
