@@ -1,6 +1,6 @@
 import type { ScaleDecision } from './scaling-policy.ts'
 
-/** What bounds a single change. */
+/** The limits on a single scaling step. */
 export interface ScaleLimits {
   /** All instances that are being started at the same time may have this many cpus together. */
   readonly quantumCpus: number
@@ -10,8 +10,9 @@ export interface ScaleLimits {
 }
 
 /**
- * Half of the idle instances per decision: a scale-down of any size is done after a few decisions (one kill a second, as
- * in the original Waiter, takes minutes), and yet load that returns between two decisions finds half of the spare instances.
+ * One decision stops at most half of the idle instances. So a scale-down of any size takes only a few decisions (one
+ * kill a second, as in the original Waiter, takes minutes), and load that returns between two decisions still finds
+ * half of the spare instances.
  */
 export const DEFAULT_SCALE_LIMITS: ScaleLimits = {
   quantumCpus: 64,
@@ -19,21 +20,21 @@ export const DEFAULT_SCALE_LIMITS: ScaleLimits = {
   killsPerDecisionIdleShareMax: 0.5,
 }
 
-/** What the leader is to do about one service now. */
+/** The scaling step that the leader should take for one service now. */
 export type ScaleAction =
   | { readonly kind: 'none'; readonly reason: string }
   /** Request `to` instances, more than now. */
   | { readonly kind: 'scale-up'; readonly to: number; readonly reason: string }
   /** Stop this many, chosen by `chooseVictims`. */
   | { readonly kind: 'kill'; readonly count: number; readonly reason: string }
-  /** More are requested than wanted, but do not run yet: request only `to`; nothing has to be stopped. */
+  /** Lowers the requested count to `to`. The surplus instances have not started, so none has to be stopped. */
   | { readonly kind: 'lower-request'; readonly to: number; readonly reason: string }
 
 export interface ApplyLimitsInput {
   readonly decision: ScaleDecision
   readonly requested: number
   readonly scheduled: number
-  /** Instances without a request that run now; expired ones included. */
+  /** The number of running instances without a request, including expired ones. */
   readonly idle: number
   readonly cpus: number
   readonly memMb: number

@@ -4,16 +4,16 @@ import type { LoadBalancing } from '@waiter/services'
 /** Requests older than this may be cut when their instance has expired. */
 export const LINGERING_REQUEST_MS = 60_000
 
-/** One running instance as the choice sees it. */
+/** A running instance that may be chosen for a scale-down. */
 export interface VictimCandidate {
   readonly instanceId: InstanceId
   /** Requests in flight there, summed over all routers. */
   readonly inUse: number
-  /** When the youngest of them began; null when there is none. Unknown: say now, which protects them. */
+  /** When the newest in-flight request began, or null if there is none. Pass the present time if it is unknown. */
   readonly newestRequestStartedAtMs: number | null
   readonly startedAtMs: number
   readonly health: 'healthy' | 'unhealthy' | 'starting'
-  /** Left alone by at least one router because of failures. */
+  /** True if at least one router has ejected the instance because of failures. */
   readonly isEjected: boolean
   readonly isExpired: boolean
   /** Being drained or stopped already. */
@@ -65,7 +65,9 @@ function isQuiet(instance: VictimCandidate, input: ChooseVictimsInput): boolean 
   return input.nowMs - instance.newestRequestStartedAtMs > input.lingeringRequestMs
 }
 
-/** Idle, then expired, unhealthy, ejected; then by age, so that those go which load balancing likes least. */
+/**
+ * Orders idle instances first, then expired, unhealthy and ejected ones, then those that load balancing prefers least.
+ */
 function compareVictims(loadBalancing: LoadBalancing, a: VictimCandidate, b: VictimCandidate): number {
   return (
     first(a.inUse === 0, b.inUse === 0) ||

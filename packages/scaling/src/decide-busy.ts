@@ -1,18 +1,18 @@
 /** For this long, an instance is assumed to be working on a request. */
 const UNANSWERED_MS_MIN = 60_000
-/** And so many times as long as the slowest one that ended well lately. */
+/** The assumed time is at least this many times the duration of the slowest recent successful request. */
 const SLOWEST_FACTOR = 2
 
 export interface DecideBusyInput {
-  /** For how long requests have run on the instance without an answer to any of them; undefined: none runs. */
+  /** How long the instance has had requests without responding to any. Undefined if it has none. */
   readonly unansweredMs: number | undefined
-  /** How long the slowest request of the service took that ended well lately; 0: not known. */
+  /** The duration of the service's slowest recent successful request, or 0 if it is unknown. */
   readonly slowestSuccessMs: number
 }
 
 /**
- * Says for how much longer, in ms, an instance that does not answer its health checks in time is busy and not sick (rule B1):
- * many servers do one thing at a time.
+ * Returns for how many more milliseconds an instance whose health checks time out counts as busy, not unhealthy (rule
+ * B1). Many servers handle only one request at a time.
  */
 export function decideBusy({ unansweredMs, slowestSuccessMs }: DecideBusyInput): number {
   if (unansweredMs === undefined) return 0

@@ -21,7 +21,7 @@ export interface DecideExpiredInput {
   readonly nowMs: number
   /** `instance-expiry-mins`; 0: age does not matter. */
   readonly instanceExpiryMins: number
-  /** What any router reports as failing again and again (`suspectInstances` of its reservation machine). */
+  /** The instances that any router reports as failing repeatedly (see `ReservationMachine.suspectInstances`). */
   readonly suspects: ReadonlySet<InstanceId>
 }
 

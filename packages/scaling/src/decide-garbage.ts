@@ -1,7 +1,7 @@
 const MS_PER_MINUTE = 60_000
 const MS_PER_SECOND = 1000
 
-/** `keep`: look again at `untilMs`, or when an input changed; `Infinity`: only then. */
+/** With `keep`, the caller decides again at `untilMs` (which may be `Infinity`), or when an input changes. */
 export type GarbageVerdict =
   | { readonly kind: 'keep'; readonly untilMs: number }
   | { readonly kind: 'collect'; readonly reason: string }
@@ -10,7 +10,7 @@ export type GarbageVerdict =
 export interface ServiceUsage {
   /** Requests in flight or waiting. */
   readonly outstanding: number
-  /** When a request came or ended last, or the service was made known. */
+  /** When a request last arrived or ended, or else when the service was added. */
   readonly lastUsedMs: number
 }
 
@@ -20,11 +20,11 @@ export interface DecideIdleInput {
   readonly idleTimeoutMins: number
   /** All references of the service are outdated; it lives on only for fallback. */
   readonly stale?: {
-    /** When the last of them was superseded. */
+    /** When the last reference was superseded. */
     readonly sinceMs: number
     /** Greatest `fallback-period-secs` + `stale-timeout-mins` of the references. */
     readonly keepMs: number
-    /** What runs there by then may go on for so long: a WebSocket would for ever, and its client never see the new version. */
+    /** The drain time for requests that still run by then. Otherwise a WebSocket would keep the old version forever. */
     readonly drainMs: number
   }
   readonly nowMs: number
@@ -68,16 +68,16 @@ export const DEFAULT_BROKEN_SERVICE: BrokenServiceConfig = { timeoutMins: 30, mi
 
 export interface DecideBrokenInput {
   readonly healthy: number
-  /** Most different hosts of failed instances seen since the service was healthy last. */
+  /** The highest number of distinct hosts with failed instances since the service was last healthy. */
   readonly failedHosts: number
-  /** Since when `healthy` is 0 and `failedHosts` what it is; one more failure on a known host is no change. */
+  /** Since when `healthy` has been 0 and `failedHosts` unchanged. Another failure on a known host does not reset it. */
   readonly unchangedSinceMs: number
   readonly gracePeriodSecs: number
   readonly config: BrokenServiceConfig
   readonly nowMs: number
 }
 
-/** Says whether a service that has never got healthy again is deleted (rules G6, G7). */
+/** Decides whether to delete a service that keeps failing to become healthy (rules G6, G7). */
 export function decideBroken(input: DecideBrokenInput): GarbageVerdict {
   const { config } = input
   const isBroken = input.healthy === 0 && input.failedHosts > 0 && input.failedHosts >= config.minHosts

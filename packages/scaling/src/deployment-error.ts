@@ -24,7 +24,7 @@ export interface FailureFacts {
   readonly message: string | null
   /** Last lines that it wrote to stderr, oldest first. */
   readonly stderrLines: readonly string[]
-  /** The same of stdout; known when there is nothing on stderr. */
+  /** The last lines of stdout. They are known only if stderr is empty. */
   readonly stdoutLines: readonly string[]
 }
 
@@ -32,7 +32,7 @@ export interface FailureFacts {
 export interface DeploymentError {
   /** A `DeploymentErrorCode`, or the scheduler's own. */
   readonly code: string
-  /** Short and stable; it follows `Deployment error: ` in the answer. */
+  /** A short, stable text that follows `Deployment error: ` in the response. */
   readonly message: string
   /** The facts, in one sentence; null: the message says all that is known. */
   readonly cause: string | null
@@ -55,11 +55,11 @@ export const DEFAULT_DEPLOYMENT_ERROR: DeploymentErrorConfig = { minFailedInstan
 export interface DecideDeploymentErrorInput {
   readonly definition: ServiceDefinition
   readonly healthy: number
-  /** An instance of this very service was healthy once: it can start. */
+  /** True if an instance of this service has been healthy, which proves that it can start. */
   readonly hasServed: boolean
-  /** Known failed instances, those stopped on request not among them. */
+  /** The known failed instances, excluding those that were stopped on request. */
   readonly failed: readonly InstanceFacts[]
-  /** Running, but not passing health checks (starting ones too); the first is asked for its status. */
+  /** The running instances that do not pass health checks, including starting ones. The first one's status is used. */
   readonly unhealthy: readonly InstanceFacts[]
   /** What the scheduler says about the service itself, for example that its image cannot be pulled. */
   readonly schedulerError?: { readonly code: string; readonly message: string; readonly advice: string }
@@ -89,14 +89,14 @@ export function decideInstability(failed: readonly InstanceFacts[]): 'not-enough
   return failed.some(isOverMemory) ? 'not-enough-memory' : undefined
 }
 
-/** The one that ended last. */
+/** Returns the instance that ended last. */
 export function newestOf(instances: readonly InstanceFacts[]): InstanceFacts | undefined {
   let newest: InstanceFacts | undefined
   for (const instance of instances) if (newest === undefined || ageOf(instance) > ageOf(newest)) newest = instance
   return newest
 }
 
-/** Starts this close to each other come from the same wish for more instances. */
+/** Starts within this time of each other belong to the same scale-up. */
 const TOGETHER_MS = 1_000
 
 interface Finding {
@@ -117,7 +117,7 @@ function findError(input: DecideDeploymentErrorInput, newest: InstanceFacts | un
   return { code: last, ...textsOf(last), cause: explainStart(first, definition) }
 }
 
-/** Two failures, unless one tells that every other start would end the same way. */
+/** Requires two failures, or one failure whose cause would make every other start fail too. */
 function isEvidenceEnough(input: DecideDeploymentErrorInput, cause?: StartCause): boolean {
   const { failed, unhealthy, hasServed, config } = input
   if (failed.length === 0 || unhealthy.some(instance => isOutliving(instance, newestOf(failed)))) return false
@@ -126,13 +126,13 @@ function isEvidenceEnough(input: DecideDeploymentErrorInput, cause?: StartCause)
 }
 
 /**
- * Of several that were started together, one goes on while another has failed: it may come up. The others may have failed
- * because of it, for example where all want one port.
+ * Returns true if this instance started together with a failed one and is still running. It may yet become healthy: it
+ * may have caused the other failure, for example by taking the port that both want.
  */
 function isOutliving({ startedAtMs }: InstanceFacts, failure: InstanceFacts | undefined): boolean {
   if (failure === undefined) return false
   const isOfItsTime = startedAtMs <= failure.startedAtMs + TOGETHER_MS
-  // Not its replacement.
+  // An instance that started after the failure is only a replacement.
   return isOfItsTime && startedAtMs < (failure.endedAtMs ?? Number.POSITIVE_INFINITY)
 }
 
@@ -154,7 +154,7 @@ function textsOf(code: DeploymentErrorCode): { readonly message: string; readonl
   return { message: DEPLOYMENT_MESSAGES[code], advice: ADVICE[code] }
 }
 
-/** The advice is for when nothing more exact is known. */
+/** The default advice for each error, used when no more specific cause is known. */
 const ADVICE: Readonly<Record<DeploymentErrorCode, string>> = {
   'not-enough-memory': 'Raise mem, or make the service use less.',
   'bad-startup-command': 'All instances ended with the same exit code. Run cmd by hand and read its output.',

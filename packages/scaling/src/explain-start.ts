@@ -8,7 +8,7 @@ const NOT_FOUND = 127
 const NOT_EXECUTABLE = 126
 /** Longer paths are cut. */
 const PATH_CHARS_MAX = 200
-/** What frameworks say to a host that they do not know: Django 400, Rails 403, HTTP itself 421. */
+/** The statuses with which servers reject an unknown `Host`: 400 (Django), 403 (Rails) and 421 (standard HTTP). */
 const MAY_REFUSE_HOST: ReadonlySet<number> = new Set([400, 403, 421])
 const CLIENT_ERROR = 400
 const SERVER_ERROR = 500
@@ -28,16 +28,16 @@ const SIGNALS: Readonly<Record<number, string>> = {
 const KILLED = /^Killed by signal (SIG[A-Z0-9]{2,9})$/
 
 const PORT_TAKEN = /EADDRINUSE|address (?:is )?already in use/i
-/** What a start that fails may say although the next one succeeds: something else was not ready yet. */
+/** Matches transient startup errors, which suggest that a dependency was not ready yet. */
 const MAY_PASS = /ECONNREFUSED|connection refused|EAGAIN|temporarily unavailable|timed? ?out/i
 
 const IS_LOOPBACK = /^(?:127\.|::1$|localhost$)/
 
 /** Why an instance does not serve. */
 export interface StartCause {
-  /** One sentence with the facts. Nothing of what the service wrote is in it: every user may read it. */
+  /** One sentence with the facts. It contains no output of the service, because every user may read it. */
   readonly text: string
-  /** What to do about it; empty: wait. */
+  /** What the user should do. Empty if the user should just wait. */
   readonly advice: string
   /** Another start would end the same way, so that one failure is evidence enough. */
   readonly isCertain: boolean
@@ -56,7 +56,7 @@ export function explainStart(instance: InstanceFacts, definition: ServiceDefinit
   )
 }
 
-/** Of an instance that was ended for the memory that it used, however long it had run. */
+/** Explains an instance that was killed for exceeding its memory limit, however long it had run. */
 export function explainMemory(instance: InstanceFacts, { effective }: ServiceDefinition): StartCause | undefined {
   if (!isOverMemory(instance)) return undefined
   const memory = instance.findings?.memory
@@ -70,7 +70,7 @@ export function explainMemory(instance: InstanceFacts, { effective }: ServiceDef
   }
 }
 
-/** Of a program that crashed or was killed from outside, also if a shell reports that by its exit code. */
+/** Explains a program that crashed or was killed by a signal, also if a shell reports that as an exit code. */
 function explainSignal(instance: InstanceFacts): StartCause | undefined {
   const signal = KILLED.exec(instance.message ?? '')?.[1] ?? signalOfCode(instance)
   if (signal === undefined) return undefined
@@ -88,7 +88,7 @@ function signalOfCode(instance: InstanceFacts): string | undefined {
   return hasExited(instance) ? SIGNALS[(instance.exitCode ?? 0) - SIGNAL_CODE_BASE] : undefined
 }
 
-/** Of a command that ended by itself. */
+/** Explains a command that exited by itself. */
 function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition): StartCause | undefined {
   const hasImage = effective.image !== undefined
   const { exitCode, findings, stderrTail } = instance
@@ -147,7 +147,7 @@ function durationOf({ startedAtMs, endedAtMs }: InstanceFacts): string {
   return seconds < 2 ? '' : ` after ${seconds} seconds`
 }
 
-/** Of a process that runs, or was stopped because it did not become healthy in time. */
+/** Explains a process that is still running, or was stopped because it did not become healthy in time. */
 function explainSilence(instance: InstanceFacts, definition: ServiceDefinition): StartCause | undefined {
   const { endedAtMs, flags, findings } = instance
   if (endedAtMs !== null && !flags.includes('never-passed-health-checks')) return undefined
@@ -172,7 +172,7 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
 
 interface NamedPort {
   readonly port: number
-  /** Such as `$PORT0`. */
+  /** The port's environment variable, such as `$PORT0`. */
   readonly variable: string
 }
 
@@ -211,7 +211,7 @@ function explainNothingListens(
   }
 }
 
-/** Something answered, or at least took the connection. */
+/** Explains a health check that got a response, or whose connection was at least accepted. */
 function explainCheck(check: HealthCheckFinding, definition: ServiceDefinition): StartCause {
   const { effective, core } = definition
   const request = `GET ${check.path.slice(0, PATH_CHARS_MAX)} on port ${check.port}`
@@ -264,7 +264,7 @@ function adviceOnStatus(status: number, grace: string): string {
     : path
 }
 
-/** The latest health check; of a host that does not report it, what follows from the flags. */
+/** Returns the latest health check. If the host does not report it, it is inferred from the instance's flags. */
 function lastCheckOf(instance: InstanceFacts, { effective }: ServiceDefinition): HealthCheckFinding {
   const { findings, flags, healthCheckStatus: status, port, extraPorts } = instance
   if (findings?.check !== undefined) return findings.check

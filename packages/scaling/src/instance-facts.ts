@@ -17,12 +17,12 @@ export interface InstanceFacts {
   readonly findings?: StartFindings
 }
 
-/** True of an instance that used more memory than it may, and was ended for that by Waiter or the kernel. */
+/** Returns true if Waiter or the kernel killed the instance for exceeding its memory limit. */
 export function isOverMemory({ flags, findings }: InstanceFacts): boolean {
   return flags.includes('memory-limit-exceeded') || findings?.memory !== undefined
 }
 
-/** True of an instance that ended by itself: one that Waiter stopped can have an exit code, too. */
+/** Returns true if the instance exited by itself. An instance that Waiter stopped can have an exit code, too. */
 export function hasExited(instance: InstanceFacts): boolean {
   return instance.exitCode !== null && !instance.flags.includes('never-passed-health-checks') && !isOverMemory(instance)
 }

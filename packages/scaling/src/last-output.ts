@@ -19,7 +19,7 @@ export function stdoutLinesOf({ findings }: InstanceFacts): readonly string[] {
   return lastLines(findings?.stdoutTail ?? '')
 }
 
-/** The one line of its output that says most: the last one that names an error, else the last one. */
+/** Returns the most relevant output line: the last one that names an error, or else the last one. */
 export function tellingLineOf(instance: InstanceFacts): string | undefined {
   const stderr = stderrLinesOf(instance)
   const lines = stderr.length > 0 ? stderr : stdoutLinesOf(instance)

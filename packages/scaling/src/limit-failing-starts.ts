@@ -2,8 +2,8 @@ import { computeIdeal } from './policies/waiter.ts'
 import type { ScaleSnapshot, ScaleSpec } from './scaling-policy.ts'
 
 /**
- * Bounds a service of which some instances run and all further ones fail to start (rule L6): one more is requested, so that
- * the scheduler goes on trying, and none when those that run are enough.
+ * Limits a service whose further instances all fail to start while some run (rule L6). One extra instance is requested
+ * so that the scheduler keeps retrying, or none if the running ones are enough.
  */
 export function limitFailingStarts(
   spec: ScaleSpec,

@@ -1,6 +1,6 @@
 /**
- * How many instances should there be? One answer per service and decision; pure, so that a simulator and a leader run
- * the same code. A policy remembers nothing by itself: what it learnt is its `Memory`, which the caller keeps.
+ * Decides how many instances a service should have. A policy is pure, so the simulator and the leader run the same
+ * code. It keeps no state itself: the caller stores its `Memory` between decisions.
  */
 export interface ScalingPolicy<Memory = unknown> {
   readonly name: string
@@ -12,9 +12,9 @@ export interface ScalingPolicy<Memory = unknown> {
 export interface PolicyInput<Memory> {
   readonly spec: ScaleSpec
   readonly snapshot: ScaleSnapshot
-  /** What the previous decision left; undefined for a service seen for the first time by this leader. */
+  /** The memory from the previous decision. Undefined for this leader's first decision about the service. */
   readonly memory: Memory | undefined
-  /** Since the previous decision, fractions count; undefined the first time. */
+  /** The fractional seconds since the previous decision. Undefined for the first decision. */
   readonly elapsedSeconds: number | undefined
   /** If it is unknown, the policy estimates it from the outstanding requests. */
   readonly traffic?: Traffic | undefined
@@ -42,12 +42,12 @@ export interface PolicyOutcome<Memory> {
 
 /** The parameters of a service that matter for scaling. */
 export interface ScaleSpec {
-  /** Already 1 for stale services. */
+  /** The minimum number of instances. For a stale service, it has already been lowered to 1. */
   readonly minInstances: number
   readonly maxInstances: number
   readonly concurrencyLevel: number
   readonly scaleFactor: number
-  /** Share of the way up that the target moves in one second; within (0, 1). */
+  /** The share of the gap by which the target rises in one second, between 0 and 1 (exclusive). */
   readonly scaleUpFactor: number
   readonly scaleDownFactor: number
   /** Smaller differences than this between target and requested instances are left alone. */
@@ -79,7 +79,7 @@ export interface KpaSettings {
   readonly aggregation: 'linear' | 'weighted-exponential'
 }
 
-/** What is the case now, summed over all routers and reported by the scheduler. */
+/** The current state of a service, from all routers and the scheduler. */
 export interface ScaleSnapshot {
   /** Requests in flight or waiting (`O`). */
   readonly outstanding: number
@@ -97,7 +97,7 @@ export type ScaleLabel = 'scale-up' | 'scale-down' | 'stable'
 
 /** What should be done about one service, before limits. */
 export interface ScaleDecision {
-  /** Smoothed wish (`g'`), not rounded. */
+  /** The smoothed target (`g'`), not rounded. */
   readonly target: number
   /** Instances to request. */
   readonly scaleTo: number

@@ -18,13 +18,13 @@ export interface CapacityConfig {
 /** What one service asks for. */
 export interface Claim {
   readonly user: string
-  /** Of one instance. */
+  /** The resources of one instance. */
   readonly size: Resources
   /** Its weight among the services of its user. */
   readonly priority: number
   readonly wanted: number
   readonly held: number
-  /** It has had no request lately. */
+  /** True if the service has had no recent request. */
   readonly isIdle: boolean
 }
 

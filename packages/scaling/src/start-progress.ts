@@ -6,17 +6,17 @@ import { tellingLineOf } from './last-output.ts'
 
 /** Most services have started by then, so earlier progress is not reported. */
 const QUIET_MS = 1_000
-/** A failed start says nothing any more about the next one after so long, beside the grace period. */
+/** A failed start is no longer reported after this long plus the grace period. */
 const FORGOTTEN_AFTER_MS = 300_000
-/** One failure beside instances that run may be chance. */
+/** A single failed start may be chance while other instances are running. */
 const VAIN_STARTS_MIN = 2
 
-/** What is known at a moment, for people; null: nothing that is worth saying. */
+/** A status message about starts, for users. Its text is null if there is nothing to report. */
 export interface StartNews {
   readonly text: string | null
-  /** The line that says most of what the failed instance wrote, for who manages the service; null: nothing. */
+  /** The most relevant output line of the failed instance, or null. Only users who manage the service may see it. */
   readonly output: string | null
-  /** When time alone changes that. */
+  /** When this message next changes without any event. */
   readonly untilMs: number
 }
 
@@ -24,13 +24,13 @@ const NO_NEWS: StartNews = { text: null, output: null, untilMs: Number.POSITIVE_
 
 export interface DescribeProgressInput {
   readonly definition: ServiceDefinition
-  /** Since the service was healthy last. */
+  /** The instances that have failed since the service was last healthy. */
   readonly failed: readonly InstanceFacts[]
   readonly starting: readonly InstanceFacts[]
   readonly nowMs: number
 }
 
-/** Says how far a service is of which nothing is healthy yet, while its users wait (rule D14). */
+/** Describes the startup progress of a service that has no healthy instance yet (rule D14). */
 export function describeProgress({ definition, failed, starting, nowMs }: DescribeProgressInput): StartNews {
   const failure = newestOf(failed)
   if (failure !== undefined)
@@ -52,12 +52,12 @@ export function describeProgress({ definition, failed, starting, nowMs }: Descri
 
 export interface DescribeFailingStartsInput {
   readonly definition: ServiceDefinition
-  /** Instances that have failed to start since one succeeded last. */
+  /** The instances that have failed to start since the last successful start. */
   readonly failed: readonly InstanceFacts[]
   readonly nowMs: number
 }
 
-/** Says why no further instance comes up beside those that serve (rule D15). */
+/** Describes why further instances fail to start while others serve (rule D15). */
 export function describeFailingStarts({ definition, failed, nowMs }: DescribeFailingStartsInput): StartNews {
   const failure = newestOf(failed)
   if (failure === undefined || failed.length < VAIN_STARTS_MIN) return NO_NEWS
@@ -74,7 +74,7 @@ export interface DescribeRecentFailureInput {
   readonly nowMs: number
 }
 
-/** Says how an instance that served has failed, for five minutes (rule D16): requests were cut with it. */
+/** Describes the failure of a serving instance, which aborted its requests, for five minutes afterwards (rule D16). */
 export function describeRecentFailure({ definition, failed, nowMs }: DescribeRecentFailureInput): StartNews {
   const failure = newestOf(failed)
   const untilMs = (failure?.endedAtMs ?? Number.NEGATIVE_INFINITY) + FORGOTTEN_AFTER_MS

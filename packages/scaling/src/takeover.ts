@@ -1,7 +1,7 @@
 import type { ScaleSpec } from './scaling-policy.ts'
 
 export interface SuccessorSizeInput {
-  /** What carries the load now. */
+  /** The version that currently serves the traffic. */
   readonly predecessor: {
     /** Instances that its policy wants now, not rounded. */
     readonly target: number
@@ -9,7 +9,7 @@ export interface SuccessorSizeInput {
     readonly spec: ScaleSpec
   }
   readonly successor: ScaleSpec
-  /** The part of the load that is to move, 0 to 1. */
+  /** The share of the load that moves to the new version, from 0 to 1. */
   readonly share: number
 }
 
@@ -22,7 +22,7 @@ export function computeSuccessorSize({ predecessor, successor, share }: Successo
 }
 
 export interface TakeoverConfig {
-  /** Healthy instances that are enough, as a part of those wanted; within (0, 1]. */
+  /** The share of the wanted instances that must be healthy, within (0, 1]. */
   readonly fraction: number
   /** A version that is healthy, but does not become large enough, takes over anyway after this. */
   readonly timeoutMs: number
@@ -33,7 +33,7 @@ export const DEFAULT_TAKEOVER: TakeoverConfig = { fraction: 0.9, timeoutMs: 60_0
 export interface TakeoverInput {
   readonly healthy: number
   readonly wanted: number
-  /** Since when any instance of it has been healthy; null: none is. */
+  /** Since when the new version has had a healthy instance, or null if it has none. */
   readonly healthySinceMs: number | null
   readonly config: TakeoverConfig
   readonly nowMs: number

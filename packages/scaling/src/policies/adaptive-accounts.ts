@@ -1,13 +1,13 @@
 /** Each instance but the first has an account. It earns the waiting that it prevents, and pays for its running time. */
 import { clamp } from './decision.ts'
 
-/** All in instance-seconds. */
+/** All costs are in instance-seconds. */
 export interface Costs {
-  /** One request waits for one second. */
+  /** The cost of one request waiting for one second. */
   readonly price: number
-  /** An instance is started: its start time and its wear. */
+  /** The cost of starting an instance: its start time plus its wear. */
   readonly start: number
-  /** An instance is started while a request waits for it. No account holds more than this. */
+  /** The cost of starting an instance while a request waits for it. No account holds more than this. */
   readonly coldStart: number
 }
 

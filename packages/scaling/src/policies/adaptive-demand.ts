@@ -10,7 +10,7 @@ export interface Demand {
   readonly lagSeconds: number
   /** The service time that turns these rates into requests in flight. */
   readonly serviceSeconds: number
-  /** Of the outstanding requests, over one lag. */
+  /** The mean of the outstanding requests over one lag. The variance covers the same time. */
   readonly mean: number
   readonly variance: number
   /** Their highest average between two decisions. It fades within a lag. */

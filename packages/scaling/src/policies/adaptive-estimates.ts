@@ -21,7 +21,7 @@ export interface Estimates {
   /** The age of the current pause. */
   readonly idleSeconds: number
   readonly pauses: Pauses
-  /** As of the last decision. */
+  /** The outstanding requests at the last decision. */
   readonly outstanding: number
   readonly healthy: number
 }

@@ -51,7 +51,7 @@ const LOAD_TOLERANCE = 0.001
 const TIME_TOLERANCE = 1e-6
 
 export interface AdaptiveMemory {
-  /** The last answer, before the service's bounds were applied. */
+  /** The policy's last result, before the service's bounds were applied. */
   readonly wanted: number
   readonly accounts: Accounts
   readonly estimates: Estimates

@@ -3,7 +3,7 @@ import type { ScaleSnapshot, ScaleSpec } from '../scaling-policy.ts'
 /** More unhealthy expired instances than this do not speed up their replacement. */
 export const EXPIRED_UNHEALTHY_MAX = 2
 
-/** Instances to start so that expired ones can be stopped later; less those that run beyond the wish already. */
+/** Returns how many instances to start as replacements for expired ones, minus the surplus that already runs. */
 export function computeReplacements(spec: ScaleSpec, snapshot: ScaleSnapshot, wanted: number): number {
   const expired = snapshot.expiredHealthy + Math.min(snapshot.expiredUnhealthy, EXPIRED_UNHEALTHY_MAX)
   const isShrinkingAtRest = wanted < snapshot.requested && snapshot.requested === snapshot.healthy

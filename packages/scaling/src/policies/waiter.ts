@@ -3,11 +3,11 @@ import type { PolicyInput, ScaleDecision, ScaleSnapshot, ScaleSpec, ScalingPolic
 import { Decision, describeAmount } from './decision.ts'
 import { computeReplacements } from './replacements.ts'
 
-/** A target this little above a whole number does not ask for another instance. */
+/** A target that exceeds a whole number by at most this much does not add an instance. */
 const TARGET_TOLERANCE = 0.01
 /** Products of fractions may miss a whole number by this much: 100 * 1.1 is more than 110. */
 const ARITHMETIC_NOISE = 1e-9
-/** A target that moves slower than this, in instances per second, has arrived. */
+/** A target that changes by less than this many instances per second counts as settled. */
 const TARGET_STILLNESS_PER_SECOND = 1e-6
 /** The next decision is due when the target will have moved about this far, within the following bounds. */
 const TARGET_STEP = 0.05
