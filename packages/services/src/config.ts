@@ -1,6 +1,9 @@
 import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from './description/parameters.ts'
 
-/** What a deployment decides about descriptions and tokens. Plain data; every pure function here takes it as a parameter. */
+/**
+ * The cluster's settings for descriptions and tokens. It is plain data, which the pure functions here take as a
+ * parameter.
+ */
 export interface ServicesConfig {
   /** This cluster's name: `root` of tokens created here, `WAITER_CLUSTER` of instances. */
   readonly clusterName: string
@@ -9,16 +12,16 @@ export interface ServicesConfig {
   /** Lower-case host names under which Waiter's own API answers; none of them can be a token. */
   readonly waiterHostnames: readonly string[]
   /**
-   * The machine's own name in lower case, when it is none of `waiterHostnames`. Waiter answers there, too, but for tokens that have
-   * the name already, and shares it with other programs.
+   * The machine's lower-case name, if it is not in `waiterHostnames`. Waiter's API also answers under this name, unless
+   * a token already has it. Other programs share the name.
    */
   readonly machineHostname?: string | undefined
   readonly defaults: DefaultedParameters
-  /** Operators have chosen the default of `health-check-url`: the application is expected to have that page. */
+  /** True if operators have set the default of `health-check-url`, so applications are expected to serve that page. */
   readonly isHealthCheckUrlChosen?: boolean
   /** The names of the defaults that operators have set. */
   readonly chosenDefaults?: readonly string[]
-  /** Upper limits per parameter: of a number its value, of a string its length in characters. */
+  /** The upper limit of each parameter: a number's value, or a string's length in characters. */
   readonly constraints: Readonly<Partial<Record<ParameterName, { readonly max: number }>>>
   /** Named sets of defaults, chosen with the parameter `profile`. May hold token metadata defaults as well. */
   readonly profiles: Readonly<Record<string, Profile>>

@@ -1,4 +1,4 @@
-/** Where what must survive lives in the store: `<prefix><name>`. Routers and leaders agree on it. */
+/** The key prefixes of persistent records (`<prefix><name>`), which routers and leaders share. */
 export const STORE_PREFIXES = {
   /** Token name → `TokenRecord`. */
   tokens: 'tokens/',

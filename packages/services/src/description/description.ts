@@ -3,8 +3,8 @@ import type { DefaultedParameters, OptionalParameters, Parameters, RequiredParam
 import type { StatusPage } from './status-page.ts'
 
 /**
- * What a user says about a service: any subset of the parameters, under their wire names, so that JSON goes in and out
- * unchanged. The *core* description is this after token and header merge; its hash is the service id.
+ * A user's description of a service: any subset of the parameters, under their wire names, so that JSON passes through
+ * unchanged. The *core* description is the result of merging tokens and headers; its hash is the service id.
  */
 export type ServiceDescription = Partial<Parameters>
 
@@ -14,11 +14,13 @@ export type EffectiveDescription = RequiredParameters &
   Pick<OptionalParameters, 'metric-group'> &
   Partial<OptionalParameters>
 
-/** One immutable service: its id, what the user said, and what follows from it. Plain JSON. */
+/** One immutable service: its id, the user's description, and the values derived from it. It is plain JSON. */
 export interface ServiceDefinition {
   readonly id: ServiceId
   readonly core: ServiceDescription
   readonly effective: EffectiveDescription
-  /** Which answers to a health check count beside 2xx. Absent: none; a leader of an earlier release never sets it. */
+  /**
+   * Decides which non-2xx health check responses count as healthy. If absent, none do. Earlier releases never set it.
+   */
   readonly statusPage?: StatusPage
 }

@@ -38,7 +38,7 @@ export function computeEffectiveDescription(
   // A validated core has the required parameters, and the defaults have every other one.
   return {
     ...merged,
-    // Of an image that has a command of its own.
+    // The command may be empty if the image has its own.
     cmd: merged.cmd ?? '',
     'metric-group': merged['metric-group'] ?? inferMetricGroup(merged.name, config),
     'liveness-check-authentication': merged['liveness-check-authentication'] ?? merged['health-check-authentication'],

@@ -23,8 +23,8 @@ export function computeHealthCheckTarget(effective: EffectiveDescription): Healt
 }
 
 /**
- * `Host`, or `:authority`, of a health check to this port (rule M8). Servers that check the name take `localhost` from their
- * own machine, and seldom the address at which they are found.
+ * Returns the `Host` or `:authority` of a health check to this port (rule M8). Servers that validate the host usually
+ * accept `localhost`, but seldom their own IP address.
  */
 export function healthCheckHost(effective: EffectiveDescription, port: number): string {
   return effective['health-check-host'] ?? `localhost:${port}`

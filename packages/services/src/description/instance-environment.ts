@@ -8,7 +8,7 @@ export interface InstanceEnvironmentInput {
   readonly clusterName: string
   /** Authenticates Waiter to the instances of this service. The composition root derives it. */
   readonly password: string
-  /** Undefined: the image of its container says it. */
+  /** The home directory. Undefined if the container image defines it. */
   readonly home: string | undefined
   /** The instance's ports, `$PORT0` first; at least as many as the description asks for. */
   readonly ports: readonly number[]

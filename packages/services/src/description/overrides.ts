@@ -26,9 +26,9 @@ export interface OverridesInput {
 }
 
 /**
- * Existing overrides ⊕ body, when all parameters may be overridden and the service stays valid with them.
+ * Merges the body into the existing overrides. Every parameter must be overridable, and the service must stay valid.
  *
- * @returns the overrides to store, or sentences for a 400 answer
+ * @returns the overrides to store, or the messages for a 400 response
  */
 export function validateOverrides(input: OverridesInput): Result<ServiceOverrides, string> {
   const { core, existing, body, config } = input
@@ -36,7 +36,7 @@ export function validateOverrides(input: OverridesInput): Result<ServiceOverride
   const refused = Object.keys(body).filter(name => findParameter(name)?.isOverridable !== true)
   if (refused.length > 0) return err(`Cannot override the following parameter(s): ${listed(refused)}`)
   const merged: JsonObject = { ...existing, ...body }
-  // The whole is judged, because an override may contradict what the description says (min over max instances).
+  // Validate the merged description, because an override may contradict it (such as a minimum above the maximum).
   const defaultPolicy = input.hasToken === true ? undefined : 'waiter'
   const whole = validateDescription({ ...core, ...merged }, { config, missingRequiredAllowed: true, defaultPolicy })
   if (!whole.ok) return err(whole.error.friendlyMessage)

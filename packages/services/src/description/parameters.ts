@@ -426,7 +426,7 @@ const REQUIRED: readonly string[] = [
   'version',
 ] satisfies (keyof RequiredParameters)[]
 
-/** A parameter with its name, and every flag said. */
+/** A parameter's declaration with its name, and with every flag set explicitly. */
 export interface ParameterRule {
   readonly name: ParameterName
   readonly about: string

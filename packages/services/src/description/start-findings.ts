@@ -1,5 +1,5 @@
 /**
- * What a scheduler has found out about an instance that has not served yet, or has failed. Everything is optional: a
+ * The scheduler's diagnostics for an instance that has not served yet, or has failed. All fields are optional: a
  * platform reports what it can see, and nodes of an earlier release report nothing.
  */
 export interface StartFindings {
@@ -7,7 +7,7 @@ export interface StartFindings {
   readonly check?: HealthCheckFinding
   /** TCP ports on which its processes listen and that Waiter did not give it, ascending; at most `LISTENED_PORTS_MAX`. */
   readonly otherPorts?: readonly number[]
-  /** Its command ended with code 0 while other processes of it went on: the server went to the background. */
+  /** The command exited with code 0 while its child processes kept running, so the server has daemonized. */
   readonly isInBackground?: true
   /** It was stopped, by Waiter or the kernel, because it used more memory than `mem`. */
   readonly memory?: { readonly usedMb: number; readonly limitMb: number }
@@ -15,16 +15,16 @@ export interface StartFindings {
   readonly stdoutTail?: string
 }
 
-/** One health check and what came of it. */
+/** One health check and its result. */
 export interface HealthCheckFinding {
-  /** Path and query, as they were asked for: `/status`. */
+  /** The requested path and query, such as `/status`. */
   readonly path: string
   readonly port: number
-  /** Null: no response came; `problem` says why. */
+  /** The response's status. Null if there was no response; `problem` then says why. */
   readonly status: number | null
-  /** Null: a response came. */
+  /** Why the check got no response, or null if it got one. */
   readonly problem: 'refused' | 'timeout' | 'hangup' | 'tls-error' | null
 }
 
-/** More say nothing new. */
+/** The limit on reported ports. More would not help a diagnosis. */
 export const LISTENED_PORTS_MAX = 8

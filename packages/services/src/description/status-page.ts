@@ -9,18 +9,20 @@ import { computeHealthCheckTarget } from './health-check-target.ts'
  */
 export type StatusPage = 'untried' | 'missing'
 
-/** What is remembered of a token whose `health-check-url` is the default. */
+/** The stored health check findings for a token that uses the default `health-check-url`. */
 export interface StatusPageRecord {
-  /** A version of it has answered `/status` with 2xx. */
+  /** True if any version of the token has responded to `/status` with 2xx. */
   readonly exists: boolean
   /** Services that have served without the page, the latest one last. */
   readonly without: readonly ServiceId[]
 }
 
-/** Older versions than this are not gone back to. */
+/** The limit on services in a record. Rollbacks do not reach older versions. */
 const SERVICES_MAX = 8
 
-/** The record after an instance of a service has passed its health check with 2xx, or with another answer (`isFound` false). */
+/**
+ * Returns the updated record after an instance has passed its health check. `isFound` is true if the status was 2xx.
+ */
 export function noteStatusPage(
   record: StatusPageRecord | undefined,
   serviceId: ServiceId,
@@ -36,11 +38,11 @@ export interface StatusPageInput {
   readonly serviceId: ServiceId
   readonly core: ServiceDescription
   readonly config: ServicesConfig
-  /** What is remembered of the tokens that lead to the service. */
+  /** The stored records of the tokens that refer to the service. */
   readonly records: readonly StatusPageRecord[]
 }
 
-/** Undefined: the page was configured, or is known to exist; only 2xx will do (rule M6). */
+/** Returns undefined if the page was configured or is known to exist. Only 2xx counts as healthy then (rule M6). */
 export function findStatusPage({ serviceId, core, config, records }: StatusPageInput): StatusPage | undefined {
   if (isHealthCheckUrlChosen(core, config)) return undefined
   if (records.some(({ without }) => without.includes(serviceId))) return 'missing'
@@ -56,8 +58,8 @@ export function isHealthCheckUrlChosen({ profile, ...core }: ServiceDescription,
 }
 
 /**
- * Whether an instance that answers its health check with this status can serve (rule M7). `unsure`: it can if it goes on
- * answering so; one that is still starting would soon answer something else.
+ * Decides whether an instance with this health check status can serve (rule M7). `unsure` means that it can if the
+ * status stays the same; an instance that is still starting would soon return another status.
  */
 export function judgeHealthStatus(
   status: number,
@@ -65,13 +67,13 @@ export function judgeHealthStatus(
 ): 'passed' | 'failed' | 'unsure' {
   if (status >= 200 && status < 300) return 'passed'
   if (statusPage === undefined || !isAnswerWithoutPage(status, effective)) return 'failed'
-  // It was given credentials, and does not take them.
+  // The instance rejects the credentials that the check sent.
   if (status === UNAUTHORIZED && effective['health-check-authentication'] === 'standard') return 'failed'
   return statusPage === 'missing' ? 'passed' : 'unsure'
 }
 
 const UNAUTHORIZED = 401
-/** How applications answer that have no such page, or deny access to it. */
+/** The statuses of applications that have no such page, or deny access to it. */
 const WITHOUT_PAGE: ReadonlySet<number> = new Set([UNAUTHORIZED, 403, 404, 405, 501])
 /** What gRPC servers answer to a request that is not gRPC. */
 const UNSUPPORTED_MEDIA_TYPE = 415

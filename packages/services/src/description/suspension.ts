@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 
-/** Whether a service is suspended, as it is stored; a resumed one is remembered for people. */
+/** The stored suspension state of a service. The record of a resumed service is kept for display. */
 export interface SuspensionRecord {
   readonly suspended: boolean
   readonly 'last-updated-by': string

@@ -8,17 +8,17 @@ import { checkInstanceCount } from './parameter-checks.ts'
 import { PARAMETERS, type ParameterName, type ParameterRule, type ScalingPolicyName } from './parameters.ts'
 import { chooseDefaultPolicy } from './scaling-choice.ts'
 
-/** One thing that is wrong. `parameter` is undefined when several take part. */
+/** One validation problem. `parameter` is undefined if it involves several parameters. */
 export interface DescriptionProblem {
   readonly parameter: ParameterName | undefined
-  /** Whole sentences for the user, one a line. */
+  /** The message for the user, one sentence per line. */
   readonly message: string
 }
 
 /** Everything that is wrong with a description. */
 export interface DescriptionProblems {
   readonly problems: readonly DescriptionProblem[]
-  /** The sentences, one a line. */
+  /** All messages, one sentence per line. */
   readonly friendlyMessage: string
 }
 
@@ -76,7 +76,7 @@ function listMissing(merged: ServiceDescription): readonly ParameterRule[] {
   return PARAMETERS.filter(rule => isNeeded(rule) && merged[rule.name] === undefined)
 }
 
-/** Makes the lines of an error answer. */
+/** Formats problems as the lines of an error response. */
 export function describeProblems(problems: readonly DescriptionProblem[]): DescriptionProblems {
   return { problems, friendlyMessage: problems.map(problem => problem.message).join('\n') }
 }

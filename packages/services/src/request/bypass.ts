@@ -1,6 +1,6 @@
 import type { ServiceDescription } from '../description/description.ts'
 
-/** Does traffic reach this service past Waiter? Then its instances report their load themselves. */
+/** Returns true if traffic reaches this service without passing Waiter. Its instances then report their own load. */
 export function isBypassService(description: ServiceDescription): boolean {
   const mode = description['routing-mode'] ?? 'default'
   if (mode === 'headless' || mode.startsWith('ingress-')) return true

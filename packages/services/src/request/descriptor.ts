@@ -5,15 +5,15 @@ import type { EffectiveDescription, ServiceDefinition, ServiceDescription } from
 import type { SourceToken, TokenRecord } from '../tokens/token.ts'
 import type { EffectiveTokenMetadata } from '../tokens/token-metadata.ts'
 
-/** What tokens a request names and what they say, before users, headers and validation. */
+/** The tokens that a request names and their contents, before users, headers and validation are applied. */
 export interface Discovery {
   /** Names as given: tokens, or `^SERVICE-ID#<service-id>`. */
   readonly names: readonly string[]
   /** `header`: from `x-waiter-token`; `host`: the request's host is the token. */
   readonly source: 'header' | 'host' | 'none'
-  /** The tokens that exist, in order, with their records: the way to their history. */
+  /** The existing tokens in order, with their records, which include their history. */
   readonly records: readonly DiscoveredToken[]
-  /** What the names stand for, in order: whose variables a request gets depends on all of them (`withholdSecrets`). */
+  /** The token or service behind each name, in order. `withholdSecrets` uses all of them to filter the variables. */
   readonly sources: readonly DescriptionSource[]
   /** Service parameters of all tokens; later ones win, `env` and `metadata` merge key by key. */
   readonly template: ServiceDescription
@@ -44,7 +44,7 @@ export interface TokenTimeouts {
   /** A token or its profile sets it; otherwise it is the default. */
   readonly isSocketTimeoutSet?: boolean
   readonly streamingTimeoutMs: number
-  /** A token says so; else it is the default. */
+  /** True if a token sets the streaming timeout; otherwise the default applies. */
   readonly isStreamingTimeoutSet?: boolean
 }
 
@@ -54,9 +54,11 @@ export interface Descriptor {
   readonly core: ServiceDescription
   readonly effective: EffectiveDescription
   readonly definition: ServiceDefinition
-  /** The tokens that made it; raw service ids are not among them. */
+  /** The tokens that the service was resolved from, excluding raw service ids. */
   readonly tokens: readonly SourceToken[]
-  /** By what the service is kept wanted: its tokens, raw service ids when there is nothing else; empty: on the fly. */
+  /**
+   * The references that keep the service from becoming stale: its tokens, or else raw service ids. Empty if on the fly.
+   */
   readonly reference: readonly SourceToken[]
   /** Any description header or `x-waiter-token` present? Such requests see no consent page and no interstitial. */
   readonly isOnTheFly: boolean
@@ -68,13 +70,13 @@ export interface Descriptor {
   readonly isAuthenticationDisabled: boolean
   readonly authorizationMode: AuthorizationMode
   readonly timeouts: TokenTimeouts
-  /** How long an older healthy version may answer for this one, after the last change (s). */
+  /** How many seconds after the last change an older healthy version may serve in place of this one. */
   readonly fallbackPeriodSecs: number
   readonly staleTimeoutMins: number
   readonly discovery: Discovery
 }
 
-/** Why no descriptor could be made; an expected outcome of a wrong request. */
+/** Why a request could not be resolved to a service. This is an expected outcome of an invalid request. */
 export interface DescriptorError {
   readonly kind:
     | 'token-not-found'

@@ -9,7 +9,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import type { WaiterHeaders } from './waiter-headers.ts'
 
-/** A raw service id used as a token begins so: `^SERVICE-ID#<service-id>`. */
+/** The prefix of a raw service id that is used as a token: `^SERVICE-ID#<service-id>`. */
 export const RAW_SERVICE_ID_PREFIX = '^SERVICE-ID#'
 /** Tokens that one `x-waiter-token` header may name. */
 export const TOKENS_PER_REQUEST_MAX = 16
@@ -20,7 +20,7 @@ export interface DiscoveryInput {
   readonly host: string | undefined
   /** Looks a token up in the router's memory. Deleted tokens may be returned; they count as absent. */
   readonly findToken: (name: string) => TokenRecord | undefined
-  /** The name of the only live token that differs from a folded name (`foldHost`) by capitals or a dot at its end. */
+  /** Finds the only live token whose name matches a folded name (`foldHost`), ignoring case and a trailing dot. */
   readonly findNameIgnoringCase?: (lowerName: string) => string | undefined
   /** Looks up the core description of a known service, for `^SERVICE-ID#…`. */
   readonly findServiceDescription?: (serviceId: string) => ServiceDescription | undefined

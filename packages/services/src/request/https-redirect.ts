@@ -9,7 +9,7 @@ const PERMANENT = 301
  */
 export function redirectToHttps(request: {
   readonly method: string
-  /** Without port. */
+  /** The host name, without a port. */
   readonly host: string
   readonly path: string
   readonly query: string | null

@@ -1,10 +1,10 @@
 const BYPASS = 'x-waiter-bypass-interstitial='
-/** How long a page that was shown lets its own request through. */
+/** How long the bypass parameter of an interstitial page stays valid. */
 const BYPASS_MS = 10_000
 
 /** What a request's query says about the interstitial. */
 export interface InterstitialQuery {
-  /** The last parameter is a bypass that has not run out. */
+  /** True if the last query parameter is a bypass that has not expired. */
   readonly isBypassed: boolean
   /** The query without the bypass, valid or not; null when nothing is left. */
   readonly rest: string | null
@@ -17,12 +17,12 @@ export function readInterstitialQuery(query: string | null, nowMs: number): Inte
   if (!query.startsWith(BYPASS, start)) return { isBypassed: false, rest: query }
   const value = query.slice(start + BYPASS.length)
   const untilMs = /^\d{1,15}$/.test(value) ? Number(value) : 0
-  // A bypass that lasts for ever was not made by the page.
+  // Reject an expiry too far in the future, because the page cannot have created it.
   const isBypassed = nowMs <= untilMs && untilMs <= nowMs + BYPASS_MS
   return { isBypassed, rest: start === 0 ? null : query.slice(0, start - 1) }
 }
 
-/** The query with which a page that was shown at `nowMs` goes on. */
+/** Returns the query, with a bypass added, to which a page shown at `nowMs` redirects. */
 export function withBypass(query: string | null, nowMs: number): string {
   return `${query === null || query === '' ? '' : `${query}&`}${BYPASS}${nowMs + BYPASS_MS}`
 }

@@ -1,24 +1,24 @@
 import type { WaiterHeaders } from './waiter-headers.ts'
 
-/** How long one request may take where, in milliseconds. `Infinity` means no limit. */
+/** The timeouts of one request, in milliseconds. `Infinity` means no limit. */
 export interface RequestTimeouts {
-  /** Waiting for an instance. */
+  /** The longest wait for an instance. */
   readonly queueTimeoutMs: number
-  /** Silence of the backend until its response begins. */
+  /** The longest silence of the backend before its response begins. */
   readonly socketTimeoutMs: number
-  /** Back-pressure or silence while a body streams. */
+  /** The longest backpressure or silence while a body streams. */
   readonly streamingTimeoutMs: number
-  /** Silence of a response that waits for events: `text/event-stream`, gRPC and the like. */
+  /** The longest silence in an event stream, such as `text/event-stream` or gRPC. */
   readonly eventStreamTimeoutMs: number
   /** The longest silence of the instance that the token or the request allows explicitly; 0 if they set none. */
   readonly allowedSilenceMs: number
   /** From the request's arrival to the end of its response; `Infinity` unless the request asks for one. */
   readonly totalTimeoutMs: number
-  /** From the request's arrival to when its gRPC client gives up; `Infinity`: it does not say. */
+  /** The time from the request's arrival to its gRPC deadline, or `Infinity` if it has none. */
   readonly grpcTimeoutMs: number
   readonly asyncRequestTimeoutMs: number
   readonly asyncCheckIntervalMs: number
-  /** Sentences about header values that were ignored or lowered, for the log and for debug answers. */
+  /** Warnings about header values that were ignored or lowered, for the log and for debug responses. */
   readonly warnings: readonly string[]
 }
 
@@ -38,7 +38,7 @@ export const DEFAULT_REQUEST_TIMEOUT_LIMITS: RequestTimeoutLimits = {
 }
 
 const GRPC_QUEUE_MARGIN_MS = 100
-/** Long enough for a stream without news, short enough to find those whose backend hangs. */
+/** This is long enough for a quiet stream, and short enough to detect a hung backend. */
 const EVENT_STREAM_TIMEOUT_MS = 3_600_000
 
 export interface RequestTimeoutsInput {
@@ -77,7 +77,7 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
     ? tokenStreamingMs
     : Math.max(EVENT_STREAM_TIMEOUT_MS, tokenStreamingMs)
   const grpcTimeoutMs = readGrpcTimeout(input.grpcTimeout, warnings)
-  // A gRPC client gives up by itself at its deadline; our answer comes a little later and only if it did not.
+  // A gRPC client enforces its own deadline. Waiter times out slightly later, in case the client does not.
   const grpcQueueMs = Math.min(grpcTimeoutMs + GRPC_QUEUE_MARGIN_MS, limits.headerTimeoutMsMax)
   const queueFallbackMs = grpcTimeoutMs < Number.POSITIVE_INFINITY ? grpcQueueMs : timeouts.queueTimeoutMs
   const queueTimeoutMs = readLimit('queue-timeout', queueFallbackMs)
@@ -105,7 +105,7 @@ const GRPC_UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000
 
 const GRPC_DIGITS_MAX = 99_999_999
 
-/** What is left of a gRPC deadline as a `grpc-timeout` value, rounded down; nothing left is the least that can be said. */
+/** Formats the remaining time as a `grpc-timeout` value, rounded down. An expired deadline gives the smallest value. */
 export function renderGrpcTimeout(leftMs: number): string {
   if (leftMs < 1) return `${Math.max(1, Math.floor(leftMs / GRPC_UNIT_MS['n']!))}n`
   if (leftMs < GRPC_DIGITS_MAX + 1) return `${Math.floor(leftMs)}m`

@@ -33,7 +33,7 @@ export interface ResolveInput extends DiscoveryInput {
   readonly findOverrides?: (serviceId: string) => ServiceOverrides | undefined
 }
 
-/** Request → service: discovery, then {@link resolveDiscovery}. */
+/** Resolves a request to a service: runs the discovery, then {@link resolveDiscovery}. */
 export function resolveDescriptor(input: ResolveInput): Result<Descriptor, DescriptorError> {
   const discovery = discoverService(input)
   return discovery.ok ? resolveDiscovery(discovery.value, input) : discovery
@@ -68,7 +68,9 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   return ok(assemble({ core: core.value, discovery, headers, input, runAsUserSource }))
 }
 
-/** True when the tokens' services are their own (`exclusive`), or promoted to it. */
+/**
+ * Returns true if the tokens do not share services with other tokens: their mapping is `exclusive`, or promoted to it.
+ */
 export function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
   if (discovery.records.length === 0 || discovery.hasRawServiceId) return false
   const mapping = discovery.metadata['service-mapping']
@@ -185,7 +187,7 @@ function validate(
   description: Record<string, unknown>,
   { discovery, headers, config }: Origin,
 ): Result<ServiceDescription, DescriptorError> {
-  // A known service was validated when it was made; limits lowered since then do not take it away.
+  // A known service was validated when it was created, and stays usable even if limits were lowered since.
   const isKnownService = discovery.hasRawServiceId && discovery.names.length === 1 && !headers.isPresent
   if (isKnownService && description['run-as-user'] !== undefined) return ok(description as ServiceDescription)
   // A token's minimum was checked when it was written. A later change of the defaults must not take its service away.
@@ -284,7 +286,7 @@ function invalidDescription(
   }
 }
 
-/** Users keep secrets in variables; an error answer only names them. */
+/** Hides the values of variables in an error response, because they may be secrets. */
 export function redactEnv(description: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const env = description.env
   const rest = hidePodTemplate(description)

@@ -1,4 +1,4 @@
-// What `/overview`, `/explain` and `/token-versions` answer. Keys are wire names, and times are ISO 8601.
+// The response bodies of `/overview`, `/explain` and `/token-versions`. Keys are wire names, and times are ISO 8601.
 
 export type StatusState = 'idle' | 'starting' | 'running' | 'failing'
 
@@ -11,10 +11,10 @@ export interface StatusRow {
   readonly state: StatusState
   /** When the state began. Null: unknown. */
   readonly since: string | null
-  /** It fails, its newest version was withdrawn, or it lacks or loses instances. */
+  /** True if it is failing, its newest version was withdrawn, or it lacks or loses instances. */
   readonly 'needs-attention': boolean
   readonly reason: string
-  /** The `version` parameter of what answers requests. Null: no instance is healthy. */
+  /** The `version` parameter of the service that serves requests. Null if no instance is healthy. */
   readonly 'serving-version': string | null
   /** The `version` parameter that the token has now. */
   readonly 'wanted-version': string | null
@@ -27,7 +27,7 @@ export interface StatusRow {
   readonly 'waiting-requests': number
   /** Requests that ended in about the last minute. This and the next two are null if they are unknown. */
   readonly requests: number | null
-  /** Of those: statuses from 500 on, broken connections, time-outs, and requests that got no instance. */
+  /** The requests with a status of 500 or above, a broken connection, a timeout, or no available instance. */
   readonly errors: number | null
   readonly 'median-latency-ms': number | null
   readonly 'last-request': string | null
@@ -89,7 +89,7 @@ export interface ExplainedInstance extends Occurrence {
   readonly port: number
 }
 
-/** What became of the version that a token has now. */
+/** The rollout state of a token's current version. */
 export interface Deployment {
   readonly etag: string
   readonly version: string | null
@@ -100,7 +100,7 @@ export interface Deployment {
   readonly instead: string | null
 }
 
-/** Why a token or a service is as it is. Lists cover all its recent versions, newest entry first. */
+/** Explains the state of a token or a service. Lists cover all its recent versions, newest entry first. */
 export interface Explanation {
   readonly status: StatusRow
   /** Null for a service. */

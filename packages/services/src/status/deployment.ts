@@ -1,7 +1,7 @@
 import type { Deployment } from './answers.ts'
 import type { TokenStanding } from './token-standing.ts'
 
-/** What became of the token's latest version. */
+/** Returns the rollout state of the token's latest version. */
 export function deploymentOf(standing: TokenStanding): Deployment {
   const { latest, chosen, obstacle } = standing
   const [state, reason] = judge(standing)

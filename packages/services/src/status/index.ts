@@ -1,4 +1,4 @@
-/** What runs, and why: joins tokens with what the leader says of services. */
+/** Builds status reports by joining tokens with the leader's state of their services. */
 export type * from './answers.ts'
 export { deploymentOf } from './deployment.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken, tokenUrl } from './rows.ts'

@@ -16,7 +16,7 @@ import type {
 export interface RecentTraffic {
   readonly requests: number
   readonly errors: number
-  /** Of the errors: requests that reached no instance. */
+  /** The errors in which the request reached no instance. */
   readonly refused: number
   readonly medianMs: number | null
 }
@@ -39,7 +39,7 @@ export interface ServiceStatus {
   readonly running: number
   readonly waiting: number
   readonly recent: RecentTraffic | null
-  /** 0: there was none. */
+  /** The time of the last request, or 0 if there was none. */
   readonly lastRequestMs: Millis
   /** `version` is the etag of the token that takes over. */
   readonly successions: readonly {
@@ -49,13 +49,13 @@ export interface ServiceStatus {
   }[]
 }
 
-/** How far a router has read. Revisions of different epochs have nothing in common. */
+/** A router's position in the status feed. Revisions of different epochs cannot be compared. */
 export interface StatusCursor {
   readonly epoch: string
   readonly revision: number
 }
 
-/** What has changed after a cursor. If the epoch is a new one, it starts from nothing. */
+/** The changes after a cursor. In a new epoch, they start from an empty state. */
 export interface StatusChanges extends StatusCursor {
   readonly changed: readonly ServiceStatus[]
   readonly removed: readonly ServiceId[]

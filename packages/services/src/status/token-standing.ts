@@ -45,7 +45,7 @@ export interface TokenStanding {
   readonly withdrawsBadVersions: boolean
   /** Why no request reaches a service. */
   readonly obstacle: string | undefined
-  /** When time alone changes the choice. */
+  /** When the choice next changes without any event. */
   readonly untilMs: Millis
 }
 
@@ -93,9 +93,9 @@ function joinVersions({ versions, services, withdrawals }: StandingInput): reado
     const succession = service?.successions.findLast(one => one.version === etag)
     const withdrawal =
       withdrawals.find(one => one.version === etag && one.serviceId === serviceId)?.reason ??
-      // The leader knows it a moment before the store does.
+      // The leader reports a withdrawal slightly before the store has it.
       (succession?.kind === 'withdrawn' ? succession.reason : undefined) ??
-      // An earlier write of the same service is as bad.
+      // An earlier write that describes the same service counts as withdrawn, too.
       joined.findLast(newer => newer.serviceId === serviceId)?.withdrawal
     joined.push({ ...version, service, isHealthy: (service?.healthy ?? 0) > 0, succession, withdrawal })
   }

@@ -1,22 +1,22 @@
 import type { ServicesConfig } from '../config.ts'
 
-/** Browsers find every name that ends so on their own machine. */
+/** Browsers resolve every name with this suffix to the local machine. */
 const LOCAL_SUFFIX = '.localhost'
 
-/** What a host may mean as the name of a token, the full name first. */
+/** Returns the token names that a host may refer to, the full name first. */
 export function hostReadings(host: string): readonly string[] {
   const name = withoutFinalDots(host)
   const isLocal = name.toLowerCase().endsWith(LOCAL_SUFFIX)
   return isLocal ? [name, name.slice(0, -LOCAL_SUFFIX.length)] : [name]
 }
 
-/** A name as hosts are compared: without capitals, and without the dot of the root. */
+/** Normalizes a name for host comparison: lower case, without a trailing dot. */
 export function foldHost(name: string): string {
   return withoutFinalDots(name).toLowerCase()
 }
 
 /**
- * What all names have in common that one host may mean. Two tokens with different keys never answer the same host.
+ * Returns the key shared by all token names that one host may refer to. Tokens with different keys never share a host.
  *
  * @example hostKey('Shop.localhost.') // 'shop'
  */
@@ -35,13 +35,13 @@ function withoutFinalDots(name: string): string {
 /** Looks tokens up. */
 export interface TokenFinder<Token> {
   readonly find: (name: string) => Token | undefined
-  /** The only token that a folded name (`foldHost`) means when neither capitals nor a dot at the end count. */
+  /** Finds the only token that matches a folded name (`foldHost`), ignoring case and a trailing dot. */
   readonly findIgnoringCase?: ((lowerName: string) => Token | undefined) | undefined
 }
 
 /**
- * The token that a host means. Host names ignore case, and browsers write them in lower case; token names do not: each
- * reading is tried as it is written, then in lower case, then however the token writes it.
+ * Finds the token for a host. Token names are case-sensitive, but host names are not, and browsers send them in lower
+ * case. So each candidate name is tried as written, then in lower case, then ignoring case.
  *
  * @param host without port
  */

@@ -3,17 +3,17 @@ import { foldHost } from './host-token.ts'
 import type { TokenError } from './token.ts'
 import { tokenError } from './token-name.ts'
 
-/** A live token and whose it is. */
+/** A live token's name and owner. */
 export interface OwnedName {
   readonly token: string
   readonly owner: string
 }
 
 /**
- * Why a new token cannot have its name: a host that means it would mean Waiter itself, or another user's token.
- * Undefined: it can.
+ * Returns why a new token cannot have its name: its host would collide with Waiter's own, or with another user's token.
+ * Returns undefined if there is no conflict.
  *
- * @param sameHost live tokens that hosts with this name may mean (`hostKey`)
+ * @param sameHost the live tokens with the same `hostKey`
  */
 export function findNameConflict(
   { token, owner }: OwnedName,

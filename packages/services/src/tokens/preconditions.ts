@@ -1,7 +1,7 @@
 import type { TokenError } from './token.ts'
 import { tokenError } from './token-name.ts'
 
-/** What a request wants of the version that it meets, as it came (RFC 9110 §13.1). */
+/** A request's unparsed conditional headers (RFC 9110 §13.1). */
 export interface Preconditions {
   readonly ifMatch?: string | undefined
   readonly ifNoneMatch?: string | undefined
@@ -10,16 +10,16 @@ export interface Preconditions {
 /** The token that a request is about. */
 export interface ConditionTarget {
   readonly token: string
-  /** Of the stored record; undefined: there is none. */
+  /** The etag of the stored record, or undefined if there is none. */
   readonly etag: string | undefined
-  /** Does a client find it? A deleted token has a version, but is not there. */
+  /** True if clients can read the token. A deleted token has an etag, but is not present. */
   readonly isPresent: boolean
 }
 
-/** Waiter writes its etags without quotes, as its first clients expect them, and takes them with and without. */
+/** Waiter sends etags without quotes, as its first clients expect, and accepts them with or without quotes. */
 const TAG = /(W\/)?(?:"([^"]*)"|([^\s",]+))/g
 
-/** Why a request must not be carried out; undefined: it may. */
+/** Returns the error for a failed precondition, or undefined if all are met. */
 export function findUnmetCondition(
   { ifMatch, ifNoneMatch }: Preconditions,
   { token, etag, isPresent }: ConditionTarget,
@@ -38,14 +38,14 @@ export function findUnmetCondition(
   })
 }
 
-/** Does the client have this version already? Versions count as equal whether it calls them weak or not. */
+/** Returns true if `If-None-Match` lists this etag, using weak comparison. */
 export function isNamed(ifNoneMatch: string, etag: string | undefined): boolean {
   return ifNoneMatch.trim() === '*' || tagsOf(ifNoneMatch).some(({ tag }) => tag === etag)
 }
 
 function isMatched(ifMatch: string, { etag, isPresent }: Pick<ConditionTarget, 'etag' | 'isPresent'>): boolean {
   const wanted = ifMatch.trim()
-  // The original's command line says so that it has seen no such token.
+  // The original Waiter's CLI sends an empty value to mean that the token must not exist.
   if (wanted === '') return !isPresent
   if (wanted === '*') return isPresent
   return tagsOf(wanted).some(({ tag, isWeak }) => !isWeak && tag === etag)

@@ -21,7 +21,7 @@ export interface TokenAuthorizationInput {
   readonly config: ServicesConfig
 }
 
-/** May the requester write this token? Undefined: yes. */
+/** Returns an error unless the requester may write this token. */
 export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError | undefined {
   if (input.isAdminMode) return authorizeAdmin(input)
   const { token, owner, entitlements } = input

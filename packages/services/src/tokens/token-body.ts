@@ -8,7 +8,7 @@ export const TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 65_536, depthMax: 16, i
 /** An administrator copies a token together with its history. */
 export const ADMIN_TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 524_288, depthMax: 32, itemsMax: 16_384 }
 
-/** The refusal of a body that is no JSON, or too much of it; `reason` is a sentence. */
+/** Creates the error for a body that is invalid JSON or exceeds a limit. `reason` is a sentence. */
 export function invalidJson(reason: string): TokenError {
   return tokenError(400, `Invalid JSON payload. ${reason}`, { reason })
 }

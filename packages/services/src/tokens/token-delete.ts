@@ -20,11 +20,11 @@ export interface TokenDeleteInput extends Preconditions {
   readonly config: ServicesConfig
 }
 
-/** What a deletion comes to. Apply it only if `existing` is still what is stored. */
+/** The outcome of a deletion. Apply it only if `existing` is still the stored record. */
 export type TokenDeleteDecision = {
-  /** The version that is gone. */
+  /** The etag of the deleted version. */
   readonly etag: string
-  /** The answer's body. */
+  /** The response body. */
   readonly body: { readonly delete: string; readonly 'hard-delete': boolean; readonly success: true }
   readonly operationResult: 'token-deleted'
 } & ({ readonly kind: 'soft-deleted'; readonly record: TokenRecord } | { readonly kind: 'hard-deleted' })

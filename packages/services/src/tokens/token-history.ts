@@ -8,18 +8,18 @@ import { formerVersions, latestUpdateMs } from '../versions/former-versions.ts'
 import { type FindWithdrawals, findWithdrawal, type WithdrawalCode } from '../versions/withdrawal.ts'
 import type { PreviousToken } from './token.ts'
 
-/** One element of the answer of `GET /token-history`. */
+/** One element of the response of `GET /token-history`. */
 export interface TokenHistoryEntry {
   readonly 'service-description': JsonObject
   readonly 'service-id': string
   /** What changed: always a token here. */
   readonly 'source-component': 'token'
   readonly 'update-time': string | null
-  /** Why it does not serve any more, if it turned out bad. */
+  /** Why this version was withdrawn, if it was. */
   readonly withdrawn?: { readonly code: WithdrawalCode; readonly reason: string; readonly time: string }
 }
 
-/** Entries of `GET /token-history` when the query says nothing. */
+/** The default number of entries in `GET /token-history`. */
 export const TOKEN_HISTORY_LENGTH_DEFAULT = 10
 
 export interface TokenHistoryOptions {
@@ -29,7 +29,7 @@ export interface TokenHistoryOptions {
   readonly findWithdrawals: FindWithdrawals
 }
 
-/** What a token has meant, newest first; versions that describe no whole service (any more) are left out. */
+/** Renders a token's history, newest first. Versions that do not describe a complete, valid service are omitted. */
 export function renderTokenHistory(
   input: ResolveInput,
   options: TokenHistoryOptions,

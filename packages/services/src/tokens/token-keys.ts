@@ -7,14 +7,14 @@ import { editableKeys } from './token-record.ts'
 /** What is wrong with one key of a token body. */
 export type TokenKeyProblem =
   | { readonly kind: 'unknown'; readonly key: string; readonly nearest: string | undefined }
-  /** Waiter writes it itself. */
+  /** The key is system metadata, which only Waiter writes. */
   | { readonly kind: 'system'; readonly key: string }
-  /** `message`: whole sentences for the user, one a line, which begin with the key. */
+  /** `message` is for the user. It has one sentence per line, each starting with the key. */
   | { readonly kind: 'invalid'; readonly key: string; readonly message: string }
 
 /**
- * Judges each key of a token body by itself. Needs no configuration, so a client can tell before it asks a Waiter, whose
- * `decideTokenPost` knows more: limits of the deployment, profiles, combinations, and who may.
+ * Validates each key of a token body separately. This needs no configuration, so a client can run it before it calls
+ * Waiter. The server's `decideTokenPost` also checks cluster limits, profiles, combinations and permissions.
  */
 export function findTokenKeyProblems(body: JsonObject): readonly TokenKeyProblem[] {
   const problems: TokenKeyProblem[] = []

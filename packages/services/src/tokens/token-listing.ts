@@ -28,7 +28,7 @@ export interface TokenListingQuery {
   readonly isWatch: boolean
   /** A watcher also gets what tokens refer to. */
   readonly wantsReferenceUpdates: boolean
-  /** A watch ends when nothing was sent for so long; undefined: as configured. */
+  /** A watch ends after this long without a message. If undefined, the configured timeout applies. */
   readonly streamingTimeoutMs: number | undefined
 }
 
@@ -37,7 +37,7 @@ interface TokenFilter {
   readonly accepted: readonly string[]
 }
 
-/** One element of the answer of `GET /tokens`. */
+/** One element of the response of `GET /tokens`. */
 export interface TokenListingEntry {
   readonly token: string
   readonly owner: string
@@ -66,7 +66,7 @@ const OWN_PARAMETERS = [
 ]
 export const QUERY_VALUES_MAX = 64
 
-/** Reads the query of `GET /tokens`; 400 for values that mean nothing. */
+/** Parses the query of `GET /tokens`. Invalid values give a 400. */
 export function parseTokenListingQuery(
   query: ReadonlyMap<string, readonly string[]>,
 ): Result<TokenListingQuery, TokenError> {
@@ -130,7 +130,7 @@ export function renderTokenEntry(
   { query, context }: { readonly query: TokenListingQuery; readonly context: TokenListingContext },
 ): TokenListingEntry | undefined {
   const { include, filters, shownPaths } = query
-  // What is hidden can neither be shown nor be found out by a filter.
+  // Hidden values must not leak through shown paths or through filters.
   const visible = filters.length + shownPaths.length === 0 ? record : visibleToken(record, context)
   if (!isSelected(visible, query, context.entitlements)) return undefined
   const serviceId = include.has('service-id') ? findServiceId(token, record, context.config) : undefined
@@ -203,7 +203,7 @@ function withValue(parent: unknown, [key, ...rest]: readonly string[], value: un
   return { ...map, [key]: withValue(ownValue(map, key), rest, value) }
 }
 
-/** The service that the token means by itself: only when users and parameters leave nothing open. */
+/** Returns the id of the token's service, if it does not depend on the requester or on further parameters. */
 function findServiceId(token: string, record: TokenRecord, config: ServicesConfig): string | undefined {
   const isOpen = (record['run-as-user'] ?? '*') === '*' || (record['allowed-params'] ?? []).length > 0
   if (isOpen || record.deleted === true) return undefined

@@ -9,7 +9,7 @@ export const TOKEN_NAME_CHARS_MAX = 253
 const TOKEN_NAME = /^[a-zA-Z][a-zA-Z0-9\-_$.]+$/
 const TOKEN_NAME_TEXT = '[a-zA-Z]([a-zA-Z0-9\\-_$\\.])+'
 
-/** Makes a refusal; details default to none. */
+/** Creates a token error. Its details are empty by default. */
 export function tokenError(
   status: number,
   message: string,

@@ -19,7 +19,7 @@ import { validateTokenBody } from './validate-token-body.ts'
 export interface TokenPostInput extends Preconditions {
   /** The name, from `chooseTokenNameForPost`. */
   readonly token: string
-  /** What is stored now, also when it is deleted. */
+  /** The stored record, even if it is marked as deleted. */
   readonly existing: TokenRecord | undefined
   /** From `parseTokenBody`. */
   readonly body: JsonObject
@@ -32,15 +32,15 @@ export interface TokenPostInput extends Preconditions {
   /** The requester's principal. */
   readonly requester: string
   readonly nowMs: Millis
-  /** How many live tokens an owner has. Asked for new tokens only. */
+  /** Counts an owner's live tokens. Called only for new tokens. */
   readonly countLiveTokens: (owner: string) => number
-  /** Other live tokens that hosts with this name may mean. Asked for new tokens only. */
+  /** Finds the other live tokens that could share a host with this name. Called only for new tokens. */
   readonly findSameHost: (token: string) => readonly OwnedName[]
   readonly entitlements: Entitlements
   readonly config: ServicesConfig
 }
 
-/** What a token write comes to. Store `record`, unless it is a no-op, only if `existing` is still what is stored. */
+/** The outcome of a token write. Unless it is a no-op, store `record` if `existing` is still the stored record. */
 export interface TokenPostDecision {
   readonly kind: 'created' | 'updated' | 'no-op'
   readonly record: TokenRecord
@@ -48,7 +48,7 @@ export interface TokenPostDecision {
   readonly message: string
   /** Value of `x-waiter-operation-result`. */
   readonly operationResult: 'token-created' | 'token-updated' | 'token-no-op'
-  /** The answer's body. */
+  /** The response body. */
   readonly body: {
     readonly message: string
     readonly 'service-description': ServiceDescription
@@ -83,7 +83,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     isPresent: live !== undefined,
   })
   if (unmet !== undefined) return err(unmet)
-  // Administrators copy what others have, names included.
+  // Administrators copy existing tokens, so their names are not checked for conflicts.
   const conflict =
     live !== undefined || isAdminMode
       ? undefined
@@ -97,7 +97,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   const record = {
     ...edited,
     cluster,
-    // A copy of another cluster's token, or of a backup, is as old as it says.
+    // A copy from another cluster or a backup keeps its `deleted` field, which shows which release wrote it.
     ...(isCopy(input.body, isAdminMode) ? {} : { deleted: false }),
     'last-update-time': input.nowMs,
     'last-update-user': user,

@@ -14,7 +14,7 @@ export interface TokenInclude {
   readonly deleted: boolean
 }
 
-/** The answer of `GET /token`: body as the viewer may see it, and etag; or 404. */
+/** Builds the response of `GET /token`: the etag and the body as the viewer may see it, or a 404. */
 export function readToken(
   token: string,
   record: TokenRecord | undefined,

@@ -12,7 +12,7 @@ export interface CorsRule {
 /** How a token's services relate to other tokens with the same description. */
 export type ServiceMapping = 'default' | 'exclusive' | 'legacy'
 
-/** What users say about a token itself, beside the service parameters. Wire names. */
+/** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
 export interface TokenUserMetadata {
   readonly 'cors-rules'?: readonly CorsRule[]
   /** May edit everything but `editor`, `owner` and `run-as-user`. */
@@ -23,7 +23,7 @@ export interface TokenUserMetadata {
   readonly 'https-redirect'?: boolean
   readonly maintenance?: { readonly message: string }
   readonly owner?: string
-  /** The application answers paths on its own host that are Waiter's otherwise, `/token` for example. */
+  /** If true, the application serves the paths on its host that Waiter otherwise handles, such as `/token`. */
   readonly 'own-paths'?: boolean
   readonly 'queue-timeout-ms'?: number
   readonly 'service-mapping'?: ServiceMapping
@@ -40,8 +40,8 @@ export interface TokenUserMetadata {
 export interface TokenSystemMetadata {
   readonly cluster: string
   /**
-   * Absent in tokens that release 0.1.0 wrote, where it is only ever true: see `isOfFirstRelease`. All releases accept
-   * the field, backups and the syncer carry it, and their etags agree about it, which holds for no new field.
+   * Release 0.1.0 omits this field unless it is true (see `isOfFirstRelease`). Unlike a new field, it is accepted by
+   * all releases, is carried by backups and the syncer, and gives the same etag everywhere.
    */
   readonly deleted?: boolean
   readonly 'last-update-time': Millis
@@ -74,7 +74,7 @@ export function datesFromFirstRelease(record: PreviousToken | undefined): boolea
   return isOfFirstRelease(record) || datesFromFirstRelease(record.previous)
 }
 
-/** The version before this one. The empty version with which `truncateHistory` may end a history is none. */
+/** Returns the previous version, ignoring the empty marker with which `truncateHistory` may end a history. */
 export function previousOf({ previous }: PreviousToken): PreviousToken | undefined {
   return previous === undefined || Object.keys(previous).length === 0 ? undefined : previous
 }
@@ -86,7 +86,9 @@ export interface SourceToken {
   readonly version: string
 }
 
-/** An expected refusal of a token operation; the message is for the user, details go into the error answer. */
+/**
+ * An expected failure of a token operation. The message is for the user, and the details go into the error response.
+ */
 export interface TokenError {
   readonly status: number
   readonly message: string

@@ -28,7 +28,7 @@ export function formatIsoTime(epochMs: Millis): string {
   return `${digits(year, 4)}-${digits(month, 2)}-${digits(day, 2)}T${clock}.${digits(msOfDay % 1000, 3)}Z`
 }
 
-/** The reverse; also accepts a missing fraction and an offset such as `+02:00`. Anything else: undefined. */
+/** Parses an ISO time, with an optional fraction and an offset such as `+02:00`. Returns undefined if it is invalid. */
 export function parseIsoTime(text: string): Millis | undefined {
   const match = /^(\d{4})-(\d{2})-(\d{2})T(\d{2}):(\d{2}):(\d{2})(?:\.(\d{1,9}))?(?:Z|([+-])(\d{2}):(\d{2}))$/.exec(
     text,

@@ -8,7 +8,7 @@ export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** Reads an own key; inherited ones (`constructor`, `__proto__`) do not exist for us. */
+/** Reads an own property. Inherited ones (`constructor`, `__proto__`) count as absent. */
 export function ownValue(object: JsonObject, key: string): unknown {
   return Object.hasOwn(object, key) ? object[key] : undefined
 }
@@ -36,7 +36,7 @@ export function sortedCopy(value: unknown): unknown {
   return copy
 }
 
-/** The line that `JSON.parse` complains about, where it names one. Its message itself may repeat the text. */
+/** Returns the line number in a `JSON.parse` error, if any. The message itself is unsafe, as it may quote the input. */
 export function lineOfJsonError(error: unknown): number | undefined {
   const line = error instanceof Error ? /\(line (\d+) column \d+\)$/.exec(error.message)?.[1] : undefined
   return line === undefined ? undefined : Number(line)

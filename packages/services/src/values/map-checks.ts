@@ -3,7 +3,7 @@ import type { ValueCheck } from './value-checks.ts'
 
 const ENV_NAME = /^[A-Za-z][A-Za-z0-9_]*$/
 const METADATA_NAME = /^[a-z][a-z0-9-]*$/
-/** Of `env`, `metadata`, `allowed-params`. */
+/** The limit on key length in `env`, `metadata` and `allowed-params`. */
 export const KEY_CHARS_MAX = 512
 export const ENV_VALUE_CHARS_MAX = 512
 export const METADATA_VALUE_CHARS_MAX = 999
@@ -49,7 +49,7 @@ export const checkAllowedParams: ValueCheck = (value, name) => {
 const LISTED_MAX = 10
 const LISTED_CHARS_MAX = 64
 
-/** Names for a message: few and short, since they come from users. */
+/** Formats names for a message. Their number and length are limited, because they come from users. */
 export function listed(names: readonly string[]): string {
   const shown = [...names]
     .sort()

@@ -7,7 +7,7 @@ export type PatternNode =
   | { readonly kind: 'sequence' | 'choice'; readonly items: readonly PatternNode[] }
   | { readonly kind: 'repeat'; readonly item: PatternNode; readonly min: number; readonly max: number }
 
-/** Longest pattern that is looked at. */
+/** The limit on the length of a pattern. */
 export const PATTERN_CHARS_MAX = 256
 const GROUP_DEPTH_MAX = 16
 const REPEAT_MAX = 100

@@ -83,7 +83,7 @@ function emitRepeat(item: PatternNode, min: number, max: number, program: Step[]
   for (let count = 0; count < min; count++) {
     const before = program.length
     if (!emit(item, program)) return false
-    // Nothing repeated is nothing; without this, nested empty groups would cost time without adding steps.
+    // Stop repeating an empty node. Otherwise nested empty groups would cost time without adding steps.
     if (program.length === before) break
   }
   if (max === Number.POSITIVE_INFINITY) {
@@ -121,7 +121,7 @@ function run(program: readonly Step[], text: string): boolean {
 
 interface Scan {
   readonly program: readonly Step[]
-  /** Of the text. */
+  /** The length of the text. */
   readonly length: number
   /** The last text index at which a position was reached: no position is looked at twice per character. */
   readonly seenAt: Int32Array

@@ -1,6 +1,6 @@
 /**
- * Judges one value. Returns undefined when it is valid, else whole sentences for the user, one a line; `name` is what
- * the user calls the value.
+ * Validates one value. Returns undefined if it is valid, or else a message for the user with one sentence per line.
+ * `name` is the value's name in that message.
  */
 export type ValueCheck = (value: unknown, name: string) => string | undefined
 
@@ -33,7 +33,7 @@ export function oneOf(choices: readonly string[]): ValueCheck {
     choices.some(choice => choice === value) ? undefined : `${name} must be one of ${choices.join(', ')}.`
 }
 
-/** Like {@link oneOf}, or null, which stands for "not said". */
+/** Like {@link oneOf}, but also accepts null, which means "not set". */
 export function oneOfOrNull(choices: readonly string[]): ValueCheck {
   return (value, name) =>
     value === null || choices.some(choice => choice === value)
@@ -67,6 +67,6 @@ export function numberBetween(min: number, max: number): ValueCheck {
   return numberWhere(value => value >= min && value <= max, `a number from ${min} to ${max}`)
 }
 
-/** true or false. */
+/** Accepts only true or false. */
 export const booleanValue: ValueCheck = (value, name) =>
   typeof value === 'boolean' ? undefined : `${name} must be true or false.`

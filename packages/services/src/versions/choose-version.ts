@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 
-/** What is known of one version when it is to be chosen or not. */
+/** The state of one version, as input to `chooseVersion`. */
 export interface VersionState {
   readonly isHealthy: boolean
   readonly isWithdrawn: boolean
@@ -9,7 +9,7 @@ export interface VersionState {
 export interface ChooseVersionInput {
   /** All versions, newest first; the first is what the tokens say now. At least one. */
   readonly versions: readonly VersionState[]
-  /** Until when a former version may serve because the newest cannot; in the past: no fallback. */
+  /** Until when a former version may serve in place of the newest. A past time disables the fallback. */
   readonly fallbackUntilMs: Millis
   /** The newest version that is not withdrawn is healthy, but not yet as large as it must be to take over. */
   readonly isHeldBack: boolean
@@ -18,10 +18,10 @@ export interface ChooseVersionInput {
 
 /** Which version serves now, and why. */
 export interface VersionChoice {
-  /** Into `versions`. */
+  /** The index of the chosen version in `versions`. */
   readonly index: number
   readonly reason: 'latest' | 'latest-withdrawn' | 'latest-not-healthy' | 'latest-held-back' | 'nothing-healthy'
-  /** When time alone changes the choice; `Infinity`: never. */
+  /** When the choice next changes without any event, or `Infinity`. */
   readonly untilMs: Millis
 }
 
@@ -31,7 +31,7 @@ export interface VersionChoice {
  */
 export function chooseVersion({ versions, fallbackUntilMs, isHeldBack, nowMs }: ChooseVersionInput): VersionChoice {
   const first = versions.findIndex(version => !version.isWithdrawn)
-  // Versions with nothing before them are never withdrawn; should all be, what the user wrote last counts.
+  // The oldest version is never withdrawn. If all versions are withdrawn nevertheless, use the newest.
   const newest = Math.max(0, first)
   const isNewestReady = versions[newest]!.isHealthy && !isHeldBack
   const always = Number.POSITIVE_INFINITY

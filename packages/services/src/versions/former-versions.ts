@@ -4,14 +4,14 @@ import { type ResolveInput, resolveDescriptor } from '../request/resolve-descrip
 import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 
-/** What a request's tokens meant before their newest change, or before the one before that. */
+/** An earlier resolution of a request's tokens, from before one of their changes. */
 export interface FormerVersion {
   readonly descriptor: Descriptor
   /** The token version whose arrival ended this one. */
   readonly supersededBy: SourceToken & { readonly atMs: Millis }
 }
 
-/** Versions walked back at most, whatever the tokens' histories hold: histories are bounded, this bounds several of them. */
+/** The limit on steps back in time. Each token's history is bounded, but a request may name several tokens. */
 const STEPS_MAX = 16
 
 /**

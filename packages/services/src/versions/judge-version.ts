@@ -1,36 +1,36 @@
 import { bucketBounds, medianBucket } from './latency-histogram.ts'
 import type { WithdrawalCode } from './withdrawal.ts'
 
-/** What came of a version's requests in some stretch of time. */
+/** The outcomes of a version's requests over some period. */
 export interface TrafficFigures {
-  /** Requests that ended with an answer of the backend, or with its failure to give one. */
+  /** Requests that ended with a backend response or a backend failure. */
   readonly finished: number
-  /** Of those: status 500 and above, broken connections, no answer in time. */
+  /** The finished requests with a status of 500 or above, a broken connection, or a timeout. */
   readonly failed: number
-  /** From the grant of a slot to the end of the answer, by `latencyBucket`. */
+  /** A histogram of the time from the slot grant to the end of the response, indexed by `latencyBucket`. */
   readonly latencyCounts: readonly number[]
 }
 
 export interface JudgeInput {
-  /** The new version, since it was started to take over. */
+  /** The new version's traffic since its rollout began. */
   readonly candidate: TrafficFigures & {
     readonly healthyInstances: number
     readonly failedInstances: number
-    /** Why no instance comes up, as the deployment rules see it. */
+    /** The deployment error that keeps instances from starting, or null. */
     readonly problem: string | null
     /** Requests on instances that began at least `afterMs(predecessor)` ago, and how many of them have not ended. */
     readonly lingering: { readonly begun: number; readonly unfinished: number; readonly afterMs: number }
   }
-  /** The version before it: recent figures, from when it carried the load. */
+  /** The previous version's recent traffic, from when it carried the load. */
   readonly predecessor: TrafficFigures & {
-    /** Since the candidate was started. */
+    /** The instances that have failed since the candidate was started. */
     readonly failedInstances: number
   }
   readonly config: JudgeConfig
 }
 
 export interface JudgeConfig {
-  /** Fewer samples decide nothing. */
+  /** The minimum number of samples for a verdict. */
   readonly samplesMin: number
   /** Instances that must have failed to call it a crash loop while others are healthy. */
   readonly crashesMin: number
@@ -40,7 +40,7 @@ export interface JudgeConfig {
   /** The median latency must exceed the predecessor's by this much, and be this many times as large. */
   readonly latencyMarginMs: number
   readonly latencyFactor: number
-  /** When most requests have not even ended: the same, stricter, since nothing is known of how they end. */
+  /** Stricter latency limits for when most requests have not ended, because their outcome is unknown. */
   readonly lingeringMarginMs: number
   readonly lingeringFactor: number
 }
@@ -56,14 +56,14 @@ export const DEFAULT_JUDGE: JudgeConfig = {
   lingeringFactor: 10,
 }
 
-/** A single one may be chance, and a version that is withdrawn is not tried again by itself. */
+/** One failed start may be chance, and a withdrawn version is not retried automatically. */
 const FAILED_STARTS_MIN = 2
 
 export type VersionVerdict =
   | { readonly kind: 'keep'; readonly reason: string }
   | { readonly kind: 'withdraw'; readonly code: WithdrawalCode; readonly reason: string }
 
-/** Is a new version so much worse than the one before it that it must not go on (rules J1 to J7)? */
+/** Decides whether a new version is so much worse than its predecessor that it must be withdrawn (rules J1 to J7). */
 export function judgeVersion(input: JudgeInput): VersionVerdict {
   return (
     findCrashLoop(input) ??
@@ -95,7 +95,7 @@ function findErrors({ candidate, predecessor, config }: JudgeInput): VersionVerd
   if (candidate.finished < config.samplesMin) return undefined
   const before = predecessor.finished < config.samplesMin ? 0 : predecessor.failed / predecessor.finished
   const limit = Math.min(
-    // A predecessor that fails often leaves room for "far worse" only if the bar is below everything failing.
+    // Keep the threshold below 100 %, or a predecessor that often fails would make it unreachable.
     (1 + before) / 2,
     Math.max(before + config.errorShareMargin, before * config.errorShareFactor),
   )
@@ -144,7 +144,7 @@ function medianOf({ finished, latencyCounts }: TrafficFigures, config: JudgeConf
   return finished < config.samplesMin || bucket === undefined ? undefined : bucketBounds(bucket)
 }
 
-/** Lower end of Wilson's interval at 99 %: what the share of failures is at least, should these have been bad luck. */
+/** Returns the lower bound of the failure rate, by the Wilson score interval at 99 % confidence. */
 function lowerBound(failed: number, finished: number): number {
   const Z = 2.576
   const share = failed / finished

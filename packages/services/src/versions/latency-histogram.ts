@@ -3,7 +3,7 @@ const STEPS_PER_OCTAVE = 2
 /** The last bucket begins at 2^20 ms, 17 minutes. */
 export const LATENCY_BUCKETS: number = 20 * STEPS_PER_OCTAVE + 2
 
-/** The bucket of a latency: 0 is below 1 ms, then two a doubling. Cheap: every finished request asks. */
+/** Returns a latency's bucket: 0 below 1 ms, then two per doubling. It runs for every request, so it must be cheap. */
 export function latencyBucket(latencyMs: number): number {
   if (!(latencyMs >= 1)) return 0
   const octave = 31 - Math.clz32(latencyMs)

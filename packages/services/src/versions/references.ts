@@ -7,7 +7,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import type { FindWithdrawals, Withdrawal } from './withdrawal.ts'
 
-/** One way in which a service was reached: through these versions of tokens; without any: on the fly. */
+/** The token versions through which a service was reached. An empty list means that it was described by headers. */
 export interface ServiceReference {
   readonly sources: readonly SourceToken[]
 }
@@ -20,17 +20,17 @@ export function renderReference({ sources }: ServiceReference): Readonly<Record<
 export interface StalenessInput {
   readonly serviceId: ServiceId
   readonly references: readonly ServiceReference[]
-  /** A token as stored; deleted ones with their history. */
+  /** Returns the stored token with its history, even if it is marked as deleted. */
   readonly findToken: (name: string) => TokenRecord | undefined
   readonly findWithdrawals: FindWithdrawals
   readonly config: ServicesConfig
 }
 
-/** A service that nothing leads to any more. */
+/** Describes a stale service, which no token refers to any more. */
 export interface Staleness {
   /** When its last reference ended. Undefined if that is unknown because the token was removed. */
   readonly sinceMs: Millis | undefined
-  /** How long it may be wanted for fallback from then on: fallback period and stale time-out. */
+  /** How long after `sinceMs` the service is kept for fallback: the fallback period plus the stale timeout. */
   readonly keepMs: Millis
 }
 
@@ -62,15 +62,15 @@ function latestOf(ends: readonly End[]): Millis | undefined {
   return times.length === 0 ? undefined : Math.max(...times)
 }
 
-/** When a token ceased to lead to the service; `current`: it still does. */
+/** Returns when a token stopped referring to the service, or `current` if it still does. */
 function findEnd({ token, version }: SourceToken, input: StalenessInput): End {
   const latest = input.findToken(token)
   if (latest === undefined) return undefined
   const history = historyOf(latest)
   const source = history.find(record => tokenEtag(record) === version)
-  // It is older than the history: the last write is the best that is known.
+  // The version is older than the stored history, so the last write is the best estimate.
   if (source === undefined) return latest['last-update-time']
-  // What counts is the newest version that describes the same.
+  // Use the newest version that describes the same service.
   const description = describe(source)
   const position = history.findIndex(record => record.deleted !== true && describe(record) === description)
   const withdrawals = input.findWithdrawals(token)?.withdrawals ?? []
@@ -101,8 +101,8 @@ interface Succeeding {
 }
 
 /**
- * Does a newer version leave the older one in use? It does when what it describes was withdrawn in favour of that one
- * (and not tried again: writing the same once more is a new try), and when it splits its traffic with it.
+ * Returns true if a newer version keeps the older one in use. It does if it splits traffic with the older one, or if it
+ * was withdrawn in its favour and not retried. Writing the same description again counts as a retry.
  */
 function leadsOn(version: Version, latest: TokenRecord, { since, withdrawals, serviceId }: Succeeding): boolean {
   if (version.deleted === true) return false
@@ -117,12 +117,12 @@ function leadsOn(version: Version, latest: TokenRecord, { since, withdrawals, se
   return percent < 100 && description === describe(latest)
 }
 
-/** All of a token that the id of its service depends on. */
+/** Serializes the parts of a token on which its service id depends. */
 function describe(record: TokenRecord | PreviousToken): string {
   return canonicalJson([pickParameters(record), record['service-mapping'] ?? null])
 }
 
-/** From the tokens as they are now. No request can name a deleted one, so nothing falls back to its versions. */
+/** Uses the tokens' current metadata. No request can name a deleted token, so nothing falls back to its versions. */
 function computeKeepMs({ sources }: ServiceReference, { findToken, config }: StalenessInput): Millis {
   if (sources.some(({ token }) => findToken(token)?.deleted === true)) return 0
   const merged = Object.assign({}, ...sources.map(({ token }) => findToken(token) ?? {})) as PreviousToken

@@ -8,7 +8,7 @@ export interface TrafficSplit {
   readonly sticky?: 'cookie' | `header:${string}`
 }
 
-/** Users and requests fall into this many equal parts; a part is on one side of the split as a whole. */
+/** Users and requests are hashed into this many buckets. Each bucket goes entirely to one version. */
 export const SPLIT_BUCKETS = 10_000
 const SPLIT_KEYS = ['percent', 'sticky']
 const HEADER_STICKY = /^header:[a-z0-9][a-z0-9-]{0,99}$/
@@ -39,8 +39,8 @@ export function bucketOf(token: string, key: string): number {
 }
 
 /**
- * The bucket of the n-th request without a sticky key. Multiples of the golden ratio fall evenly: any stretch of
- * requests is split as asked, not only many.
+ * Returns the bucket of the n-th request without a sticky key. Multiples of the golden ratio are evenly spread, so even
+ * short runs of requests are split in the requested ratio.
  */
 export function bucketOfCount(count: number): number {
   const GOLDEN = 0x9e3779b1
@@ -52,10 +52,10 @@ export function splitCookieName(token: string): string {
   return `${SPLIT_COOKIE_PREFIX}${hash(token).toString(16).padStart(8, '0')}`
 }
 
-/** What names of such cookies begin with: they are Waiter's own and never forwarded. */
+/** The prefix of traffic-split cookies. They belong to Waiter and are never forwarded. */
 export const SPLIT_COOKIE_PREFIX = 'x-waiter-split-'
 
-/** The bucket in a `cookie` header; undefined when there is none that makes sense. */
+/** Reads the bucket from a `cookie` header. Returns undefined if it is missing or invalid. */
 export function readSplitCookie(cookies: string | undefined, name: string): number | undefined {
   if (cookies === undefined) return undefined
   for (const entry of cookies.split(';')) {

@@ -9,10 +9,10 @@ export type WithdrawalCode = 'crash-loop' | 'error-rate' | 'latency'
 /** One version of a token that turned out bad: its requests go to the version before it until the token is written again. */
 export interface Withdrawal extends SourceToken {
   readonly serviceId: ServiceId
-  /** What serves in its place. */
+  /** The service that serves in place of the withdrawn version. */
   readonly predecessorId: ServiceId
   readonly code: WithdrawalCode
-  /** A sentence with the numbers. */
+  /** One sentence that gives the reason, with the measured values. */
   readonly reason: string
   readonly atMs: Millis
 }
@@ -25,7 +25,7 @@ export interface WithdrawalRecord {
 /** More than the versions that a token's history can hold, since one version may describe a service per requester. */
 export const WITHDRAWALS_PER_TOKEN_MAX = 32
 
-/** The record with one more withdrawal; a version of a service is withdrawn once, later reasons are not news. */
+/** Adds a withdrawal to the record. A version of a service is withdrawn only once, so later reasons are ignored. */
 export function addWithdrawal(record: WithdrawalRecord | undefined, withdrawal: Withdrawal): WithdrawalRecord {
   const known = record?.withdrawals ?? []
   const isKnown = known.some(one => one.version === withdrawal.version && one.serviceId === withdrawal.serviceId)
@@ -33,7 +33,7 @@ export function addWithdrawal(record: WithdrawalRecord | undefined, withdrawal: 
   return { withdrawals: [withdrawal, ...known].slice(0, WITHDRAWALS_PER_TOKEN_MAX) }
 }
 
-/** The record without versions that the token's history has forgotten; undefined: nothing is left. */
+/** Drops the withdrawals of versions that are no longer in the token's history. Returns undefined if none remain. */
 export function pruneWithdrawals(
   { withdrawals }: WithdrawalRecord,
   latest: TokenRecord | undefined,
@@ -48,7 +48,9 @@ export function pruneWithdrawals(
 /** Looks up what is stored of a token's withdrawn versions. */
 export type FindWithdrawals = (token: string) => WithdrawalRecord | undefined
 
-/** Why this version must not serve, if so: one of its tokens' versions was withdrawn as this very service. */
+/**
+ * Finds the withdrawal that bars this version from serving. It must name one of its token versions and this service.
+ */
 export function findWithdrawal(
   { serviceId, tokens }: Pick<Descriptor, 'serviceId' | 'tokens'>,
   find: FindWithdrawals,
