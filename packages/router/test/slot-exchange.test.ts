@@ -114,7 +114,7 @@ t.test(
     const before = ended
     for (let time = 0; time < 3; time++) ask('other')
     t.equal(ended, before + 3, 'each time')
-    t.same(told, ['other: a router that the leader gave up wants slots; it gets none until the leader lists it again'])
+    t.same(told, ['other: refusing slots to an evicted router until the leader lists it again'])
     exchange.applyPeers({ isFull: false, peers: [{ routerId: 'other', address: 'there:1' }], dead: [] })
     ask('other')
     t.equal(ended, before + 3, 'it is back')

@@ -158,7 +158,7 @@ async function tellRouters(parts: ApiParts, serviceId: string): Promise<boolean>
     return replies.silentRouterIds.length === 0
   } catch (error) {
     // It is written: routers learn of it by their watch.
-    parts.options.log.warn({ err: error, serviceId }, 'could not tell the routers of a switch')
+    parts.options.log.warn({ err: error, serviceId }, 'could not notify the routers of a service state change')
     return false
   }
 }

@@ -117,7 +117,7 @@ async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
   if (leader === undefined) return
   const argument = { nodeId, timeoutMs: 0, isCrash: false }
   await askRouters(leader, 'drain', argument, TELL_TIMEOUT_MS).catch(error =>
-    parts.options.log.info({ err: error, nodeId }, 'routers of a node that leaves could not be told'),
+    parts.options.log.info({ err: error, nodeId }, 'could not notify the routers of a leaving node'),
   )
 }
 

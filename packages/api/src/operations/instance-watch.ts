@@ -102,7 +102,7 @@ export class InstanceWatch {
           retryMs = RETRY_MS_FIRST
         }
       } catch (error) {
-        this.#log.warn({ err: error, retryMs }, 'lost the watch of instances; watchers hear nothing for a moment')
+        this.#log.warn({ err: error, retryMs }, 'instance watch lost; events are paused until it reconnects')
       }
       if (signal.aborted) return
       await pause(retryMs, signal)

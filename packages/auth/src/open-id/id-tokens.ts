@@ -117,7 +117,7 @@ export class IdTokens {
     const { sub, iss = idToken.iss, aud = clientId } = info.value
     const isForThisLogin = typeof answer !== 'string' || (iss === idToken.iss && [aud].flat().includes(clientId))
     if (sub === idToken.sub && isForThisLogin) return info.value
-    log.warn({}, 'the identity provider gave the user information of somebody else')
+    log.warn({}, 'the identity provider returned user information for a different subject')
     return undefined
   }
 

@@ -257,7 +257,7 @@ export class LogFile {
   }
 
   #recovered(): void {
-    if (this.#problem !== null) this.#options.log.info({ path: this.#options.path }, 'the request log is written again')
+    if (this.#problem !== null) this.#options.log.info({ path: this.#options.path }, 'request log writes have resumed')
     this.#problem = null
     const lost = this.#droppedLines - this.#reportedDrops
     if (lost === 0 || this.#isClosed) return

@@ -267,13 +267,14 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
       if (stream !== this.#stream) return
       stream.write({ message: { $case: 'answer', value: { questionId: question.questionId, answerJson } } })
     } catch (error) {
-      log.warn({ err: error, topic: question.topic }, 'could not answer a question of the leader')
+      log.warn({ err: error, topic: question.topic }, 'could not answer a query from the leader')
     }
   }
 
   #onLost(stream: AttachStream, error: Error | undefined, reconnectMs: number = this.#reconnectMs): void {
     if (stream !== this.#stream || this.#isClosed) return
-    if (this.#isWelcome) this.#options.log.warn({ cause: error?.message }, 'lost the leader; serving goes on')
+    if (this.#isWelcome)
+      this.#options.log.warn({ cause: error?.message }, 'leader connection lost; still serving requests')
     this.#stream = undefined
     this.#uplink?.close()
     this.#uplink = undefined

@@ -32,7 +32,10 @@ export class AsyncFollowUp {
     if (this.#options.requests().complete(requestId)) return
     // An unreachable router finds out at its next check of the instance.
     this.#ask('async-complete', requestId).catch(error =>
-      this.#options.log.info({ err: error, requestId }, 'could not tell that an asynchronous request is over'),
+      this.#options.log.info(
+        { err: error, requestId },
+        'could not notify other routers that an asynchronous request completed',
+      ),
     )
   }
 
@@ -47,7 +50,7 @@ export class AsyncFollowUp {
       isHeld => {
         if (isHeld === false) requests().adopt(ticket, request)
       },
-      error => log.info({ err: error, requestId }, 'could not look for the slot of an asynchronous request'),
+      error => log.info({ err: error, requestId }, 'could not find which router holds an asynchronous request slot'),
     )
   }
 

@@ -118,7 +118,10 @@ export class AsyncRequests {
     if (this.#held.has(ticket.requestId) || !this.#mayHold() || ageMs >= ASYNC_SLOT_MS_MAX) return false
     const slot = request.runtime.machine.reserveOn(ticket.instanceId)
     if (slot === undefined) return false
-    log.info({ serviceId: ticket.serviceId, instanceId: ticket.instanceId }, 'keeping the slot of lost work')
+    log.info(
+      { serviceId: ticket.serviceId, instanceId: ticket.instanceId },
+      'took over the slot of an asynchronous request from a lost router',
+    )
     request.runtime.takeOverAsync()
     this.#hold(ticket, { ...request, slot }, nowMs() - ageMs)
     return true
@@ -140,7 +143,7 @@ export class AsyncRequests {
 
   #mayHold(): boolean {
     if (this.#held.size < HELD_MAX) return !this.#isStopped
-    this.#options.log.warn({ count: HELD_MAX }, 'too many asynchronous requests: the slot of one more is not kept')
+    this.#options.log.warn({ count: HELD_MAX }, 'asynchronous request limit reached; not holding another slot')
     return false
   }
 

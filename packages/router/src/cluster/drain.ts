@@ -68,7 +68,7 @@ export class Drain {
     clearTimeout(this.#timer)
     this.#onChange(false)
     this.#options.onDrain?.(false)
-    this.#options.log.warn({}, 'not draining any more')
+    this.#options.log.warn({}, 'drain cancelled')
   }
 
   stop(): void {

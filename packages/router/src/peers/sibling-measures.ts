@@ -82,7 +82,7 @@ export class Siblings {
         continue
       }
       silent += 1
-      this.#log.info({ err: answer.reason }, 'another worker of this node did not tell what it measured')
+      this.#log.info({ err: answer.reason }, 'could not collect metrics from another worker of this node')
     }
     return { pages, silent }
   }

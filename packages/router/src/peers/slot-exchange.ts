@@ -207,7 +207,7 @@ export class SlotExchange {
   /** Tried again until the lender answers or is dead: it counts as in use what we had, until we say that it is not. */
   #onLineLost(lenderId: RouterId, error: Error | undefined): void {
     const delayMs = this.#retries.get(lenderId)?.delayMs ?? RETRY_MS_FIRST
-    this.#options.log.info({ err: error, lenderId, delayMs }, 'lost a router that lends slots; trying again')
+    this.#options.log.info({ err: error, lenderId, delayMs }, 'connection to a lending router lost; retrying')
     this.#lines.delete(lenderId)
     this.#borrower.lost(lenderId)
     const cancel = this.#clock.schedule(delayMs, () => {
@@ -282,10 +282,7 @@ export class SlotExchange {
     }
     if (this.#dead.get(borrowerId) === true) return
     this.#dead.set(borrowerId, true)
-    log.warn(
-      { borrowerId },
-      'a router that the leader gave up wants slots; it gets none until the leader lists it again',
-    )
+    log.warn({ borrowerId }, 'refusing slots to an evicted router until the leader lists it again')
   }
 
   #greet(call: BorrowCall, { borrowerId, lenderId, heldGrantIds }: NonNullable<BorrowRequest['hello']>): RouterId {

@@ -85,7 +85,7 @@ export class ForwardedFields {
       this.#loggedPeers.add(peer)
       this.#log.warn(
         { peer, fields: [...given.keys()] },
-        'dropped what a client said about its connection: if it is a proxy of yours, add its address to trusted-proxies',
+        'dropped forwarding headers from an untrusted client; if it is your proxy, add its address to trusted-proxies',
       )
     }
     return undefined
