@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { CommandContext } from './context.ts'
 
-/** Adds a command; `run` gets what its usage declares, then its options. */
+/** Adds a command. `run` receives the arguments that its usage declares, followed by the options. */
 export type AddCommand = (
   usage: string,
   description: string,
@@ -10,19 +10,19 @@ export type AddCommand = (
   parent?: Command,
 ) => Command
 
-/** Commands that can print for programs. */
+/** Adds the flags for machine-readable output to a command. */
 export function withFormats(command: Command): void {
   command
     .addOption(new Option('--json', 'print JSON').conflicts('yaml'))
     .addOption(new Option('--yaml', 'print YAML').conflicts('json'))
 }
 
-/** An option that may be repeated. */
+/** Collects the values of a repeatable option. */
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), value]
 }
 
-/** An option that is a whole number. */
+/** Returns a parser for an integer option within a range. */
 export function wholeNumber(min: number, max: number): (text: string) => number {
   return text => {
     const value = Number(text)
@@ -34,7 +34,7 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
 /** Three weeks. Node's timers overflow a few days later. */
 export const TIMEOUT_S_MAX = 1_814_400
 
-/** A time-out: any whole number of seconds from `min`. */
+/** Returns a parser for a timeout in whole seconds, of at least `min`. */
 export function seconds(min = 1): (text: string) => number {
   return text => {
     if (/^\d+$/.test(text) && Number(text) >= min) return Math.min(Number(text), TIMEOUT_S_MAX)

@@ -20,24 +20,24 @@ export interface GlobalOptions {
   readonly original?: boolean
 }
 
-/** Flags of commands that can print for programs. */
+/** Flags of commands that have machine-readable output. */
 export interface FormatOptions {
   readonly json?: boolean
   readonly yaml?: boolean
 }
 
-/** What a command works with. */
+/** The I/O, configuration and cluster clients that a command uses. */
 export interface CommandContext {
   readonly io: Io
   readonly config: CliConfig
-  /** One for each cluster that the command is about; at least one. */
+  /** One client for each selected cluster. There is at least one. */
   readonly apis: readonly WaiterApi[]
   readonly connect: (cluster: Cluster) => WaiterApi
   /** Where the original's command and our first release disagree, behave as the original. */
   readonly isOriginal: boolean
 }
 
-/** Reads the configuration and prepares the clusters; asks nobody yet. */
+/** Reads the configuration and creates the cluster clients, without sending a request. */
 export async function createContext(io: Io, options: GlobalOptions): Promise<CommandContext> {
   const config = await loadConfig(options.config, io)
   const trace = options.verbose === true ? (line: string) => io.err(`waiter: ${line}`) : () => undefined
@@ -57,7 +57,7 @@ export function wantsOriginal({ environment }: Io, { original }: GlobalOptions):
   return original === true || isOn(environment['WAITER_ORIGINAL'])
 }
 
-/** The same for clusters that a command names itself, by URL or as the configuration calls them; without any, all. */
+/** Restricts the context to clusters given by URL or configured name. An empty list keeps all of them. */
 export function restrictTo(context: CommandContext, names: readonly string[]): CommandContext {
   const { config, connect } = context
   if (names.length === 0) return context
@@ -86,15 +86,15 @@ export async function print(io: Io, data: unknown, format: 'json' | 'yaml'): Pro
   io.out(await renderData(data, format))
 }
 
-/** What one cluster answered, or why it did not. */
+/** One cluster's response or error. */
 export interface ClusterAnswer<T> {
   readonly api: WaiterApi
   readonly value: T
 }
 
 /**
- * Asks all clusters at once. Those that cannot be asked are reported and left out; if that is all of them, the command
- * fails with the last reason.
+ * Queries all clusters in parallel. Unreachable ones are reported and skipped. If all are unreachable, the command
+ * fails with the last error.
  */
 export async function askAll<T>(
   { io, apis }: CommandContext,
@@ -112,7 +112,7 @@ export async function askAll<T>(
   return { answers, hasFailed: reasons.length > 0 }
 }
 
-/** The one cluster of those that have something; undefined when none has it. */
+/** Returns the result of the only cluster that has one, or undefined if none has. */
 export function onlyOne<T extends { readonly api: WaiterApi }>(
   found: readonly T[],
   what: string,

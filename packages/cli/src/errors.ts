@@ -1,9 +1,9 @@
 import { WaiterError } from '@waiter/base'
 
-/** Exit codes: 0 done, 1 it did not work, 2 the command line cannot be understood. */
+/** Exit codes: 0 for success, 1 for failure, 2 for invalid usage. */
 export const EXIT = { ok: 0, failed: 1, usage: 2 } as const
 
-/** Errors of the command line itself. What a Waiter refused has the code that Waiter gave. */
+/** Errors that the CLI itself raises. An error from Waiter keeps Waiter's code. */
 export const ERRORS = {
   usage: 'WTR_USAGE',
   config: 'WTR_CLI_CONFIG',
@@ -21,7 +21,7 @@ export function cliError(kind: keyof typeof ERRORS, message: string, cause?: unk
   return new WaiterError(message, { code: ERRORS[kind], ...(cause === undefined ? {} : { cause }) })
 }
 
-/** The exit code that says what kind of error it was. */
+/** Maps an error to its exit code. */
 export function exitCodeOf(error: unknown): number {
   return error instanceof WaiterError && error.code === ERRORS.usage ? EXIT.usage : EXIT.failed
 }

@@ -7,17 +7,17 @@ import { printable } from './output/printable.ts'
 import { createAnswerReader } from './prompt.ts'
 import { isOn } from './yes-or-no.ts'
 
-/** What a command may use of the world around it. */
+/** A command's access to its streams, terminal and environment. */
 export interface Io {
   /** Output for the calling user or program. */
   out(text: string): void
-  /** Bytes as they are; resolves when more may come. */
+  /** Writes raw bytes, and resolves when the stream can take more. */
   outBytes(bytes: Uint8Array): Promise<void>
-  /** Errors, hints and progress; control characters are shown, not sent. */
+  /** Writes errors, hints and progress, with control characters escaped. */
   err(text: string): void
   /** In colour when stdout is a terminal that has colours; plain otherwise. */
   style(how: Style, text: string): string
-  /** @throws WaiterError when there is more than anybody writes */
+  /** @throws WaiterError if the input exceeds `bytesMax` */
   readStdin(bytesMax: number): Promise<Uint8Array>
   /** Lines of standard input as they come. */
   stdinLines(): AsyncIterable<string>
@@ -25,7 +25,7 @@ export interface Io {
   ask(question: string): Promise<string | undefined>
   /** A person can see questions and answer them. */
   readonly isInteractive: boolean
-  /** How wide the terminal is that stdout is; undefined when it is none. */
+  /** The terminal's width, or undefined if stdout is not a terminal. */
   readonly columns: number | undefined
   /** The terminal's size now, because windows are resized. */
   screenSize?(): { readonly columns: number; readonly rows: number } | undefined
@@ -34,12 +34,11 @@ export interface Io {
   readonly homeDirectory: string
 }
 
-/** How a piece of text stands out. */
 export type Style = 'bold' | 'green' | 'red' | 'yellow' | 'dim'
 
 /** The streams of this process. */
 export function createProcessIo(homeDirectory: string): Io {
-  // `waiter logs x | head`: the reader has seen enough.
+  // A closed pipe is not an error, as in `waiter logs x | head`.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
   const validateStream = !isOn(process.env['WAITER_FORCE_CLI_TTY'])
   let readAnswer: (() => Promise<string | undefined>) | undefined

@@ -1,4 +1,4 @@
-/** `waiter`: the process around the command line. */
+/** The entry point of the `waiter` command. */
 import { WaiterError } from '@waiter/base'
 import { exitCodeOf } from './errors.ts'
 import { createProcessIo } from './io.ts'

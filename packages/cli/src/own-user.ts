@@ -1,6 +1,6 @@
 import { homedir, userInfo } from 'node:os'
 
-/** In a container a user often has a number only: neither name nor home are known then. */
+/** Falls back to a default, because a container's user often has only a uid, without a name or home directory. */
 function known(read: () => string, otherwise: string): string {
   try {
     return read()

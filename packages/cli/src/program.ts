@@ -26,11 +26,10 @@ const ORIGINAL_FLAG = [
 const GLOBALS_HEADING = 'Options of every command:'
 
 /**
- * Reads the command line and does what it says. Global flags stand before the command, the long ones behind it as well:
- * the short ones mean other things to some commands.
+ * Parses the command line and runs the command. Global flags go before the command. Their long forms may also follow
+ * it; the short forms cannot, because some commands give them other meanings.
  *
- * @returns the exit code
- * @throws WaiterError when it cannot be done
+ * @returns the exit code @throws WaiterError if the command fails
  */
 export async function runProgram(args: readonly string[], io: Io): Promise<number> {
   let exitCode: number = EXIT.ok
@@ -70,7 +69,7 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
     const command = parent.command(usage).description(description)
     command.action(async (...given: unknown[]) => {
       const options: GlobalOptions = command.optsWithGlobals()
-      // Behind the command it counts more than before it.
+      // A flag after the command overrides the same flag before it.
       const context = await createContext(io, { ...options, ...command.opts<GlobalOptions>() })
       finish(await run(context, ...(given.slice(0, -1) as never[])).catch(error => reportNotFound(io, command, error)))
     })
@@ -214,7 +213,7 @@ function addClusterLists(cluster: Command, add: AddCommand): void {
   )
 }
 
-/** Taking a node out for a while, and back. */
+/** Adds the commands that drain and undrain a node. */
 function addDraining(cluster: Command, add: AddCommand): void {
   add(
     'drain <node>',
@@ -236,7 +235,7 @@ function addDraining(cluster: Command, add: AddCommand): void {
   )
 }
 
-/** Reads files of this machine: works also when no Waiter runs. */
+/** Adds `cluster logs`. It reads local files, so it works even if Waiter is not running. */
 function addOwnLogs(program: Command, io: Io, finish: (exitCode: number) => void): void {
   program.commands
     .find(command => command.name() === 'cluster')

@@ -34,7 +34,7 @@ export function addServerCommands(program: Command, io: Io): void {
     })
 }
 
-/** All options are the server's; its own parser explains them. */
+/** Adds a command that passes all its options to the server, whose own parser documents them. */
 function addStart(program: Command, name: string, description: string): Command {
   return program
     .command(name)

@@ -4,7 +4,7 @@ import { withWait } from './status-commands.ts'
 
 const TIMEOUT_S = 300
 const KILL_S = 10
-/** Parameters that have flags of their own; all others are flags by their name. */
+/** Parameters that have dedicated flags. Any other parameter is passed as `--NAME`. */
 const SHORT_PARAMETERS: readonly (readonly [flags: string, meaning: string])[] = [
   ['-n, --name <name>', 'name of the service'],
   ['-o, --owner <user>', 'owner of the token'],
@@ -18,7 +18,7 @@ const SHORT_PARAMETERS: readonly (readonly [flags: string, meaning: string])[] =
 const PARAMETER_KEYS = ['name', 'owner', 'version', 'cmd', 'cmdType', 'cpus', 'mem', 'ports'] as const
 type ParameterOptions = Readonly<Partial<Record<(typeof PARAMETER_KEYS)[number], string>>>
 
-/** Commands that write tokens by flags, and look after them. */
+/** Adds the commands that write tokens from flags and manage them. */
 export function addTokenCommands(add: AddCommand): void {
   for (const kind of ['create', 'update'] as const) {
     const meaning = kind === 'create' ? 'create a token, or replace it' : 'change the named parameters of a token'
@@ -34,7 +34,7 @@ export function addTokenCommands(add: AddCommand): void {
       .option('--override', 'flags win over the file')
       .option('--no-override', 'the file wins over flags; with --original, a conflict is an error')
       .option('--output <file>', 'write the token to a file instead of sending it; - prints it')
-      // Neither: both at once is an error.
+      // With neither flag, a conflict between the file and the flags is an error.
       .setOptionValue('override', undefined)
     command.option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
   }
@@ -132,7 +132,7 @@ function addReady(add: AddCommand): void {
     .addOption(port)
 }
 
-/** Flags that are not known are parameters by their name. */
+/** Makes a command treat unknown flags as token parameters. */
 function addParameters(command: Command): Command {
   for (const [flags, meaning] of SHORT_PARAMETERS) command.option(flags, meaning)
   return command

@@ -20,7 +20,7 @@ export interface ApplyOptions extends FormatOptions, WaitOptions {
 
 export const TOKENS_MAX = 10_000
 const PROBLEMS_SHOWN_MAX = 20
-/** What Waiter adds to a token, and what another command puts there. */
+/** Keys that `apply` leaves alone, because Waiter or another command sets them. */
 const NOT_APPLIED = ['cluster', 'deleted', 'last-update-time', 'last-update-user', 'previous', 'root']
 
 interface Applied {
@@ -30,16 +30,16 @@ interface Applied {
   readonly 'dry-run': boolean
   readonly etag?: string
   readonly changes: readonly Change[]
-  /** Parameters without which its service cannot run. */
+  /** Required parameters that the token lacks. */
   readonly missing?: readonly string[]
-  /** What Waiter says about parameters that do nothing. */
+  /** Waiter's warnings about parameters that have no effect. */
   readonly warnings?: readonly string[]
   readonly error?: string
 }
 
 /**
- * `waiter apply -f`: makes tokens what files say. Everything is read and checked first; a file with a mistake changes
- * nothing. Each token is then written only if nobody else has written it since it was read.
+ * `waiter apply -f`: updates tokens to match files. All files are validated first, so an invalid file changes nothing.
+ * Each token is then written only if it has not changed since it was read.
  */
 export async function apply(
   context: CommandContext,
@@ -128,7 +128,7 @@ async function applyOne(context: CommandContext, document: TokenDocument, isDryR
   }
 }
 
-/** The owner stays who it is unless the file says otherwise, and maintenance is not the file's business either. */
+/** Builds the body to write. It keeps the stored owner unless the file names one, and keeps the maintenance state. */
 function toBody({ body }: TokenDocument, stored: StoredToken | undefined): JsonObject {
   const maintenance = stored?.body.maintenance
   return maintenance === undefined || Object.hasOwn(body, 'maintenance') ? body : { ...body, maintenance }
@@ -140,7 +140,7 @@ function toComparable({ body }: TokenDocument, stored: StoredToken | undefined):
   return Object.fromEntries(Object.entries(stored?.body ?? {}).filter(isCompared))
 }
 
-/** What Waiter refused, with the lines of the file that it is about. */
+/** Formats Waiter's refusal with the file lines that it refers to. */
 function explain(document: TokenDocument, error: WaiterError): string {
   if (error.status === 412)
     return `${document.token}: somebody else has changed it in this moment. Nothing was changed; look at it and apply again.`

@@ -4,7 +4,7 @@ import { type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/wai
 import { renderTable } from '../output/table.ts'
 import { choosePrimary, chooseService, type Destination, findDestination, findDestinations } from './find.ts'
 
-/** Which instances a command is about. */
+/** Criteria for selecting an instance. */
 export interface InstanceChoice {
   /** The name is the id of a service. */
   readonly isServiceId: boolean
@@ -25,7 +25,7 @@ export interface ChosenInstance {
   readonly instance: Json
 }
 
-/** The instance that a token, a service or an instance's own id means. */
+/** Resolves a token name, service id or instance id to one instance. */
 export async function chooseInstance(
   context: CommandContext,
   name: string,
@@ -51,7 +51,7 @@ async function chooseDestinations(
   name: string,
   { isServiceId, isInstanceId, mode }: InstanceChoice,
 ): Promise<readonly Destination[]> {
-  // `<service id>.<the rest>`
+  // An instance id has the form `<service id>.<suffix>`.
   if (isInstanceId) return (await findDestinations(context, name.replace(/\.[^.]*$/s, ''), true)).found
   if (mode === 'any') return [await findDestination(context, name, isServiceId)]
   const { found } = await findDestinations(context, name, isServiceId)

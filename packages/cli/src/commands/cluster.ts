@@ -31,24 +31,24 @@ export async function transferLeader(context: CommandContext, node: string): Pro
   return EXIT.ok
 }
 
-/** `waiter cluster drain NODE`: its routers finish what runs and are left out, until their processes end. */
+/** `waiter cluster drain NODE`: the node's routers finish their requests and stay out of rotation until they exit. */
 export async function drainNode(context: CommandContext, node: string): Promise<number> {
   const result = await onlyCluster(context).drain(node)
   context.io.out(printable(result))
   return EXIT.ok
 }
 
-/** `waiter cluster undrain NODE`: it serves again. */
+/** `waiter cluster undrain NODE`: puts the node back into service. */
 export async function undrainNode(context: CommandContext, node: string): Promise<number> {
   const result = await onlyCluster(context).undrain(node)
   context.io.out(printable(result))
   return EXIT.ok
 }
 
-/** While it is waited for. */
+/** The polling interval while waiting for a node to leave. */
 const LOOK_MS = 200
 
-/** `waiter cluster leave NODE`: lets a control node go; waits until it is no member any more. */
+/** `waiter cluster leave NODE`: removes a control node, and waits until it is no longer a member. */
 export async function leaveCluster(
   context: CommandContext,
   node: string,
@@ -59,7 +59,7 @@ export async function leaveCluster(
   context.io.err(printable(`${node} is to leave ${labelOf(api.cluster)} …`))
   const giveUpAtMs = performance.now() + timeout * 1_000
   for (;;) {
-    // The router that was asked may be one of its own, which end with it.
+    // The polled router may belong to the leaving node, and exit with it.
     const members = await api.readMembers().then(
       view => listOf(view, 'members'),
       () => undefined,
@@ -77,7 +77,7 @@ export async function leaveCluster(
   return EXIT.ok
 }
 
-/** Commands that change a cluster as a whole are for one that is named. */
+/** Returns the only selected cluster. Commands that change a whole cluster need exactly one. */
 export function onlyCluster({ apis }: CommandContext): WaiterApi {
   const [api, ...others] = apis
   if (api !== undefined && others.length === 0) return api
@@ -85,10 +85,10 @@ export function onlyCluster({ apis }: CommandContext): WaiterApi {
 }
 
 const HEADINGS = 'Cluster Node Host Role Leader Heard Behind Drains Routers Instances Version Address'.split(' ')
-/** The first of them are left out first where a terminal is narrow. */
+/** Columns to drop on a narrow terminal, least important first. */
 const SPARE_HEADINGS = 'Host Version Cluster Routers Behind Address Drains'.split(' ')
 
-/** Control nodes, then nodes that only route. What only the leader knows is `?` when another one has answered. */
+/** Lists control nodes, then router-only nodes. Leader-only values are `?` if a follower responded. */
 function toRows(view: Json): readonly (readonly string[])[] {
   const isKnown = textOf(view, 'answered-by') === textOf(view, 'leader')
   const members = listOf(view, 'members')
@@ -124,7 +124,7 @@ function heardOf(member: Json): string {
   return silentS === 0 ? 'No' : `${silentS} s ago`
 }
 
-/** On all of the node's host; what a host that does not answer runs is what it ran. */
+/** Formats the instance count of the node's whole host. An unreachable host shows its last known count. */
 function instancesOf(host: Json): string {
   const count = String(numberOf(host, 'instances'))
   return textOf(host, 'contact') === 'up' ? count : `${count} (${textOf(host, 'contact')})`

@@ -12,7 +12,7 @@ export interface EnsureSslOptions {
   readonly port: number
 }
 
-/** `waiter ensure-ssl TOKEN`: can the token's host be reached over TLS, with a certificate that is trusted for its name? */
+/** `waiter ensure-ssl TOKEN`: checks that the token's host serves TLS with a trusted certificate for its name. */
 export async function ensureSsl({ io }: CommandContext, token: string, options: EnsureSslOptions): Promise<number> {
   const problem = await shakeHands(token, options.port, options.timeout * MS_PER_S)
   if (problem !== undefined) throw cliError('notDone', `no TLS with ${token}:${options.port}: ${problem}`)
@@ -20,7 +20,7 @@ export async function ensureSsl({ io }: CommandContext, token: string, options: 
   return EXIT.ok
 }
 
-/** The same again and again until it works, or the time is over. */
+/** Retries the TLS check until it succeeds or times out. */
 export async function waitForSsl(context: CommandContext, token: string, options: EnsureSslOptions): Promise<number> {
   const deadlineMs = performance.now() + options.timeout * MS_PER_S
   for (;;) {
@@ -32,7 +32,7 @@ export async function waitForSsl(context: CommandContext, token: string, options
   return await ensureSsl(context, token, { ...options, timeout: 1 })
 }
 
-/** @returns what is wrong; undefined: nothing */
+/** @returns the handshake error, or undefined on success */
 function shakeHands(host: string, port: number, timeoutMs: number): Promise<string | undefined> {
   const { promise, resolve } = Promise.withResolvers<string | undefined>()
   const socket = connect({ host, port, servername: host })

@@ -2,7 +2,7 @@ import { askAll, type CommandContext, onlyOne } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { type Json, type StoredToken, textOf, type WaiterApi } from '../http/waiter-api.ts'
 
-/** A token as one cluster has it. */
+/** One cluster's copy of a token. */
 export interface Copy {
   readonly kind: 'token'
   readonly api: WaiterApi
@@ -18,7 +18,7 @@ export interface FoundService {
   readonly serviceId: string
 }
 
-/** What `TOKEN|SERVICE-ID` turned out to be. */
+/** The token or service that a `TOKEN|SERVICE-ID` argument resolved to. */
 export type Destination = Copy | FoundService
 
 /** The result of asking all clusters. */
@@ -110,7 +110,7 @@ export async function findDestination(
   return chosen
 }
 
-/** The service that a token means now: of its present version if there is one, else the one that was asked for last. */
+/** Picks a token's service: that of its current version if there is one, else the most recently requested one. */
 export function chooseService(services: readonly Json[], token: string): Json | undefined {
   const isCurrent = (service: Json): boolean => {
     const tokens = service['current-for-tokens']
@@ -119,12 +119,12 @@ export function chooseService(services: readonly Json[], token: string): Json | 
   return services.find(isCurrent) ?? services[0]
 }
 
-/** Services that run, start or fail: those that may be in use. */
+/** Checks whether a service may be in use, that is, running, starting or failing. */
 export function isInUse(service: Json): boolean {
   return textOf(service, 'status') !== 'Inactive'
 }
 
-/** The cluster that a token is written to: that of the token; for a new one, the one that is configured for it. */
+/** Picks the cluster to write to: the token's own cluster, or the configured default for a new token. */
 export async function chooseTarget(
   context: CommandContext,
   token: string,
@@ -147,7 +147,7 @@ export async function chooseTarget(
   )
 }
 
-/** For commands that have the flag. */
+/** A hint for the error messages of commands that accept `--all-clusters`. */
 export const OR_ALL_CLUSTERS = ', or use --all-clusters'
 
 /** @throws WaiterError if the copies are in several sync groups; `hint` ends its message */

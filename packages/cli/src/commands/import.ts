@@ -22,8 +22,8 @@ interface Found {
 }
 
 /**
- * `waiter import FILE…`: prints Services of Knative as tokens for `waiter apply -f -`, and says on standard error what has no
- * counterpart.
+ * `waiter import FILE…`: prints Knative Services as tokens for `waiter apply -f -`, and reports unconverted fields on
+ * standard error.
  */
 export async function importServices(
   { io }: Pick<CommandContext, 'io'>,
@@ -69,7 +69,7 @@ export async function importServices(
   return EXIT.ok
 }
 
-/** `kubectl get -o yaml` puts several into one `List`. */
+/** Lists a file's objects, and unwraps the `List` that `kubectl get -o yaml` produces. */
 function findObjects(file: DocumentFile): readonly Found[] {
   const { maps, problems } = readMaps(file, 'an object of Kubernetes is a map')
   const [problem] = problems

@@ -18,7 +18,7 @@ export interface InitOptions {
   readonly parameters: Readonly<Record<string, string | undefined>>
 }
 
-/** `waiter init [TOKEN]`: a file to begin with, for `waiter apply` or `waiter create`. */
+/** `waiter init [TOKEN]`: writes a starter file for `waiter apply` or `waiter create`. */
 export async function init({ io }: CommandContext, words: readonly string[], options: InitOptions): Promise<number> {
   const { token, parameters: flags, variables } = readTokenWords(words, options.parameters)
   if (Object.keys(variables).length > 0) throw cliError('usage', 'a context goes with create or update')
@@ -34,7 +34,7 @@ export async function init({ io }: CommandContext, words: readonly string[], opt
   return EXIT.ok
 }
 
-/** What the keys of the file mean. */
+/** Comments that explain the keys of the starter file. */
 const COMMENTS: Readonly<Record<string, string>> = {
   cmd: 'The server listens on $PORT0.',
   'concurrency-level': 'Requests at a time per instance.',

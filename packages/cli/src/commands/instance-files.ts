@@ -10,12 +10,12 @@ export interface FileOptions {
   readonly follow?: boolean
 }
 
-/** Without `--file`: what an instance prints. */
+/** The files to show when `--file` is not given. */
 const OUTPUT_FILES = ['stdout', 'stderr']
-/** The last lines are looked for in so much of a file's end. */
+/** Limits how much of a file's end is searched for its last lines. */
 const TAIL_BYTES_MAX = 4 * 1024 * 1024
 export const POLL_MS = 500
-/** A Waiter that cannot be asked for so many polls in a row (its leader restarts, say) ends `--follow`. */
+/** `--follow` gives up after this many consecutive failed polls. A leader restart, for example, causes a few. */
 export const FAILURES_MAX = 20
 
 interface Followed {
@@ -103,13 +103,13 @@ interface Following {
   readonly output: Output
 }
 
-/** Until the instance has ended and everything that it wrote was shown; Ctrl-C ends the process. */
+/** Prints new output until the instance has ended and all its output is shown. Ctrl-C ends the process. */
 async function follow(parts: Following): Promise<void> {
   const { context, api, instance } = parts
   let failures = 0
   for (let isEnded = instance.isEnded; ; ) {
     try {
-      // Asked before reading: what an ended instance wrote last is read after it is known to have ended.
+      // Check for the end before reading, so that the instance's final output is not missed.
       const wasEnded = isEnded
       const hasNews = await showNews(parts)
       if (wasEnded && !hasNews) break
@@ -129,7 +129,7 @@ async function showNews({ api, instance, followed, output }: Following): Promise
   for (const state of followed) {
     const piece = await api.readFile({ ...instance, file: state.file }, { from: state.offset })
     if (piece === undefined) continue
-    // Shorter than before: it was rotated, and a new one begins.
+    // A file that has shrunk was rotated, so read it from the start.
     if (piece.size < state.offset) state.offset = 0
     else if (piece.bytes.length > 0) {
       hasNews = true

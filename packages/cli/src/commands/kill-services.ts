@@ -14,7 +14,7 @@ const MS_PER_S = 1000
 export interface KillOrder {
   /** The token or service id that the user named. */
   readonly name: string
-  /** Undefined: all clusters. */
+  /** Restricts the kill to one cluster. Undefined means all clusters. */
   readonly only: WaiterApi | undefined
   /** Ask for each service if there are several. */
   readonly asks: boolean

@@ -21,10 +21,10 @@ export interface KillOptions extends FormatOptions, AllClustersOptions {
   readonly timeout: number
   readonly serviceId?: boolean
   readonly force?: boolean
-  /** Start it again. */
+  /** Restart the service after killing it. */
   readonly ping?: boolean
   readonly pingTimeout: number
-  /** False: `--no-ping-wait`. */
+  /** False with `--no-ping-wait`. */
   readonly pingWait: boolean
 }
 

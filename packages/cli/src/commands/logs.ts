@@ -22,9 +22,9 @@ export interface LogsOptions {
 type LogQuery = Readonly<Record<string, string | undefined>>
 
 const LINES_DEFAULT = 200
-/** What `/logs` accepts. */
+/** The most lines that `/logs` returns in one call. */
 const LINES_MAX = 10_000
-/** Below the time for which the client waits for an answer. */
+/** The long-poll duration. It must stay below the client's read timeout. */
 const WAIT_SECS = '5'
 
 /** `waiter logs`: what the instances of a token or a service wrote, including those that have ended. */
@@ -91,7 +91,7 @@ async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows:
       page = next
       failures = 0
       yield page
-      // A router that drains answers without waiting.
+      // A draining router responds without long-polling, so pause here.
       if (follows && listOf(page, 'lines').length === 0) await wait(POLL_MS)
     } catch (error) {
       failures += 1

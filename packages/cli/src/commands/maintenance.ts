@@ -31,7 +31,7 @@ export interface StopMaintenanceOptions extends AllClustersOptions {
   readonly check?: boolean
 }
 
-/** `waiter maintenance check`: exit code 0 while the token is down. */
+/** `waiter maintenance check`: exits with 0 if the token is in maintenance. */
 export async function checkMaintenance(context: CommandContext, token: string): Promise<number> {
   const { stored } = await findToken(context, token)
   const isDown = stored.body.maintenance !== undefined

@@ -10,10 +10,10 @@ export interface OwnLogsOptions {
   readonly level: LogLevel
 }
 
-/** The last lines are looked for in so much of a file's end. */
+/** Limits how much of a file's end is searched for its last lines. */
 const TAIL_BYTES_MAX = 4 * 1024 * 1024
 
-/** `waiter cluster logs`: what the processes of a Waiter on this machine log, by time, for people to read. */
+/** `waiter cluster logs`: prints the logs of this machine's Waiter processes in readable form, ordered by time. */
 export async function showOwnLogs(io: Io, files: readonly string[], options: OwnLogsOptions): Promise<number> {
   if (files.includes('-')) {
     if (files.length > 1) throw cliError('usage', 'standard input (-) is read alone')
@@ -27,7 +27,7 @@ export async function showOwnLogs(io: Io, files: readonly string[], options: Own
   return EXIT.ok
 }
 
-/** Lines that are not Waiter's are passed on: they may be the reason. */
+/** Prints log lines as they arrive. Lines in another format are printed too, because they may explain a failure. */
 async function showAsTheyCome(io: Io, options: OwnLogsOptions): Promise<number> {
   for await (const line of io.stdinLines()) {
     const record = readLogLine(line)
@@ -41,7 +41,7 @@ function isWanted({ level }: LogRecord, options: OwnLogsOptions): boolean {
   return level >= LOG_LEVELS[options.level]
 }
 
-/** Without the request logs, which have a format of their own. */
+/** Lists the log files, except request logs, which have their own format. */
 function findLogs(io: Io, dataDirectory: string): readonly string[] {
   const directory = resolve(io.workingDirectory, dataDirectory, 'logs')
   let names: string[]

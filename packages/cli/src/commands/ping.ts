@@ -12,7 +12,7 @@ import { tellProgress } from './tell-progress.ts'
 export interface PingOptions extends FormatOptions, AllClustersOptions {
   readonly timeout: number
   readonly serviceId?: boolean
-  /** False: `--no-wait`. */
+  /** False with `--no-wait`. */
   readonly wait: boolean
 }
 
@@ -20,9 +20,9 @@ const MS_PER_S = 1000
 /** `--no-wait` still gives a broken command the time to fail. */
 const NO_WAIT_S = 5
 const POLL_MS = 500
-/** What an instance said to its health check is shown this far. */
+/** Limits how much of a health check response is shown. */
 const BODY_CHARS_SHOWN = 500
-/** `waiter logs` has the rest. */
+/** How many lines of instance output are shown. `waiter logs` shows the rest. */
 const OUTPUT_LINES_SHOWN = 10
 
 /** `waiter ping`: starts the service if needed, asks an instance for its health check page, waits until it runs. */
@@ -106,13 +106,13 @@ function hasTimedOut(answer: Json): boolean {
   return textOf(objectOf(answer, 'ping-response'), 'result') === 'timed-out'
 }
 
-/** An instance answered its health check with success. */
+/** Checks whether the instance's health check response was successful. */
 function isSuccess(response: Json): boolean {
   const status = numberOf(response, 'status')
   return textOf(response, 'result') === 'received-response' && status >= 200 && status < 300
 }
 
-/** An application has no status page, nobody has chosen another one, and Waiter counts it as healthy all the same. */
+/** Checks whether the application lacks the default status page but Waiter still counts it as healthy. */
 function servesWithoutPage(answer: Json): boolean {
   const isPageChosen = objectOf(answer, 'service-description')['health-check-url'] !== undefined
   const isHealthy = objectOf(answer, 'service-state')['healthy?'] === true
@@ -135,7 +135,7 @@ function renderFailure(response: Json): string {
     .join('\n')
 }
 
-/** What Waiter knows about it: facts, advice, and the last lines that the service wrote. */
+/** Formats Waiter's diagnosis: facts, advice, and the service's last output lines. */
 function explain(details: Json): readonly string[] {
   const written = [details['stderr'], details['stdout'], details['start-output']].flat().filter(isText)
   const sentences = ['cause', 'advice', 'start-progress', 'start-trouble'].map(name => textOf(details, name))
@@ -148,7 +148,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value !== ''
 }
 
-/** An instance answered; until the leader counts the service as running a moment may pass. */
+/** Waits until the leader reports the service as running, which may lag behind the first response. */
 async function waitForRunning(api: WaiterApi, serviceId: string, first: string, deadlineMs: number): Promise<string> {
   let status = first
   while (status !== 'Running' && performance.now() < deadlineMs) {

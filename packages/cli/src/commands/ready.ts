@@ -15,17 +15,19 @@ export interface ReadyOptions {
   readonly image?: string
   readonly version?: string
   readonly port: number
-  /** False: `--no-ssl`. */
+  /** False with `--no-ssl`. */
   readonly ssl: boolean
 }
 
-/** `waiter ready TOKEN`: its service answers, is the version that is expected, and (unless `--no-ssl`) has TLS. */
+/**
+ * `waiter ready TOKEN`: checks that the service responds, has the expected version, and (unless `--no-ssl`) has TLS.
+ */
 export async function ready(context: CommandContext, token: string, options: ReadyOptions): Promise<number> {
   const targets = await skipForeignCopies(context, (await findDestinations(context, token, false)).found)
   for (const target of targets) {
     const ping = () => pingAll(context, [target], { timeout: options.pingTimeout, wait: true })
     if ((await ping()) !== EXIT.ok) return EXIT.failed
-    // A version that came meanwhile has not answered yet.
+    // A version that appeared during the wait has not been pinged yet.
     if ((await waitForExpected(target.api, token, options)) && (await ping()) !== EXIT.ok) return EXIT.failed
   }
   if (!options.ssl) return EXIT.ok

@@ -8,7 +8,7 @@ import { printable } from '../output/printable.ts'
 import { renderFields, renderTable } from '../output/table.ts'
 
 export interface ShowOptions extends FormatOptions {
-  /** False: `--no-services`. */
+  /** False with `--no-services`. */
   readonly services: boolean
 }
 
@@ -17,7 +17,7 @@ interface Found {
   readonly services: readonly Json[] | undefined
 }
 
-/** `waiter show TOKEN`: what it says and what runs for it, in every cluster that has it. */
+/** `waiter show TOKEN`: prints the token and its services, for every cluster that has it. */
 export async function showToken(context: CommandContext, token: string, options: ShowOptions): Promise<number> {
   const format = formatOf(options)
   const { answers } = await askAll(context, api => ask(api, token, options.services))
@@ -45,7 +45,7 @@ function toData(found: readonly ClusterAnswer<Found>[]): Json {
   return { clusters: Object.fromEntries(clusters), count: found.length }
 }
 
-/** Shown apart from the fields, or of no interest to people. */
+/** Keys left out of the field list, because they are shown separately or are of no interest. */
 const APART = ['cmd', 'env', 'previous']
 
 function renderToken({ api, value: { stored, services = [] } }: ClusterAnswer<Found>, token: string, io: Io): string {
@@ -71,7 +71,7 @@ const SERVICE_COLUMNS = [
   ...['Current?', 'Scaling State'],
 ]
 
-/** The first of them are left out first where a terminal is narrow. */
+/** Columns to drop on a narrow terminal, least important first. */
 const SPARE_COLUMNS = [
   'Cluster',
   'Scaling State',

@@ -9,11 +9,11 @@ import { numberOf } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { onlyCluster } from './cluster.ts'
 
-/** It holds what tokens hold, secrets of services as well. */
+/** A snapshot is private to its owner, because tokens can contain the secrets of services. */
 const MODE = 0o600
 const PIECE_BYTES = 256 * 1024
 
-/** `waiter cluster snapshot FILE`: the file is there whole and checked, or as it was before. */
+/** `waiter cluster snapshot FILE`: replaces the file only with a complete, verified snapshot. */
 export async function takeSnapshot(context: CommandContext, file: string): Promise<number> {
   const api = onlyCluster(context)
   const reader = new SnapshotReader()
@@ -78,7 +78,7 @@ async function checkSnapshot(file: string): Promise<{ readonly header: SnapshotH
   return { header: reader.finish(), bytes }
 }
 
-/** Only the part that was checked, even if the file grows. */
+/** Reads at most `bytes`, so that only the verified part is sent even if the file grows. */
 function readPieces(file: string, bytes: number = Number.POSITIVE_INFINITY) {
   return createReadStream(file, { highWaterMark: PIECE_BYTES, end: bytes - 1 })
 }

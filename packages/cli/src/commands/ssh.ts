@@ -17,8 +17,8 @@ export interface SshOptions {
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/
 
 /**
- * `waiter ssh`: a shell, or a command, in the directory of an instance, on its host. Ends as `ssh` ends. On this machine
- * it needs no ssh server.
+ * `waiter ssh`: runs a shell or a command in an instance's directory on its host, and exits as `ssh` does. A local
+ * instance needs no ssh server.
  */
 export async function ssh(
   context: CommandContext,
@@ -44,7 +44,7 @@ export async function ssh(
       `Waiter does not say where instance ${textOf(instance, 'id')} is; only who manages it may know`,
     )
   const host = textOf(instance, 'host')
-  // Local processes have addresses of their own on the machine of their Waiter.
+  // A loopback address refers to the machine of the instance's Waiter, so connect to that machine.
   const target = LOOPBACK.test(host) ? new URL(api.cluster.url).hostname.replace(/^\[|\]$/g, '') : host
   if (target.startsWith('-')) throw cliError('notDone', `${JSON.stringify(target)} is no host`)
   const { WAITER_SSH: program, SHELL: shell = '/bin/sh' } = context.io.environment
@@ -55,13 +55,13 @@ export async function ssh(
   return isHere ? await run(shell, ['-c', command]) : await run(program ?? 'ssh', ['-t', target, command])
 }
 
-/** A tunnel to another machine begins here as well: the directory tells. */
+/** Checks for a local address. A tunnel to another machine has one too, so the caller also checks the directory. */
 function isOwnAddress(host: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap(addresses => addresses ?? [])
   return LOOPBACK.test(host) || own.some(({ address }) => address === host)
 }
 
-/** For a shell, whatever is in it. */
+/** Quotes any text for a shell. */
 function quote(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`
 }

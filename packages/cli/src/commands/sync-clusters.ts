@@ -11,13 +11,13 @@ export interface SyncOptions {
   readonly optOutMetadataName: string
 }
 
-/** What became of a token in one cluster. */
+/** The result of syncing one token in one cluster. */
 interface StepResult {
   readonly code: SyncCode
   readonly message?: string
 }
 
-/** `waiter token-syncer sync-clusters`: all clusters come to have the same tokens. */
+/** `waiter token-syncer sync-clusters`: copies tokens until all clusters have the same ones. */
 export async function syncClusters(context: CommandContext, options: SyncOptions): Promise<number> {
   const { apis } = context
   if (apis.length < 2) throw cliError('usage', 'name at least two clusters, by URL or as the configuration calls them')
@@ -49,7 +49,10 @@ export async function syncClusters(context: CommandContext, options: SyncOptions
 
 const CHANGES: ReadonlySet<SyncCode> = new Set(['success/sync-update', 'success/soft-delete', 'success/hard-delete'])
 
-/** Etags by token; of deleted ones none. A cluster that cannot be asked ends the command: it might have what is missing. */
+/**
+ * Returns the etag of each token (undefined if deleted). An unreachable cluster fails the command, because it might
+ * hold the missing tokens.
+ */
 async function listEtags(api: WaiterApi): Promise<ReadonlyMap<string, string | undefined>> {
   const tokens = await api.listTokens({ include: ['deleted', 'metadata'] })
   return new Map(

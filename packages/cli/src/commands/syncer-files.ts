@@ -12,11 +12,11 @@ import { saveFile } from '../output/save-file.ts'
 
 export interface BackupOptions {
   readonly dryRun?: boolean
-  /** Tokens that the file has and the cluster has not any more stay. */
+  /** Keep tokens that are in the file but no longer in the cluster. */
   readonly accrete?: boolean
 }
 
-/** `waiter token-syncer backup-tokens FILE`: all tokens of a cluster, with what Waiter knows of them, into a file. */
+/** `waiter token-syncer backup-tokens FILE`: saves all tokens of a cluster, with their metadata, to a file. */
 export async function backupTokens(context: CommandContext, file: string, options: BackupOptions): Promise<number> {
   const api = onlyCluster(context)
   const path = resolve(context.io.workingDirectory, file)
@@ -29,7 +29,7 @@ export async function backupTokens(context: CommandContext, file: string, option
       textOf(known, 'token-etag') === textOf(entry, 'etag') && textOf(entry, 'etag') !== '' ? known : undefined
     const read = copy === undefined ? await api.readToken(name, { isDeletedWanted: true }) : undefined
     if (copy !== undefined) saved[name] = copy
-    // Gone between the two questions: it is not there any more.
+    // A token that was deleted between listing and reading is skipped.
     else if (read !== undefined) saved[name] = { description: read.body, 'token-etag': read.etag }
   }
   const text = await renderData(options.accrete === true ? { ...earlier, ...saved } : saved, 'json')
@@ -40,11 +40,11 @@ export async function backupTokens(context: CommandContext, file: string, option
 
 export interface RestoreOptions {
   readonly dryRun?: boolean
-  /** Also over tokens that were changed later. */
+  /** Also overwrite tokens that changed after the backup. */
   readonly force?: boolean
 }
 
-/** `waiter token-syncer restore-tokens FILE`: writes what a cluster does not have, or has an older copy of. */
+/** `waiter token-syncer restore-tokens FILE`: writes the tokens that are missing or older in the cluster. */
 export async function restoreTokens(context: CommandContext, file: string, options: RestoreOptions): Promise<number> {
   const api = onlyCluster(context)
   const saved = await readDocument(context.io, file, 'json')
@@ -67,7 +67,7 @@ export interface CleanupOptions {
 
 const CLEANUP_AGE_MS = 7 * 86_400_000
 
-/** `waiter token-syncer cleanup-tokens`: forgets tokens that were deleted long ago. */
+/** `waiter token-syncer cleanup-tokens`: purges tokens that were deleted long ago. */
 export async function cleanupTokens(context: CommandContext, options: CleanupOptions): Promise<number> {
   const api = onlyCluster(context)
   const beforeMs = options.before === undefined ? Date.now() - CLEANUP_AGE_MS : Date.parse(options.before)
@@ -92,7 +92,7 @@ export interface SanitizeOptions {
   readonly regex?: string
 }
 
-/** `waiter token-syncer sanitize-tokens`: writes tokens again as they are, so that they are stored as they would be now. */
+/** `waiter token-syncer sanitize-tokens`: rewrites tokens unchanged, so that they are stored in the current format. */
 export async function sanitizeTokens(context: CommandContext, options: SanitizeOptions): Promise<number> {
   const api = onlyCluster(context)
   const pattern = compilePattern(options.regex ?? '.*')
@@ -111,7 +111,7 @@ export interface PingTokenOptions {
   readonly queueTimeout: number
 }
 
-/** `waiter token-syncer ping-token TOKEN`: does its service answer through each cluster? */
+/** `waiter token-syncer ping-token TOKEN`: checks that the token's service responds through each cluster. */
 export async function pingToken(context: CommandContext, token: string, options: PingTokenOptions): Promise<number> {
   const outcomes = await Promise.allSettled(
     context.apis.map(async api => objectOf(await api.ping(token, options.queueTimeout), 'ping-response')),
@@ -129,7 +129,7 @@ export async function pingToken(context: CommandContext, token: string, options:
   return isWell ? EXIT.ok : EXIT.failed
 }
 
-/** Goes through tokens; what cannot be done with one does not keep the others. */
+/** Processes tokens in turn. A failure with one does not stop the others. */
 async function forEach(
   { io }: CommandContext,
   names: readonly string[],

@@ -6,8 +6,8 @@ import { chooseService, type Destination } from './find.ts'
 const LOOK_EVERY_MS = 1_000
 
 /**
- * Tells on stderr what Waiter knows of a service that does not run yet, whenever it knows something else, until `signal`
- * aborts. A Waiter that knows nothing, or does not say it, leaves this silent.
+ * Prints the startup progress of a service to stderr whenever it changes, until `signal` aborts. Prints nothing if
+ * Waiter reports no progress.
  */
 export async function tellProgress(io: Pick<Io, 'err'>, found: Destination, signal: AbortSignal): Promise<void> {
   let shown = ''

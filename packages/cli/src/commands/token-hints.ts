@@ -9,7 +9,7 @@ import {
 import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 
-/** Flags that give what a service cannot do without. */
+/** Example flags for the required parameters. */
 const EXAMPLES: Readonly<Record<string, string>> = {
   cmd: "--cmd 'COMMAND'",
   cpus: '--cpus 0.5',
@@ -17,11 +17,11 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   version: '--version 1',
 }
 
-/** What a token lacks before its service can run. It is no error: requests may bring the rest. */
+/** Lists the required parameters that a token lacks. This is not an error, because requests may supply them. */
 export async function findMissingParameters(api: WaiterApi, body: JsonObject): Promise<readonly string[]> {
   const missing = findMissing(body, createServicesConfig())
   if (missing.length === 0) return missing
-  // The Waiter may have defaults for them. One that does not tell has done what it was asked for all the same.
+  // The server may have defaults for them. A failure to read its defaults must not fail the command.
   return await readDefaults(api).then(
     defaults => findMissing(body, defaults),
     () => [],
@@ -39,7 +39,7 @@ function findMissing(body: JsonObject, config: ServicesConfig): readonly string[
   return findMissingRequired(body, config).filter(name => Object.hasOwn(EXAMPLES, name))
 }
 
-/** What the Waiter adds to each description. */
+/** Reads the defaults that the server applies to each service description. */
 async function readDefaults(api: WaiterApi): Promise<ServicesConfig> {
   const config = createServicesConfig()
   const settings = await api.readSettings()
@@ -50,7 +50,7 @@ async function readDefaults(api: WaiterApi): Promise<ServicesConfig> {
   }
 }
 
-/** What Waiter refused, with the parameters that were probably meant. */
+/** Adds "did you mean" suggestions for misspelled parameters to Waiter's error. */
 export function withSuggestions(error: unknown, body: JsonObject): unknown {
   if (!(error instanceof WaiterError)) return error
   const hints = findTokenKeyProblems(body).flatMap(problem =>

@@ -9,7 +9,7 @@ export interface TokensOptions extends FormatOptions {
   readonly all?: boolean
 }
 
-/** `waiter tokens`: what there is. Without a flag, what the caller owns. */
+/** `waiter tokens`: lists tokens, by default those that the caller owns. */
 export async function listTokens(context: CommandContext, options: TokensOptions): Promise<number> {
   const format = formatOf(options)
   const { answers } = await askAll(context, api => ask(api, options))

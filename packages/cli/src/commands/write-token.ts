@@ -18,7 +18,7 @@ import { isOn } from '../yes-or-no.ts'
 import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing, withSuggestions } from './token-hints.ts'
 
-/** Flags of `create` and `update` that are not parameters by their own name. */
+/** Flags of `create` and `update`, other than those named after a parameter. */
 export interface WriteOptions extends WaitOptions {
   readonly json?: string
   readonly yaml?: string
@@ -27,14 +27,14 @@ export interface WriteOptions extends WaitOptions {
   readonly context?: string
   /** True: flags win over the file; false: the file wins; absent: a conflict is an error. */
   readonly override?: boolean
-  /** Where the document goes instead of a Waiter. */
+  /** Write the document here instead of sending it to Waiter. */
   readonly output?: string
   readonly admin?: boolean
   /** Parameters with a short flag, as text. */
   readonly parameters: Readonly<Record<string, string | undefined>>
 }
 
-/** `waiter create` makes a token what flags and file say; `waiter update` changes what they name. */
+/** `waiter create` replaces a token with the flags and file; `waiter update` changes only the given parameters. */
 export async function writeToken(
   context: CommandContext,
   kind: 'create' | 'update',
@@ -47,7 +47,7 @@ export async function writeToken(
   if (!checked.ok) throw cliError('usage', explainName(checked.error))
   const { api, stored } = await chooseTarget(context, name)
   const kept = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
-  // A file replaces what it names as a whole, flags go into maps.
+  // A file replaces each of its top-level keys entirely, while flags are merged into maps.
   const body =
     kind === 'create' || stored === undefined
       ? mergeDeep(wanted.file, wanted.flags)
@@ -96,7 +96,7 @@ async function readWanted(context: CommandContext, words: readonly string[], opt
   return doesFileWin ? { token, file: {}, flags: mergeDeep(flags, file) } : { token, file, flags }
 }
 
-/** The file that was named, with the variables of the context in their places. */
+/** Reads the named token file, and substitutes the context variables. */
 async function readSource(
   { io }: CommandContext,
   options: WriteOptions,

@@ -2,7 +2,7 @@ import { cliError } from '../errors.ts'
 import type { CliConfig, Cluster } from './cluster.ts'
 import { parseClusterUrl } from './cluster-url.ts'
 
-/** Which clusters a command is about: `--url`, else `--cluster`, else all that are configured. */
+/** Selects the clusters for a command: `--url`, else `--cluster`, else all configured ones. */
 export function chooseClusters(
   config: CliConfig,
   wanted: { readonly cluster?: string | undefined; readonly url?: string | undefined },

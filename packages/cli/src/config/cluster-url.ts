@@ -1,8 +1,8 @@
 import { err, ok, type Result } from '@waiter/base'
 
 /**
- * The address of a Waiter as people write it: `http://` when there is no scheme. The error goes after the name of what
- * was written, and never repeats it: it may hold a password.
+ * Parses a cluster URL, with `http://` as the default scheme. The caller prefixes an error with the setting's name. The
+ * error never quotes the URL, which may hold a password.
  *
  * @example parseClusterUrl('waiter.example.com:9091/') // { ok: true, value: 'http://waiter.example.com:9091' }
  */

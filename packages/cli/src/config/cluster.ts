@@ -1,7 +1,7 @@
 /** Where `npm start` and `waiter up` listen. */
 export const LOCAL_URL = 'http://127.0.0.1:9091'
 
-/** How to prove who one is. */
+/** The credentials that the client sends to a cluster. */
 export type Credentials =
   | { readonly kind: 'basic'; readonly user: string; readonly pass: string }
   | { readonly kind: 'bearer'; readonly key: string }
@@ -14,7 +14,7 @@ export interface Cluster {
   readonly credentials: Credentials | undefined
   /** New tokens go here when several clusters are configured. */
   readonly isDefaultForCreate: boolean
-  /** Clusters of one group hold the same tokens: the one that changed a token last is where it is changed. */
+  /** Clusters of one group hold the same tokens. Writes go to the cluster that last changed the token. */
   readonly syncGroup?: string | undefined
   readonly proxy?: URL | undefined
 }
@@ -24,7 +24,7 @@ export interface HttpSettings {
   /** Further attempts when a connection fails, or a read is answered 503. */
   readonly retries: number
   readonly connectTimeoutMs: number
-  /** So long may a Waiter be silent. */
+  /** How long to wait for data from Waiter before failing. */
   readonly readTimeoutMs: number
 }
 
@@ -36,8 +36,8 @@ export interface CliConfig {
   readonly disabled: readonly Cluster[]
   /** The files list clusters. Otherwise `clusters` has only the Waiter of this machine. */
   readonly hasClusters: boolean
-  /** For `--url`. */
+  /** The credentials to use with `--url`. */
   readonly credentials: Credentials | undefined
-  /** For messages; undefined: there is no file. */
+  /** The file's name, for messages. Undefined if there is no file. */
   readonly file: string | undefined
 }

@@ -26,8 +26,8 @@ const clusterSchema = z.strictObject({
 })
 
 /**
- * `.waiter.json`, the format of the original's command line; `auth` of a cluster and `bearer` are new.
- * `metrics` and the names of plug-ins are let through, so that an old file works, and mean nothing here.
+ * The schema of `.waiter.json`: the original CLI's format, plus a cluster's `auth` and `bearer`. `metrics` and plug-in
+ * names are accepted and ignored, so that old files work.
  */
 export const configSchema = z.strictObject({
   http: z

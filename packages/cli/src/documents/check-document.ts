@@ -4,7 +4,7 @@ import type { DocumentProblem, TokenDocument } from './token-document.ts'
 /** Maps whose values are all text; people write ports and flags there without quotes. */
 const TEXT_MAPS = ['env', 'metadata']
 
-/** What can be known to be wrong before a Waiter is asked. */
+/** Validates a document locally, before it is sent to Waiter. */
 export function checkDocument(document: TokenDocument): readonly DocumentProblem[] {
   return findTokenKeyProblems(document.body).flatMap(problem => explain(document, problem))
 }

@@ -1,6 +1,6 @@
 import type { TokenError } from '@waiter/services'
 
-/** Why a token may not have a name, with the pattern that names follow. */
+/** Explains why a token name is invalid, and shows the required pattern. */
 export function explainName({ message, details }: TokenError): string {
   const { pattern } = details
   if (typeof pattern !== 'string') return message

@@ -1,4 +1,3 @@
-/** What JSON can say. */
 export type JsonValue = string | number | boolean | null | readonly JsonValue[] | JsonObject
 export interface JsonObject {
   readonly [key: string]: JsonValue
@@ -8,7 +7,7 @@ export function isMap(value: JsonValue | undefined): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** Maps are merged key by key; everything else is replaced by what comes on top. */
+/** Merges maps key by key. For all other values, `top` replaces `base`. */
 export function mergeDeep(base: JsonObject, top: JsonObject): JsonObject {
   const merged: Record<string, JsonValue> = { ...base }
   for (const [key, value] of Object.entries(top)) {

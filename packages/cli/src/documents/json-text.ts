@@ -38,7 +38,7 @@ function findCommonMistake(text: string): { readonly line: number; readonly hint
   }
 }
 
-/** Most of what is wrong in JSON is wrong in YAML, too. */
+/** Uses the YAML parser to locate an error, because most invalid JSON is also invalid YAML. */
 async function findYamlProblem(text: string): Promise<number | undefined> {
   const { LineCounter, parseDocument } = await import('yaml')
   const lines = new LineCounter()

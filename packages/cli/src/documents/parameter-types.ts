@@ -2,7 +2,7 @@ import { findTokenKeyProblems } from '@waiter/services'
 import { isNo, isYes } from '../yes-or-no.ts'
 import type { JsonValue } from './json-document.ts'
 
-/** Their values are text, whatever they look like. */
+/** Keys whose values are always strings, even if they look like numbers or booleans. */
 const TEXT_KEYS: ReadonlySet<string> = new Set([
   'cmd',
   'cmd-type',

@@ -9,15 +9,15 @@ import { nameOf, readText } from './read-text.ts'
 export type DocumentFormat = 'json' | 'yaml'
 
 /**
- * One map out of a file.
+ * Reads a file that contains a single map.
  *
- * @throws WaiterError naming the file, without repeating it
+ * @throws WaiterError that names the file but does not quote its content
  */
 export async function readDocument(io: Io, file: string, format: DocumentFormat): Promise<JsonObject> {
   return await parseMap({ name: nameOf(file), text: await readText(io, file) }, format)
 }
 
-/** The same for text that has been read. */
+/** Parses a single map from text that has already been read. */
 export async function parseMap(file: DocumentFile, format: DocumentFormat): Promise<JsonObject> {
   const value =
     format === 'json'

@@ -16,24 +16,24 @@ import { ALIASES_MAX, resolveBooleans, YAML_OPTIONS } from './yaml-dialect.ts'
 
 /** A file that a user wrote. */
 export interface DocumentFile {
-  /** As the user named it. */
+  /** The path as the user wrote it. */
   readonly name: string
   readonly text: string
 }
 
-/** A map of a file, and where its parts were written. */
+/** A parsed map, with the source positions of its keys. */
 export interface WrittenMap {
   readonly value: JsonObject
-  /** Where a key was written, or its nearest parent; the map itself for an empty path. */
+  /** Returns the position of a key or of its nearest parent. An empty path means the map itself. */
   placeOf(path: readonly string[]): Place
   /** A value as it was written, for a message that says how to quote it. */
   sourceOf(path: readonly string[]): string | undefined
 }
 
 /**
- * Reads YAML or JSON: documents and lists of maps. A document that cannot be read does not keep the others.
+ * Reads maps from YAML or JSON documents and lists. An invalid document does not stop the others from being read.
  *
- * @param expected what is said where something else than a map stands
+ * @param expected the error message for a value that is not a map
  */
 export function readMaps(
   file: DocumentFile,
@@ -82,7 +82,7 @@ function readOne({ file, document, lines }: Source, node: unknown, expected: str
   }
 }
 
-/** The key, or the item of a list, of the deepest part of a path that was written. */
+/** Returns the node (key or list item) of the deepest path segment that exists in the file. */
 function keyAt(map: YAMLMap, path: readonly string[]): Node | undefined {
   let found: Node | undefined
   let node: unknown = map

@@ -18,13 +18,13 @@ export async function readText(io: Io, name: string): Promise<string> {
 
 /** @throws {Error} if the file is too large or is not text; with a `code` if the system refuses */
 export function readTextFile(path: string, bytesMax: number): string {
-  // A pipe has no size: it is looked at again when it has been read.
+  // A pipe has no size, so the limit is checked again after reading.
   const bytes = statSync(path).size > bytesMax ? undefined : readFileSync(path)
   if (bytes === undefined || bytes.length > bytesMax) throw new Error(`it is larger than ${bytesMax} bytes`)
   return decodeText(bytes)
 }
 
-/** As messages call it. */
+/** Returns the file's name for use in messages. */
 export function nameOf(file: string): string {
   return file === '-' ? 'standard input' : file
 }

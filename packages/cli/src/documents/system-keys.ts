@@ -1,4 +1,4 @@
-/** What Waiter adds to a token. */
+/** The metadata keys that Waiter adds to a token. */
 const SYSTEM_KEYS = ['cluster', 'deleted', 'last-update-time', 'last-update-user', 'previous', 'root']
 
 /** The part of a stored token that its owner wrote. */

@@ -6,7 +6,7 @@ import { type DocumentFormat, parseMap } from './read-document.ts'
 import type { DocumentFile } from './read-maps.ts'
 
 const VARIABLE = /\$(?:\$|([A-Za-z_]\w*)|\{([A-Za-z_]\w*)\})/g
-/** Stands before and after a variable's name. JSON and YAML take it for a part of a word. */
+/** Delimits a variable's name in a placeholder. JSON and YAML parse it as part of a word. */
 const MARK = `v${randomUUID().slice(-12)}`
 const PLACEHOLDER = new RegExp(`${MARK}(\\w+?)${MARK}`, 'g')
 const JSON_STRING_OR_WORD = /"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+/g

@@ -3,15 +3,15 @@ import type { JsonObject } from '@waiter/services'
 /** A token as a file describes it. */
 export interface TokenDocument {
   readonly token: string
-  /** What is sent: without the name. */
+  /** The request body, which excludes the token's name. */
   readonly body: JsonObject
-  /** Where a key was written, or its nearest parent; the document itself for an empty path. */
+  /** Returns the position of a key or of its nearest parent. An empty path means the document itself. */
   placeOf(path: readonly string[]): Place
   /** A value as it was written, for a message that says how to quote it. */
   sourceOf(path: readonly string[]): string | undefined
 }
 
-/** Where something was written. */
+/** A position in a source file. */
 export interface Place {
   readonly file: string
   readonly line: number
@@ -22,7 +22,7 @@ export interface DocumentProblem extends Place {
   readonly message: string
 }
 
-/** `hello.yaml:7` */
+/** Formats a position, such as `hello.yaml:7`. */
 export function renderPlace({ file, line }: Place): string {
   return `${file}:${line}`
 }

@@ -14,22 +14,22 @@ const { Agent: HttpAgent, request: requestHttp } = process.getBuiltinModule('nod
 /** One call of a Waiter's API. */
 export interface ApiRequest {
   readonly method: 'GET' | 'POST' | 'DELETE'
-  /** With the query, below the cluster's URL. */
+  /** The path and query, relative to the cluster's URL. */
   readonly path: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
   /** A body too large to be held in memory. */
   readonly upload?: { readonly bytes: number; open(): Readable }
-  /** Takes the body of a 200 piece by piece, of any size; the answer's own is empty then. */
+  /** Streams the body of a 200 response of any size. The returned response then has an empty body. */
   readonly download?: (piece: Buffer) => Promise<void>
-  /** How long it may be silent; as configured when absent. */
+  /** Overrides the configured read timeout. */
   readonly readTimeoutMs?: number
 }
 
-/** An answer, read to its end. */
+/** A fully read response. */
 export interface ApiAnswer {
   readonly status: number
-  /** Lower-case name → value. */
+  /** Returns a header's value by its lower-case name. */
   header(name: string): string | undefined
   readonly body: Buffer
 }
@@ -41,17 +41,17 @@ export interface WaiterClient {
   send(request: ApiRequest): Promise<ApiAnswer>
 }
 
-/** Longer than any answer that is held in memory; the largest are files, of which Waiter sends 64 MiB at a time. */
+/** Limits a buffered response. The largest are files, which Waiter sends 64 MiB at a time. */
 const BODY_BYTES_MAX = 65 * 1024 * 1024
 const RETRY_FIRST_MS = 200
-/** Whatever trickles in. */
+/** Limits the whole request, even if data keeps arriving slowly. */
 const TOTAL_TIMEOUT_MS = 3_700_000
 const OK = 200
 const SERVICE_UNAVAILABLE = 503
 
 /**
- * A client with bounded time-outs and retries: what changes something, or waits long, is repeated only if it never left.
- * Redirects are not followed: credentials are for the host that was named.
+ * Creates a client with bounded timeouts and retries. Writes and long waits are retried only if they were never sent.
+ * Redirects are not followed, because credentials are only for the named host.
  */
 export function createClient(options: {
   readonly cluster: Cluster
@@ -71,7 +71,7 @@ export function createClient(options: {
         if (outcome.kind === 'answer') {
           if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer
         } else if (isLast || (!isRepeatable && outcome.wasSent)) {
-          // What it was downloaded for may have failed, not the connection.
+          // The download callback may have failed, rather than the connection.
           throw outcome.error instanceof WaiterError ? outcome.error : connectionProblem(cluster, outcome.error)
         }
         await wait(RETRY_FIRST_MS * 2 ** attempt)
@@ -137,7 +137,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
     incoming =>
       void readBody(incoming, request.download).then(answer => {
         resolve({ kind: 'answer', answer })
-        // Of an upload that was refused, nobody reads the rest.
+        // Stop sending the rest of an upload that the server has refused.
         outgoing.destroy()
       }, fail),
   )

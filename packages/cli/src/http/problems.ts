@@ -4,16 +4,16 @@ import { cliError, ERRORS } from '../errors.ts'
 import { printable } from '../output/printable.ts'
 import type { ApiAnswer, ApiRequest } from './client.ts'
 
-/** A body that is not Waiter's is shown this far. */
+/** Limits how much of a non-Waiter response body is shown. */
 const BODY_CHARS_SHOWN = 300
 const UNAUTHORIZED = 401
 
-/** `local (http://127.0.0.1:9091)` */
+/** Formats a cluster for messages, such as `local (http://127.0.0.1:9091)`. */
 export function labelOf({ name, url }: Cluster): string {
   return name === url ? url : `${name} (${url})`
 }
 
-/** There was no answer. */
+/** Builds the error for a request that got no response. */
 export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
   const code = (error as NodeJS.ErrnoException).code
   const hint =
@@ -28,7 +28,7 @@ export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
   return cliError('unreachable', `Encountered connection error with ${labelOf(cluster)}${via}: ${what}. ${hint}`, error)
 }
 
-/** The answer is not what was hoped for; says what Waiter said. */
+/** Builds the error for an unexpected response, with Waiter's message. */
 export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer): WaiterError {
   if (answer.status === UNAUTHORIZED)
     return cliError(
@@ -53,7 +53,7 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
   })
 }
 
-/** A waiter-error as JSON, if that is what the answer holds. */
+/** Parses the JSON `waiter-error` in a response, if it has one. */
 export function readWaiterError(
   answer: Pick<ApiAnswer, 'body'>,
 ): { message: string; code: string | undefined; details: Record<string, unknown> } | undefined {

@@ -3,10 +3,10 @@ import { cliError } from '../errors.ts'
 import type { ApiAnswer, ApiRequest, WaiterClient } from './client.ts'
 import { labelOf, readWaiterError, refusal } from './problems.ts'
 
-/** An object of an answer; keys as on the wire. */
+/** A JSON object from a response, with keys as on the wire. */
 export type Json = Readonly<Record<string, unknown>>
 
-/** A token as it is now. */
+/** A token's current stored state. */
 export interface StoredToken {
   readonly etag: string
   /** With metadata: `cluster`, `last-update-time`, `deleted` … */
@@ -18,7 +18,7 @@ export interface FilePiece {
   readonly bytes: Buffer
   /** Where the piece begins. */
   readonly offset: number
-  /** Of the whole file. */
+  /** The size of the whole file. */
   readonly size: number
 }
 
@@ -35,14 +35,16 @@ const SNAPSHOT_MS = 1_800_000
 const NOT_FOUND = 404
 const PARTIAL = 206
 const UNSATISFIABLE = 416
-/** Beyond the ping itself: all routers are asked for at most 6 s, and the answer has a way to go. */
+/**
+ * Extra time beyond the ping's timeout: querying all routers takes up to 6 s, and the response needs time to arrive.
+ */
 const PING_SLACK_MS = 15_000
 /** The server waits at most this long in one call. */
 export const CALL_MS_MAX = 3_600_000
 /** A Waiter refuses to wait longer for its routers after a kill. */
 const KILL_MS_MAX = 300_000
 
-/** What the commands ask a Waiter. Everything else than the expected answers is thrown. */
+/** A typed client for Waiter's API. It throws on every unexpected response. */
 export class WaiterApi {
   readonly #client: WaiterClient
 
@@ -59,7 +61,7 @@ export class WaiterApi {
     return (await this.#expect({ method: 'GET', path: '/waiter-auth' })).body.toString('utf8').trim()
   }
 
-  /** @param wanted deleted ones as well: with `deleted: true` */
+  /** @param wanted set `deleted: true` to include a deleted token */
   async readToken(
     token: string,
     wanted: { readonly isDeletedWanted?: boolean } = {},
@@ -82,7 +84,7 @@ export class WaiterApi {
     return this.#json(request, await this.#client.send(request))
   }
 
-  /** What the Waiter itself is called: `cluster` of its tokens. */
+  /** Returns the server's own cluster name, which its tokens record as `cluster`. */
   async clusterName(): Promise<string> {
     return textOf(objectOf(await this.readSettings(), 'cluster-config'), 'name')
   }
@@ -109,7 +111,7 @@ export class WaiterApi {
     }
   }
 
-  /** @param how `isHard`: its history is forgotten, too; for administrators */
+  /** @param how `isHard` also erases the token's history, and is for administrators only */
   async deleteToken(token: string, etag: string, how: { readonly isHard?: boolean } = {}): Promise<void> {
     const hardDelete = how.isHard === true ? 'true' : undefined
     const path = `/token?${query({ token, 'hard-delete': hardDelete })}`
@@ -120,7 +122,7 @@ export class WaiterApi {
     return await this.#list(`/tokens?${query(parameters)}`)
   }
 
-  /** Everybody's services of a token, those first that were asked for last. */
+  /** Lists a token's services for all users, most recently requested first. */
   async listServicesOf(token: string, more: Query = {}): Promise<readonly Json[]> {
     const services = await this.#list(`/apps?${query({ 'run-as-user': '*', token: literalPattern(token), ...more })}`)
     return services.toSorted((a, b) => textOf(b, 'last-request-time').localeCompare(textOf(a, 'last-request-time')))
@@ -192,7 +194,7 @@ export class WaiterApi {
     return this.#json(request, await this.#client.send(request))
   }
 
-  /** @param take gets a snapshot file piece by piece */
+  /** @param take receives the snapshot file in chunks */
   async takeSnapshot(take: (piece: Buffer) => Promise<void>): Promise<void> {
     await this.#expect({ method: 'GET', path: '/cluster/snapshot', readTimeoutMs: SNAPSHOT_MS, download: take })
   }
@@ -271,7 +273,7 @@ export class WaiterApi {
     if (answer.status === PARTIAL && first !== undefined)
       return { bytes: answer.body, offset: Number(first), size: Number(total) }
     if (answer.status !== 200) throw refusal(this.cluster, request, answer)
-    // The whole file: of a server that knows no ranges.
+    // A server without range support sends the whole file.
     const offset = 'from' in range ? Math.min(range.from, answer.body.length) : 0
     return { bytes: answer.body.subarray(offset), offset, size: answer.body.length }
   }
@@ -320,7 +322,7 @@ export class WaiterApi {
   }
 }
 
-/** What became of a write. */
+/** The result of writing a token. */
 export interface WrittenToken {
   readonly etag: string
   readonly result: string
@@ -336,40 +338,39 @@ function query(parameters: Query): string {
   return search.toString()
 }
 
-/** Waiter itself says that there is no such thing, not some other server. */
+/** Checks that a "not found" response comes from Waiter itself, not from another server. */
 function isAbsent(answer: ApiAnswer): boolean {
   return answer.status === NOT_FOUND && readWaiterError(answer) !== undefined
 }
 
-/** A pattern for exactly this text: names of tokens have dots and dollars. */
+/** Escapes text for a regular expression, because token names can contain dots and dollar signs. */
 function literalPattern(text: string): string {
   return text.replaceAll(/[.$^*+?()[\]{}|\\]/g, '\\$&')
 }
 
-/** Is it an object? */
 export function isJson(value: unknown): value is Json {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** A text field of an answer; empty when there is none. */
+/** Returns a string field, or an empty string if it is missing. */
 export function textOf(object: Json, key: string): string {
   const value = object[key]
   return typeof value === 'string' ? value : ''
 }
 
-/** A field of an answer that is an object; empty when there is none. */
+/** Returns an object field, or an empty object if it is missing. */
 export function objectOf(object: Json, key: string): Json {
   const value = object[key]
   return isJson(value) ? value : {}
 }
 
-/** A field of an answer that is a list of objects; empty when there is none. */
+/** Returns a field that lists objects, or an empty list if it is missing. */
 export function listOf(object: Json, key: string): readonly Json[] {
   const value = object[key]
   return Array.isArray(value) ? value.filter(isJson) : []
 }
 
-/** A number of an answer; 0 when there is none. */
+/** Returns a numeric field, or 0 if it is missing. */
 export function numberOf(object: Json, key: string): number {
   const value = object[key]
   return typeof value === 'number' ? value : 0

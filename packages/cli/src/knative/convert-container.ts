@@ -5,11 +5,11 @@ import { toShellCommand } from './shell-command.ts'
 
 const GPU = 'nvidia.com/gpu'
 const MIB = 2 ** 20
-/** Of a container that asks for nothing. */
+/** The default for a container without resource requests. */
 const CPUS_DEFAULT = 0.1
 const MEM_DEFAULT = 512
 
-/** What runs: image, command, environment, size, port. */
+/** Converts a container's image, command, environment, resources and port. */
 export function convertContainer(container: Fields): JsonObject {
   container.skip('name', 'terminationMessagePath', 'terminationMessagePolicy')
   const image = container.text('image')

@@ -2,7 +2,7 @@ import { APP_CONTAINER, findTokenKeyProblems, inspectPodParameters, type JsonObj
 import { type Fields, withoutEmpty } from './fields.ts'
 
 const NOT_ALLOWED = '`pod-template` does not allow this field or its value'
-/** The parts of these fields are independent: one that is not allowed is left out alone. */
+/** The entries of these fields are independent, so only a disallowed entry is dropped, not the whole field. */
 const LISTS = new Set(['volumes', 'env', 'envFrom'])
 
 /**
@@ -20,7 +20,7 @@ export function convertPod(pod: Fields, [app, ...sidecars]: readonly Fields[]): 
   const volumes = new Set(((spec.volumes ?? []) as JsonObject[]).map(({ name }) => name))
   const copyOthers = (containers: readonly Fields[], prefix: string): JsonObject[] =>
     containers.map((container, index) => {
-      // Knative makes up missing names, too.
+      // Knative also generates missing container names.
       const name = container.text('name') ?? APP_CONTAINER
       const base = { name: name === APP_CONTAINER ? `${prefix}-${index + 1}` : name, image: container.text('image') }
       return { ...base, ...copyContainer(container, base, volumes) }
@@ -34,7 +34,7 @@ export function convertPod(pod: Fields, [app, ...sidecars]: readonly Fields[]): 
   return withoutEmpty({ ...parameters, 'pod-template': withoutEmpty({ spec: whole }) })
 }
 
-/** Says which grants the token needs, and in which namespace the objects are that it names. */
+/** Reports which grants the token needs, and the namespace of the objects that it refers to. */
 export function noteGrants(pod: Fields, body: JsonObject, namespace: string): void {
   const grants = new Set(inspectPodParameters(body).grants.map(({ kind, name }) => `${kind} ${name}`))
   if (grants.size === 0) return

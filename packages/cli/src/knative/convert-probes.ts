@@ -12,7 +12,7 @@ const FAILURES = 3
 const OTHER_KINDS = ['exec', 'grpc']
 const BY_HTTP = 'Waiter asks by HTTP, or only whether the port is open'
 
-/** When an instance has started, and when it is broken. Waiter asks one path for both. */
+/** Converts startup and liveness probes. Waiter uses one health check path for both. */
 export function convertProbes(container: Fields, annotations: Fields): JsonObject {
   const readiness = container.map('readinessProbe')
   const liveness = container.map('livenessProbe')

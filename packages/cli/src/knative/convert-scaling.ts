@@ -2,7 +2,7 @@ import type { JsonObject, ParameterName } from '@waiter/services'
 import type { Fields } from './fields.ts'
 
 const PREFIX = 'autoscaling.knative.dev/'
-/** What Knative aims at where a service has no limit of its own. */
+/** Knative's concurrency target for a service without its own limit. */
 const CONCURRENCY_DEFAULT = 100
 const BY_REQUESTS = 'Waiter scales by requests, not by CPU, memory or custom metrics'
 
@@ -25,7 +25,7 @@ const TUNING: readonly (readonly [
   ['window', 'seconds', 'kpa-window-secs'],
 ]
 
-/** How many requests an instance gets, and how many instances there are. */
+/** Converts the concurrency and instance count settings. */
 export function convertScaling(annotations: Fields, spec: Fields): JsonObject {
   if (/^hpa\./.test(annotations.text(`${PREFIX}class`) ?? '')) annotations.note([`${PREFIX}class`], BY_REQUESTS)
   const min = annotations.number(`${PREFIX}min-scale`) ?? annotations.number(`${PREFIX}minScale`) ?? 0
@@ -46,7 +46,7 @@ function readTuning(annotations: Fields): ReadonlyMap<ParameterName, string | nu
   const tuning = new Map<ParameterName, string | number>()
   for (const [annotation, kind, parameter] of TUNING) {
     const value = annotations[kind](PREFIX + annotation)
-    // Every annotation that may be 0 means Waiter's default then.
+    // For every annotation that allows 0, that value selects Waiter's default.
     if (value !== undefined && value !== 0) tuning.set(parameter, value)
   }
   const metric = tuning.get('kpa-metric') ?? 'concurrency'

@@ -7,7 +7,7 @@ import { convertTimeouts, convertTraffic } from './convert-traffic.ts'
 import { Fields, type Note } from './fields.ts'
 
 export interface ConvertOptions {
-  /** Knative's domain: the token is the host name that the service has there. Absent: the token is its name. */
+  /** Knative's domain. If set, the token is named after the service's host there; otherwise after the service. */
   readonly domain?: string | undefined
   /** The run-as user and the token's owner. The default is the requester. */
   readonly runAsUser?: string | undefined
@@ -19,19 +19,19 @@ export interface ConvertedService {
   readonly notes: readonly Note[]
 }
 
-/** What Knative and its tools write for themselves. */
+/** Internal metadata keys that Knative and its tools write. */
 const OWN_KEYS =
   /^(?:kubectl\.kubernetes\.io|client\.knative\.dev|serving\.knative\.dev)\/(?!rollout-duration|progress-deadline)/
 const VISIBILITY = 'networking.knative.dev/visibility'
 const METADATA_KEY = /^[a-z][a-z0-9-]*$/
 const NAMESPACE_DEFAULT = 'default'
 
-/** Is it a Service of Knative, not of Kubernetes itself? */
+/** Distinguishes a Knative Service from a Kubernetes Service. */
 export function isKnativeService({ apiVersion, kind }: JsonObject): boolean {
   return kind === 'Service' && typeof apiVersion === 'string' && apiVersion.startsWith('serving.knative.dev/')
 }
 
-/** Converts a Service of Knative to a token. What has no counterpart is among the notes. */
+/** Converts a Knative Service to a token. Fields without a counterpart are reported as notes. */
 export function convertService(document: JsonObject, { domain, runAsUser }: ConvertOptions = {}): ConvertedService {
   const notes: Note[] = []
   const service = new Fields(document, [], notes)
@@ -73,7 +73,7 @@ function withoutRepeats(notes: readonly Note[]): readonly Note[] {
   return [...new Map(notes.map(note => [JSON.stringify(note), note])).values()]
 }
 
-/** The container with a port first; without one, the first. */
+/** Moves the container that has a port to the front. If none has one, the order is kept. */
 function choose(containers: readonly Fields[]): readonly Fields[] {
   const serving = containers.find(container => container.has('ports')) ?? containers[0]
   return serving === undefined ? [] : [serving, ...containers.filter(container => container !== serving)]
@@ -84,7 +84,7 @@ function versionOf(revision: string | undefined, { image }: JsonObject): string 
   return revision ?? tag ?? '1'
 }
 
-/** Labels by which people find services. */
+/** Converts the labels that users search services by. */
 function convertLabels(labels: Fields): JsonObject {
   if (labels.text(VISIBILITY) === 'cluster-local')
     labels.note([VISIBILITY], 'whoever reaches a router reaches its services')

@@ -1,7 +1,7 @@
 import type { JsonObject } from '@waiter/services'
 import type { Fields } from './fields.ts'
 
-/** How long requests may take. */
+/** Converts the request timeouts. */
 export function convertTimeouts(spec: Fields): JsonObject {
   const total = spec.number('timeoutSeconds')
   const start = spec.number('responseStartTimeoutSeconds')
@@ -16,7 +16,7 @@ function milliseconds(key: string, seconds: number | undefined): JsonObject {
   return seconds === undefined || seconds <= 0 ? {} : { [key]: Math.round(seconds * 1_000) }
 }
 
-/** The file describes the newest revision only: Waiter knows others when they have been written before it. */
+/** Converts traffic rules. The file describes only the newest revision; Waiter knows others only if written earlier. */
 export function convertTraffic(spec: Fields): JsonObject {
   let newest: number | undefined
   let older = 0

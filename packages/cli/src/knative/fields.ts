@@ -3,9 +3,9 @@ import { parseDurationSecs } from './quantity.ts'
 
 /** Something that was not converted, or not fully. */
 export interface Note {
-  /** Where it stands in the document. */
+  /** The field's path in the document. */
   readonly path: readonly string[]
-  /** What, and why. */
+  /** Says what was not converted, and why. */
   readonly message: string
 }
 
@@ -53,7 +53,7 @@ export class Fields {
     return undefined
   }
 
-  /** Text or a number, as it is written: Kubernetes takes both for amounts. */
+  /** Reads a string or a number as written, because Kubernetes accepts both for quantities. */
   scalar(key: string): string | undefined {
     const value = this.#take(key)
     if (value == null) return undefined
@@ -62,7 +62,7 @@ export class Fields {
     return undefined
   }
 
-  /** `1m30s`, in seconds. */
+  /** Reads a duration such as `1m30s`, in seconds. */
   seconds(key: string): number | undefined {
     const text = this.text(key)
     const seconds = text === undefined ? undefined : parseDurationSecs(text)
@@ -70,7 +70,7 @@ export class Fields {
     return seconds
   }
 
-  /** Annotations are text also where they mean a number. */
+  /** Reads a number, which annotations store as a string. */
   number(key: string): number | undefined {
     const value = this.#take(key)
     if (value == null) return undefined
@@ -80,7 +80,7 @@ export class Fields {
     return undefined
   }
 
-  /** Empty when there is none. */
+  /** Reads a nested map. A missing key gives an empty map. */
   map(key: string): Fields {
     const value = this.#take(key)
     if (value != null && !isJsonObject(value)) this.note([key], 'it must be a map')
@@ -102,7 +102,7 @@ export class Fields {
     return []
   }
 
-  /** Means nothing for Waiter, and nobody misses it. */
+  /** Consumes keys that are irrelevant to Waiter, without reporting them. */
   skip(...keys: readonly string[]): void {
     for (const key of keys) this.#taken.add(key)
   }
@@ -114,7 +114,7 @@ export class Fields {
     this.#notes.push({ path: full, message: `${nameOf(full)}: ${reason}` })
   }
 
-  /** Reports everything that nobody took. Empty maps and lists say nothing. */
+  /** Reports all keys that were not consumed, except empty maps and lists. */
   end(reason: string = NO_PARAMETER): void {
     for (const key of this.remainingKeys) if (!isNothing(ownValue(this.#map, key))) this.note([key], reason)
   }
@@ -133,7 +133,7 @@ export class Fields {
   }
 }
 
-/** The entries that say something. */
+/** Removes empty entries from a map. */
 export function withoutEmpty(map: Readonly<Record<string, unknown>>): JsonObject {
   return Object.fromEntries(Object.entries(map).filter(([, value]) => !isNothing(value)))
 }
@@ -142,7 +142,7 @@ function isNothing(value: unknown): boolean {
   return value == null || value === false || (typeof value === 'object' && Object.keys(value).length === 0)
 }
 
-/** The last key of a path: the line says where it stands. */
+/** Returns the last key of a path. The line number in the message identifies the rest. */
 function nameOf(path: readonly string[]): string {
   const at = path.findLastIndex(step => !/^\d+$/.test(step))
   return path.slice(at).reduce((name, index) => `${name}[${index}]`)

@@ -19,14 +19,14 @@ const UNITS: Readonly<Record<string, number>> = {
 const QUANTITY = /^([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)([a-zA-Z]*)$/
 const DURATION = /^(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s)?$/
 
-/** An amount as Kubernetes writes it: `500m`, `1.5`, `256Mi`, `1e3`. Undefined when it is none. */
+/** Parses a Kubernetes quantity (`500m`, `1.5`, `256Mi`, `1e3`). Returns undefined if it is invalid. */
 export function parseQuantity(text: string): number | undefined {
   const [, number = '', unit = ''] = QUANTITY.exec(text.trim()) ?? []
   const factor = Object.hasOwn(UNITS, unit) ? UNITS[unit] : undefined
   return number === '' || factor === undefined ? undefined : Number(number) * factor
 }
 
-/** A time as Go writes it, `1m30s`, in seconds. Undefined when it is none. */
+/** Parses a Go duration such as `1m30s` into seconds. Returns undefined if it is invalid. */
 export function parseDurationSecs(text: string): number | undefined {
   const match = DURATION.exec(text.trim())
   if (match === null || text.trim() === '') return undefined

@@ -1,10 +1,10 @@
-/** Variables that Kubernetes fills in, and the two dollar signs that keep it from that. */
+/** Matches a Kubernetes variable reference, `$(NAME)`, or the escape `$$`. */
 const REFERENCE = /\$(\$|\(([-._a-zA-Z][-._a-zA-Z0-9]*)\))/g
 const PLAIN = /^[\w@%+=:,./-]+$/
 
 /**
- * A command of a container as a line for the shell, which becomes the program. `$(NAME)` is a variable if the container has
- * it, and else text, as in Kubernetes.
+ * Converts a container's command to a shell line that execs the program. As in Kubernetes, `$(NAME)` is a variable if
+ * the container defines it, and literal text otherwise.
  */
 export function toShellCommand(words: readonly string[], variables: ReadonlySet<string>): string {
   return ['exec', ...words.map(word => quoteWord(word, variables))].join(' ')

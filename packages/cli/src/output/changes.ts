@@ -3,7 +3,7 @@ import { printableLine } from './printable.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
-/** One difference between two documents, down to what is not a map any more. */
+/** One difference between two documents, at a value that is not a map. */
 export interface Change {
   readonly op: 'add' | 'remove' | 'change'
   readonly path: readonly string[]
@@ -11,7 +11,7 @@ export interface Change {
   readonly to?: unknown
 }
 
-/** Sets, whatever order they are written in. */
+/** Keys whose lists are compared as sets, ignoring order. */
 const SETS: ReadonlySet<string> = new Set(['allowed-params'])
 /** A longer value is cut. */
 const VALUE_CHARS_MAX = 160
@@ -38,12 +38,12 @@ function collect(from: Json, to: Json, path: readonly string[], changes: Change[
   }
 }
 
-/** Without the values that may be secrets. */
+/** Masks values that may be secrets. */
 export function hideValues(change: Change): Change {
   return isHidden(change) ? { op: change.op, path: change.path } : change
 }
 
-/** `~ cpus: 0.1 → 0.2` */
+/** Formats a change, such as `~ cpus: 0.1 → 0.2`. */
 export function renderChange(change: Change): string {
   const path = change.path.map(printableLine).join('.')
   if (isHidden(change)) return change.op === 'change' ? `~ ${path}: (another value)` : `${signOf(change)} ${path}`

@@ -3,10 +3,10 @@ import { printable } from './printable.ts'
 /** How a command's result is printed. */
 export type Format = 'text' | 'json' | 'yaml'
 
-/** A result for programs. What could steer a terminal is escaped as both formats know it. */
+/** Renders machine-readable output. Terminal control characters are escaped in a way that both formats accept. */
 export async function renderData(data: unknown, format: 'json' | 'yaml'): Promise<string> {
   if (format === 'json') return printable(JSON.stringify(data, null, 2))
-  // Loaded only when wanted: it takes longer than most commands.
+  // Load the YAML library lazily, because loading it takes longer than most commands.
   const { renderYaml } = await import('./render-yaml.ts')
   return renderYaml(data)
 }
@@ -26,7 +26,7 @@ const UNITS = [
   ['s', 1],
 ] as const
 
-/** How long ago an ISO time was, in its largest unit; the time itself when it lies ahead; `never` for none. */
+/** Formats the age of an ISO time in its largest unit. Returns a future time unchanged, and `never` for no time. */
 export function renderAge(isoTime: string, nowMs: number): string {
   if (isoTime === '') return 'never'
   const seconds = Math.floor((nowMs - Date.parse(isoTime)) / 1000)

@@ -1,6 +1,6 @@
 const LINE_FEED = 0x0a
 
-/** The last lines of a text as bytes; what follows the last line feed is a line as well. */
+/** Returns the last `count` lines. Text after the last line feed counts as a line. */
 export function lastLines(bytes: Uint8Array, count: number): Uint8Array {
   if (count === 0) return bytes.subarray(bytes.length)
   let left = count

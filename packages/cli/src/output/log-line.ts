@@ -1,7 +1,7 @@
 import type { Io, Style } from '../io.ts'
 import { printable, printableLine } from './printable.ts'
 
-/** Levels as Waiter's log has them. */
+/** The numeric levels of Waiter's log. */
 export const LOG_LEVELS = { debug: 20, info: 30, warn: 40, error: 50 } as const
 export type LogLevel = keyof typeof LOG_LEVELS
 
@@ -12,7 +12,7 @@ export interface LogRecord {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** What every line has; the rest is about its event. */
+/** Fields that every log line has. The others are specific to the event. */
 const COMMON = ['level', 'time', 'pid', 'hostname', 'name', 'msg']
 const STYLES: Readonly<Partial<Record<LogLevel, Style>>> = { warn: 'yellow', error: 'red', debug: 'dim' }
 
@@ -54,7 +54,7 @@ function renderValue(value: unknown): string {
   return typeof value === 'string' && /^[^\s"=]+$/.test(value) ? printableLine(value) : printable(JSON.stringify(value))
 }
 
-/** Where it happened, below the line. */
+/** Formats an error's stack trace, to appear below the log line. */
 function renderError(error: unknown): string {
   if (typeof error !== 'object' || error === null) return error === undefined ? '' : `\n    ${renderValue(error)}`
   const { stack, message } = error as { stack?: unknown; message?: unknown }

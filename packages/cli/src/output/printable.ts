@@ -1,6 +1,6 @@
 /**
- * Text that cannot steer a terminal: control characters (C0 but for tab and line feed, DEL, C1) and marks that reorder
- * text are shown as `\u001b`. For what came from elsewhere: names, messages, values.
+ * Escapes control characters (C0 except tab and line feed, DEL, C1) and bidirectional marks as `\u001b`, so that
+ * untrusted names, messages and values cannot control a terminal.
  */
 export function printable(text: string): string {
   return text.replaceAll(
@@ -9,7 +9,7 @@ export function printable(text: string): string {
   )
 }
 
-/** The same in one line. */
+/** Like `printable`, but keeps the text on one line. */
 export function printableLine(text: string): string {
   return printable(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t')
 }

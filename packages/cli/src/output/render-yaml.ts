@@ -26,7 +26,7 @@ export function renderYaml(data: unknown): string {
   visit(document, {
     Scalar: (_, scalar) => {
       const { value } = scalar
-      // Only double quotes know `\u009b`.
+      // Escapes such as `\u009b` work only in double quotes.
       if (typeof value === 'string' && (escaped(value) !== value || NEEDS_QUOTES.test(value)))
         scalar.type = 'QUOTE_DOUBLE'
     },

@@ -1,11 +1,10 @@
 import { printableLine } from './printable.ts'
 
-/** Between two columns. */
 const GAP = '  '
 
-/** What a table may leave out where there is little room. */
+/** Says which columns a table may drop on a narrow terminal. */
 export interface TableFit {
-  /** How wide the terminal is; undefined: there is room for everything. */
+  /** The terminal's width. Undefined means unlimited. */
   readonly columns: number | undefined
   /** Heads of columns that can be left out, the least important one first. */
   readonly spare: readonly string[]
@@ -20,7 +19,7 @@ export function renderTable(head: readonly string[], rows: readonly (readonly st
   return `${lines}\n(not shown for lack of room: ${omitted.join(', ')}; --json has everything)`
 }
 
-/** So many of the spare columns that the rest fits, or all of them. */
+/** Picks the spare columns to drop so that the table fits, or all of them if it cannot fit. */
 function chooseOmitted(
   head: readonly string[],
   rows: readonly (readonly string[])[],
@@ -59,7 +58,7 @@ function renderLines(rows: readonly (readonly string[])[]): string {
     .join('\n')
 }
 
-/** Code points, which is what a terminal shows of nearly all names. */
+/** Counts code points, which equals the display width for nearly all names. */
 function widthOf(text: string): number {
   return [...text].length
 }

@@ -4,7 +4,7 @@ import { execute, type Machine, type Step } from './machine.ts'
 
 export const CURRENT = '/opt/waiter/current'
 export const PREVIOUS = '/opt/waiter/previous'
-/** The supervisor creates it anew when Waiter is ready. */
+/** The supervisor recreates this socket when Waiter is ready. */
 const RELOAD_SOCKET = '/var/lib/waiter/run/reload'
 /** A start waits half as long for its first leader. */
 const START_MS_MAX = 60_000

@@ -15,9 +15,9 @@ export interface Step {
 /** The system that is set up. Paths are given as that system sees them. */
 export class Machine {
   readonly #root: string
-  /** systemd runs on it, so units can be started. */
+  /** True if systemd is running, so units can be started. */
   readonly isBooted: boolean
-  /** Directs the tools of systemd to it. */
+  /** The option that points systemd's tools at this root directory. */
   readonly rootOption: readonly string[]
 
   constructor(root: string) {
@@ -26,7 +26,7 @@ export class Machine {
     this.rootOption = root === '/' ? [] : [`--root=${root}`]
   }
 
-  /** Where this process finds the path. */
+  /** Maps a path on the target system to the path that this process uses. */
   locate(path: string): string {
     return join(this.#root, path)
   }
@@ -61,7 +61,7 @@ export class Machine {
     renameSync(temporary, this.locate(path))
   }
 
-  /** Renames it first, so that half a release never looks like a whole one. */
+  /** Removes a path after renaming it, so that a partly deleted release never looks complete. */
   remove(path: string): void {
     if (!this.has(path)) return
     const removed = `${this.locate(path)}.removed`

@@ -79,7 +79,7 @@ function planCopy(machine: Machine, folder: string): readonly Step[] {
   return [{ text: `copy this Waiter and its Node to ${folder}`, run: () => machine.replace(folder, copyRelease) }]
 }
 
-/** All but the new release and the one before it. */
+/** Lists all releases except the new one and its predecessor. */
 function listOldReleases(machine: Machine, release: string): readonly string[] {
   if (!machine.has(RELEASES)) return []
   const current = machine.readLink(CURRENT)

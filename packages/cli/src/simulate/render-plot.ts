@@ -6,7 +6,7 @@ const TIME_TICKS_MAX = 12
 const PIXELS_PER_VALUE_TICK = 30
 
 export interface Plot {
-  /** It is not escaped. */
+  /** The caller must escape the title. */
   readonly title: string
   readonly height: number
   readonly seconds: number

@@ -70,7 +70,7 @@ export function renderSeconds(seconds: number): string {
   return seconds === 0 ? '0' : `${Number((seconds / size).toPrecision(3))} ${unit}`
 }
 
-/** The result for programs. */
+/** Converts the result for machine-readable output. */
 export function toData({ source, slots, startSeconds, seed, baseline, outcomes }: Comparison): object {
   return {
     source: source.name,

@@ -12,7 +12,7 @@ const STYLES: Readonly<Record<StatusState, Style>> = {
   running: 'green',
   idle: 'dim',
 }
-/** A reason gets one line, or so many if the service needs attention. */
+/** A reason gets one line, or up to this many if the service needs attention. */
 const TROUBLE_LINES_MAX = 3
 /** One version gets this part of the width. */
 const VERSION_SHARE = 0.1

@@ -56,7 +56,7 @@ export async function ask<Call extends keyof Answers>(
   }
 }
 
-/** A router restarts, or a leader is being elected. */
+/** Checks for a transient error, such as a router restart or a leader election. */
 export function mayPass(error: unknown): error is WaiterError {
   return error instanceof WaiterError && (error.code === ERRORS.unreachable || PASSING_STATUSES.includes(error.status))
 }

@@ -43,7 +43,7 @@ export async function status(
   return EXIT.ok
 }
 
-/** Runs until the process is interrupted. A Waiter that has answered once may be away for any time. */
+/** Runs until the process is interrupted. After the first response, it tolerates outages of any length. */
 async function watch(context: CommandContext, query: Query, options: StatusOptions): Promise<never> {
   const { io } = context
   const format = formatOf(options)

@@ -30,7 +30,7 @@ const MS_PER_SECOND = 1_000
 /** The pause between two calls doubles up to the maximum. */
 const PAUSE_MS_FIRST = 50
 const PAUSE_MS_MAX = 500
-/** A version that has taken over is watched for so long. Under load, a bad one is withdrawn sooner. */
+/** How long a version is watched after it takes over. Under load, a bad one is withdrawn sooner. */
 const OBSERVE_MS = 5_000
 /** Deployments that are followed at the same time. */
 const PARALLEL_MAX = 16
@@ -39,7 +39,7 @@ export function wantsWait({ wait, waitTimeout }: WaitOptions): boolean {
   return wait === true || waitTimeout !== undefined
 }
 
-/** Answers until the time-out. Errors that may pass, such as an election, are reported and skipped. */
+/** Yields responses until the timeout. Transient errors, such as an election, are reported and skipped. */
 export async function* poll<Answer>(
   read: () => Promise<Answer>,
   tell: (text: string) => void,

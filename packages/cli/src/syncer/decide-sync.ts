@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Json } from '../http/waiter-api.ts'
 
-/** A token as one cluster has it: `body` with metadata, deleted ones as well. */
+/** One cluster's copy of a token, which may be deleted. `body` includes the metadata. */
 export interface Copy {
   readonly etag: string
   readonly body: Json
 }
 
-/** What one cluster said of a token. */
+/** The result of reading a token from one cluster. */
 export type Reading =
   | { readonly kind: 'copy'; readonly copy: Copy }
   | { readonly kind: 'absent' }
@@ -29,15 +29,14 @@ export type SyncCode =
   | 'error/token-sync'
   | 'error/root-mismatch'
 
-/** What changes whenever a token is written, whatever it says. */
+/** Metadata keys that change on every write, regardless of the content. */
 const BOOKKEEPING = ['cluster', 'last-update-time', 'last-update-user', 'previous', 'root']
 
 /**
- * Decides how all clusters come to have the same token: the copy that was changed last wins, unless it may
- * be another token of the same name, or its owner does not want it copied.
+ * Plans how to sync one token. The most recently changed copy wins, unless it may be an unrelated token with the same
+ * name, or its owner has opted out.
  *
- * @param readings by cluster
- * @returns steps by cluster; the one whose copy wins has none
+ * @param readings by cluster @returns steps by cluster; the one whose copy wins has none
  */
 export function decideSync(readings: ReadonlyMap<string, Reading>, optOutName: string): ReadonlyMap<string, SyncStep> {
   const copies = [...readings].flatMap(([cluster, reading]) =>
@@ -47,7 +46,7 @@ export function decideSync(readings: ReadonlyMap<string, Reading>, optOutName: s
   const failed = [...readings.values()].some(({ kind }) => kind === 'failed')
   const steps = new Map<string, SyncStep>()
   if (first === undefined || (failed && copies.every(({ copy }) => isDeleted(copy)))) {
-    // Whether it is deleted everywhere is not known.
+    // After a failed read, it is unknown whether the token is deleted everywhere.
     for (const [cluster, { kind }] of readings) if (kind === 'failed') steps.set(cluster, READ_FAILED)
     return steps
   }
@@ -79,7 +78,7 @@ function decideOne(latest: Copy, reading: Reading, optOutName: string): SyncStep
   return { kind: 'write', code, body: latest.body, etag: copy?.etag ?? '' }
 }
 
-/** Two people in two clusters chose the same name: nobody's token may be lost by that. */
+/** Detects unrelated tokens that two users created under one name in different clusters. Neither may be overwritten. */
 function isAnotherToken({ body: one }: Copy, { body: other }: Copy): boolean {
   return (
     one['root'] !== other['root'] &&
