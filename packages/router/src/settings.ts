@@ -1,7 +1,4 @@
-/**
- * What a configuration is checked with, apart from the router itself: the launcher reads configurations, and need not load
- * what serves requests.
- */
+/** Exports what configuration validation needs, so that the launcher does not have to load the request path. */
 export { findAddressProblem, findEndpointProblem } from '@waiter/auth'
 export { DEFAULT_MESSAGES, MESSAGE_KEYS } from './errors/messages.ts'
 export { SUPPORT_FIELDS } from './errors/support-info.ts'

@@ -3,7 +3,7 @@ import type { ProxyServer } from '@waiter/proxy'
 import { STOPPING } from './services/request-errors.ts'
 import type { ServiceTable } from './services/service-table.ts'
 
-/** An answer that has just been written gets this long to leave. */
+/** The time allowed for a just-written response to be flushed. */
 const ANSWER_MS = 250
 
 export interface StopServingParts {
@@ -13,8 +13,8 @@ export interface StopServingParts {
 }
 
 /**
- * Takes no more requests and finishes what runs within `graceMs`. Requests that wait may still get an instance until
- * then; afterwards, or at once when none can be started, they are refused and may retry.
+ * Stops accepting requests, and finishes running ones within `graceMs`. Queued requests may still get an instance until
+ * then. Afterwards, or at once if no instance can start, they are refused and the client may retry.
  */
 export async function stopServing({ server, table, leader }: StopServingParts, graceMs: number): Promise<void> {
   if (leader?.isConnected !== true) table.refuseWaiting(STOPPING, { isHopelessOnly: true })

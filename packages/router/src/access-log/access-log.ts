@@ -16,7 +16,7 @@ import { WallClock } from './wall-clock.ts'
 
 /** Services name fields that must not be logged in this variable of their `env`, comma-separated. */
 export const REDACTION_VARIABLE = 'WAITER_CONFIG_REDACTED_REQUEST_FIELDS'
-/** Never logged, whatever is configured: they are credentials. */
+/** These headers hold credentials, so they are never logged, regardless of the configuration. */
 const SECRET_HEADERS: ReadonlySet<string> = new Set([
   ...['authorization', 'cookie', 'proxy-authorization', 'set-cookie', 'x-waiter-auth', 'x-waiter-jwt'],
   'x-waiter-authorization',
@@ -28,9 +28,9 @@ const DIGIT_ZERO = 0x30
 const NOTHING: Uint8Array = new Uint8Array(0)
 const PROTOCOLS: Readonly<Record<string, string>> = { '1.0': 'HTTP/1.0', '1.1': 'HTTP/1.1', '2.0': 'HTTP/2.0' }
 
-/** Where lines go. */
+/** The destination of log lines. */
 export interface LineSink {
-  /** @param bytes memory that the next line overwrites */
+  /** @param bytes a buffer that the next line overwrites */
   append(bytes: Buffer, length: number): void
   stats(): LogFileStats
   close(): Promise<void>
@@ -50,9 +50,9 @@ export interface AccessLogOptions {
 }
 
 /**
- * The request log: one JSON line for every request, in plain ASCII, values escaped, credentials never.
+ * Writes the request log: one escaped ASCII JSON line per request, without credentials.
  *
- * On the hot path nothing is allocated: what requests have in common lies ready as bytes.
+ * The hot path allocates nothing, because the parts that requests share are pre-rendered as bytes.
  */
 export class AccessLog {
   readonly #sink: LineSink
@@ -89,7 +89,7 @@ export class AccessLog {
     return this.#sink.close()
   }
 
-  /** The part of all lines about a descriptor. */
+  /** Pre-renders the fields that all requests for a descriptor share. */
   servicePart(descriptor: Descriptor): ServiceLogPart {
     const { effective, serviceId, tokens } = descriptor
     const redacted = new Set(this.#omitted)
@@ -108,7 +108,7 @@ export class AccessLog {
     return { json: ready(json), redacted, backendProto: effective['backend-proto'], instances: new Map() }
   }
 
-  /** What to keep of a backend's response head. */
+  /** Captures the logged fields of a backend's response head. */
   responsePart(get: HeaderGetter, fieldCount: number): ResponseLogPart {
     const length = get('content-length')
     const kind = this.#isShort ? NOTHING : this.#kindOfResponse(get('server'), get('content-type'), fieldCount)
@@ -118,7 +118,7 @@ export class AccessLog {
     return { json, contentLength: parseLength(length) }
   }
 
-  /** A request to a service is over. */
+  /** Logs a finished request to a service. */
   proxied(exchange: Exchange, ending: ProxiedEnding, type: RequestType = 'waiter-proxy'): void {
     const line = this.#line
     const { status, grantedAtMs, answeredAtMs, service, instance, response, errorClass } = ending
@@ -142,7 +142,7 @@ export class AccessLog {
     this.#end(ending.endedAtMs - arrivedAtMs, service.redacted)
   }
 
-  /** A request that Waiter answered itself; without a status when the client left before. */
+  /** Logs a request that Waiter answered itself. It has no status if the client disconnected first. */
   own(exchange: Exchange, ending: OwnEnding): void {
     const { status, type, errorClass, meant } = ending
     this.#request(exchange, ending.cid, type)
@@ -157,7 +157,7 @@ export class AccessLog {
     this.#end(this.#nowMs() - exchange.arrivedAtMs, meant?.service?.redacted ?? this.#omitted)
   }
 
-  /** Bytes that were no acceptable request: there is little to tell. */
+  /** Logs input that the HTTP parser refused, for which few fields are known. */
   refused(refusal: Refusal): void {
     const line = this.#line
     line.begin()
@@ -220,7 +220,7 @@ export class AccessLog {
     this.#sink.append(kept, kept.length)
   }
 
-  /** The part that most requests share with the one before; so do the next two. */
+  /** Renders the client fields, which usually equal those of the previous request. The next two methods do likewise. */
   #clientOf({ head, remoteAddress, localPort }: Exchange): Uint8Array {
     const last = this.#lastClient
     if (last.host === head.authority && last.address === remoteAddress && last.port === localPort) return last.json
@@ -274,7 +274,7 @@ export class AccessLog {
     return this.#isShort ? '' : fields
   }
 
-  /** Nothing when it is negative: not known. */
+  /** Writes a numeric field. A negative value means unknown, and is skipped. */
   #number(name: Uint8Array, value: number): void {
     if (value < 0) return
     this.#line.raw(name)
@@ -300,7 +300,7 @@ interface ResponseKind {
   readonly json: Uint8Array
 }
 
-/** Names of fields as they stand in a line. */
+/** Pre-rendered field names. */
 const KEY = {
   cid: ready('{"cid":'),
   requestId: ready(',"request-id":'),
@@ -332,7 +332,7 @@ const KEY = {
 const QUOTE = ready('"')
 const CLOSE = ready('}')
 
-/** The part about the instance that got the request. */
+/** Renders the fields of the instance that served the request. */
 function instancePart(
   service: ServiceLogPart,
   { instanceId, host, port }: LoggedInstance,

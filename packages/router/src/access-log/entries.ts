@@ -1,12 +1,12 @@
 /** What kind of request it was, as the log calls it. */
 export type RequestType = 'waiter-api' | 'waiter-proxy' | 'ping' | 'websocket-upgrade' | 'async-status-check'
 
-/** What is the same in every line about one descriptor's requests; made once. */
+/** The pre-rendered fields that all log lines of one descriptor share. */
 export interface ServiceLogPart {
   readonly json: Uint8Array
   readonly redacted: ReadonlySet<string>
   readonly backendProto: string
-  /** Parts about instances, by instance id; forgotten when there are too many. */
+  /** Caches the rendered fields of each instance by id. It is cleared when it grows too large. */
   readonly instances: Map<string, Uint8Array>
 }
 
@@ -17,23 +17,23 @@ export interface LoggedInstance {
   readonly port: number
 }
 
-/** What to remember of a backend's response until the line is written. */
+/** The fields of a backend's response that are kept until the line is written. */
 export interface ResponseLogPart {
   readonly json: Uint8Array
   readonly contentLength: number
 }
 
-/** What became of a request that was handed to a service. */
+/** The outcome of a proxied request. */
 export interface ProxiedEnding {
   /** Absent when the client left before any. */
   readonly status: number | undefined
   readonly cid: string
   readonly service: ServiceLogPart
-  /** The one that had it last; absent when there was none. */
+  /** The instance of the last attempt, if there was one. */
   readonly instance: LoggedInstance | undefined
   /** Absent when no backend answered. */
   readonly response: ResponseLogPart | undefined
-  /** Moments by the monotonic clock; negative when there was none, except of the end. */
+  /** Monotonic timestamps. All but the end time are negative if the event did not happen. */
   readonly grantedAtMs: number
   readonly answeredAtMs: number
   readonly endedAtMs: number
@@ -49,7 +49,7 @@ export interface ProxiedEnding {
   readonly identity: LoggedIdentity | undefined
 }
 
-/** What became of a request that Waiter answered itself. */
+/** The outcome of a request that Waiter answered itself. */
 export interface OwnEnding {
   readonly cid: string
   readonly type: RequestType
@@ -61,15 +61,15 @@ export interface OwnEnding {
   readonly meant?: MeantService | undefined
 }
 
-/** Which service a request meant that Waiter refused, as far as that is known. */
+/** The service that a refused request was for, as far as it is known. */
 export interface MeantService {
-  /** Knows everything else too. */
+  /** If set, this part covers the other fields too. */
   readonly service?: ServiceLogPart | undefined
-  /** As the client named it, when no service was found: maybe there is no such token. */
+  /** The token name that the client gave, if no service was found. The token may not exist. */
   readonly token?: string | undefined
 }
 
-/** Who sent a request; one object for all requests of the same proof. */
+/** The sender of a request. All requests with the same credential share one object. */
 export interface LoggedIdentity {
   readonly principal: string
   readonly method: string

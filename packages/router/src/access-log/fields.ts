@@ -4,7 +4,7 @@ export function key(name: string): Uint8Array {
   return ready(`,${toAsciiJson(name)}:`)
 }
 
-/** Slow, and only for those who asked for it. */
+/** Removes the named fields from a line. This is slow, and runs only if redaction is configured. */
 export function redact(line: string, names: ReadonlySet<string>): Buffer {
   const kept = Object.entries(JSON.parse(line) as Record<string, unknown>).filter(([name]) => !names.has(name))
   const fields = kept.map(
@@ -13,12 +13,12 @@ export function redact(line: string, names: ReadonlySet<string>): Buffer {
   return Buffer.from(`{${fields.join(',')}}\n`, 'latin1')
 }
 
-/** A field of ours; nothing when there is no value. */
+/** Renders a field that Waiter produced, or nothing if it has no value. */
 export function field(name: string, value: string | undefined): string {
   return value === undefined ? '' : `,${toAsciiJson(name)}:${toAsciiJson(value)}`
 }
 
-/** A field that came from the wire; bounded like all of them. */
+/** Renders a field whose value came from the network. Like every field, it is length-limited. */
 export function wireField(name: string, value: string | undefined): string {
   return value === undefined ? '' : `,${toAsciiJson(name)}:${wireToAsciiJson(value)}`
 }

@@ -1,13 +1,13 @@
-/** A longer value says less than it costs: cut, so that one client cannot fill the log. */
+/** Longer values are truncated, so that one client cannot fill the log. */
 const VALUE_CHARS_MAX = 2 * 1024
 const CUT_MARK = '...'
 /** Escaped, a character takes up to six bytes (`\u00fc`). */
 const VALUE_BYTES_MAX = (VALUE_CHARS_MAX + CUT_MARK.length) * 6 + 2
 const LINE_BYTES_MAX = 128 * 1024
-/** Kept free of values, for what we write ourselves. */
+/** Buffer space that values may not use, reserved for the log's own text. */
 const RESERVE_BYTES = 16 * 1024
 const VALUES_END_MAX = LINE_BYTES_MAX - RESERVE_BYTES
-/** From here on one native call is cheaper than a loop. */
+/** From this length on, one native call is cheaper than a loop. */
 const LONG_CHARS = 24
 const COPY_BYTES = 16
 const BEYOND_ASCII = /[\x7f-\uffff]/g
@@ -17,13 +17,13 @@ const SPACE = 0x20
 const TILDE = 0x7e
 const DIGIT_ZERO = 0x30
 const LF = 0x0a
-/** Up to here arithmetic is on small integers. */
+/** Numbers up to this limit use V8's small-integer arithmetic. */
 const SMALL_MAX = 2 ** 30
 const HEX = 16
 
 /**
- * Puts a JSON line together in memory of its own, byte by byte: no string is made and nothing is allocated. All bytes
- * are ASCII, so that no value can begin a line or end one.
+ * Builds a JSON line byte by byte in its own buffer, without creating strings or allocating. The output is escaped
+ * ASCII, so no value can start or end a line.
  */
 export class LineWriter {
   readonly bytes: Buffer = Buffer.allocUnsafeSlow(LINE_BYTES_MAX)
@@ -33,7 +33,7 @@ export class LineWriter {
     this.length = 0
   }
 
-  /** JSON that is ready. */
+  /** Appends pre-rendered JSON. */
   raw(ready: Uint8Array): void {
     const { bytes } = this
     const { length } = ready
@@ -49,7 +49,7 @@ export class LineWriter {
     this.length += to - from
   }
 
-  /** A whole number, not below zero. */
+  /** Appends a non-negative integer. */
   int(value: number): void {
     if (value >= SMALL_MAX || value < 0) {
       this.#ascii(String(value))
@@ -67,12 +67,12 @@ export class LineWriter {
     this.length += digits
   }
 
-  /** A quoted string. */
+  /** Appends a quoted string. */
   text(value: string): void {
     this.#quote(value, value.length <= VALUE_CHARS_MAX && this.#plain(value), false)
   }
 
-  /** A quoted string that came from the wire, a character for each byte: read as UTF-8, which is what clients mean. */
+  /** Appends a quoted string from the network (one character per byte), decoded as UTF-8 as clients intend. */
   wire(value: string): void {
     const { length } = value
     if (length > VALUE_CHARS_MAX) this.#quote(value, false, true)
@@ -85,7 +85,7 @@ export class LineWriter {
     this.length += 1
   }
 
-  /** Adds what `#plain` has written already, or the value escaped. */
+  /** Quotes the value that `#plain` has already written, or else writes it escaped. */
   #quote(value: string, isWritten: boolean, isWire: boolean): void {
     if (isWritten) {
       this.bytes[this.length] = QUOTE
@@ -97,7 +97,7 @@ export class LineWriter {
     }
   }
 
-  /** Writes a value behind the place of its quote; false when it needs escaping, or there is no room. */
+  /** Copies a value, leaving room for its opening quote. Returns false if it needs escaping or does not fit. */
   #plain(value: string): boolean {
     const { bytes } = this
     const { length } = value
@@ -111,7 +111,7 @@ export class LineWriter {
     return true
   }
 
-  /** The same for a long value of one byte per character. */
+  /** Like `#plain`, for a long value with one byte per character. */
   #plainBytes(value: string): boolean {
     const { bytes } = this
     const from = this.length + 1
@@ -130,7 +130,7 @@ export class LineWriter {
   }
 }
 
-/** A JSON string, quotes included, in ASCII; cut if it is long. */
+/** Returns a quoted ASCII JSON string, truncated if it is long. */
 export function toAsciiJson(text: string): string {
   return JSON.stringify(cut(text)).replace(
     BEYOND_ASCII,
@@ -138,12 +138,12 @@ export function toAsciiJson(text: string): string {
   )
 }
 
-/** The same of text from the wire, as `LineWriter.wire` writes it. */
+/** Like `toAsciiJson`, for text from the network. It matches `LineWriter.wire`. */
 export function wireToAsciiJson(latin1: string): string {
   return toAsciiJson(Buffer.from(cut(latin1), 'latin1').toString('utf8'))
 }
 
-/** JSON of our own, ready for `LineWriter.raw`. */
+/** Encodes trusted JSON for `LineWriter.raw`. */
 export function ready(text: string): Uint8Array {
   return Uint8Array.from(Buffer.from(text, 'latin1'))
 }

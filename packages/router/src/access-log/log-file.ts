@@ -3,18 +3,18 @@ import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import type { Logger } from '@waiter/base'
 
-/** One write to the disk brings up to this much. */
+/** The maximum size of one disk write. */
 const CHUNK_BYTES = 512 * 1024
-/** With so much gathered, writing begins at once. */
+/** A flush starts at once when this many bytes are buffered. */
 const FLUSH_BYTES = 256 * 1024
-/** What is less goes out after this. */
+/** Smaller amounts are flushed after this delay. */
 const FLUSH_MS = 100
-/** Lines that wait for the disk; what comes beyond is dropped and counted. */
+/** Limits the bytes that wait for the disk. Further lines are dropped and counted. */
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024
 const QUEUE_CHUNKS_MAX = QUEUE_BYTES_MAX / CHUNK_BYTES
 /** Chunks kept for reuse. */
 const SPARES_MAX = 2
-/** After an error of the disk the next attempt waits so long. */
+/** The retry delay after a disk error. */
 const RETRY_MS = 1_000
 /** How often to check whether the file was moved away. */
 const IDENTITY_CHECK_MS = 5_000
@@ -22,14 +22,14 @@ const NEWLINE = 0x0a
 /** Errors after which the open file is still the right one. */
 const FULL_DISK: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EAGAIN', 'EINTR'])
 
-/** What the log needs of the file system; tests break it. */
+/** The file operations that the log uses. Tests inject faults here. */
 export interface LogFileSystem {
   open(path: string): Promise<number>
   close(fd: number): Promise<void>
   write(fd: number, bytes: Uint8Array, offset: number, length: number): Promise<number>
   /** Size and identity of an open file, and whether it ends with a whole line. */
   describe(fd: number): Promise<{ readonly bytes: number; readonly id: string; readonly endsWithLine: boolean }>
-  /** Identity of what has that name now; undefined when there is nothing. */
+  /** Returns the identity of the file now at this path, or undefined if there is none. */
   identify(path: string): Promise<string | undefined>
   rename(from: string, to: string): Promise<void>
 }
@@ -49,11 +49,11 @@ export interface LogFileOptions {
 export interface LogFileStats {
   readonly path: string
   readonly writtenLines: number
-  /** Lost because the disk was full, slow or broken, and more than the queue holds came. */
+  /** Lines dropped because the queue overflowed while the disk was full, slow or broken. */
   readonly droppedLines: number
   readonly queuedBytes: number
   readonly failures: number
-  /** The last failure's code while it lasts. */
+  /** The error code of the current failure, or null. */
   readonly problem: string | null
 }
 
@@ -61,13 +61,13 @@ interface Chunk {
   readonly bytes: Buffer
   used: number
   lines: number
-  /** Already on disk. */
+  /** How many bytes have already been written to disk. */
   sent: number
 }
 
 /**
- * A log that never makes a request wait: lines are copied into memory and written in the background, many at a time. A
- * disk that cannot keep up or fails costs lines, which are counted here and in the log itself, never requests.
+ * A log file that never blocks a request: lines are buffered and written in batches in the background. If the disk is
+ * slow or fails, lines are dropped. They are counted in the statistics and in the log itself.
  */
 export class LogFile {
   readonly #options: LogFileOptions
@@ -106,9 +106,9 @@ export class LogFile {
   }
 
   /**
-   * Takes a line.
+   * Buffers lines for writing.
    *
-   * @param bytes whole lines; copied, so that the memory is free again
+   * @param bytes whole lines; they are copied, so the caller may reuse the buffer
    */
   append(bytes: Buffer, length: number): void {
     if (this.#chunk.used + length > CHUNK_BYTES && (length > CHUNK_BYTES || this.#isClosed || !this.#seal())) {
@@ -123,7 +123,7 @@ export class LogFile {
     else this.#timer ??= this.#startTimer()
   }
 
-  /** Writes what there is; what the disk does not take now is lost. */
+  /** Flushes and closes the file. Lines that cannot be written now are lost. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)
@@ -145,7 +145,7 @@ export class LogFile {
     return timer
   }
 
-  /** Puts the present chunk in line; false when the line is full. */
+  /** Queues the current chunk. Returns false if the queue is full. */
   #seal(): boolean {
     if (this.#queue.length >= QUEUE_CHUNKS_MAX) return false
     this.#queue.push(this.#chunk)
@@ -171,7 +171,7 @@ export class LogFile {
         this.#writtenLines += chunk.lines
         this.#recycle(chunk)
         this.#recovered()
-        // What gathered meanwhile waits for company, unless it is much.
+        // Leave a small remainder for the next batch.
         if (this.#chunk.used < FLUSH_BYTES && this.#queue.length === 0 && !this.#isClosed) break
       }
       if (this.#chunk.used > 0) this.#timer ??= this.#startTimer()
@@ -189,7 +189,7 @@ export class LogFile {
     }
   }
 
-  /** An open file with room for so much. */
+  /** Ensures that a file is open and has room for `bytes`. */
   async #makeReady(bytes: number): Promise<void> {
     const { path, bytesMax, nowMs } = this.#options
     if (this.#fd !== undefined && nowMs() - this.#checkedAtMs >= IDENTITY_CHECK_MS) {
@@ -210,7 +210,7 @@ export class LogFile {
     this.#fileBytes = bytes
     this.#fileId = id
     this.#checkedAtMs = this.#options.nowMs()
-    // Half a line that a killed process left must not swallow our first one.
+    // Terminate a partial line left by a killed process, so that it does not merge with our first line.
     if (!endsWithLine) this.#fileBytes += await this.#files.write(fd, Uint8Array.of(NEWLINE), 0, 1)
   }
 
@@ -230,7 +230,7 @@ export class LogFile {
     }
   }
 
-  /** The chunk stays first in line. Lines go on gathering behind it, until there is no more room. */
+  /** Handles a write error. The chunk stays at the head of the queue, and new lines queue behind it up to the limit. */
   async #fail(error: NodeJS.ErrnoException): Promise<void> {
     const code = error.code ?? error.message
     this.#failures += 1
@@ -240,7 +240,7 @@ export class LogFile {
     if (!FULL_DISK.has(code)) {
       await this.#closeFile()
       const chunk = this.#queue[0]
-      // Another file begins with a whole line.
+      // Rewind to a line boundary, so that the next file starts with a whole line.
       if (chunk !== undefined && chunk.sent > 0) chunk.sent = chunk.bytes.lastIndexOf(NEWLINE, chunk.sent - 1) + 1
     }
     if (this.#isClosed) {
@@ -290,7 +290,7 @@ const writeFile = promisify(write)
 const renameFile = promisify(rename)
 const makeOneDirectory = promisify(mkdir)
 
-/** With its parents. Node's own `recursive` never ends where the system refuses a new entry with ENOENT, as /proc does. */
+/** Creates a directory and its parents. Node's `recursive` loops forever if mkdir fails with ENOENT, as in /proc. */
 async function makeDirectory(path: string, mayNeedParent = true): Promise<void> {
   try {
     await makeOneDirectory(path, { mode: DIRECTORY_MODE })

@@ -8,11 +8,11 @@ export class LoggedExchange implements Exchange {
   readonly #log: AccessLog
   readonly #about: { readonly cid: string; readonly type: RequestType }
   #isLogged = false
-  /** Of the error that is about to be answered. */
+  /** The class of the error that is about to be sent. */
   errorClass: string | undefined
-  /** Who sent it, once that is known. */
+  /** The sender, once authenticated. */
   identity: LoggedIdentity | undefined
-  /** Which service it was for, when it was for one. */
+  /** The service that the request was for, if any. */
   meant: MeantService | undefined
   onClientGone: (() => void) | null = null
 
@@ -54,7 +54,7 @@ export class LoggedExchange implements Exchange {
     return this.#inner.isFinished
   }
 
-  /** The request goes to a service after all, which has a line of its own. */
+  /** Suppresses this log line, because the request is proxied after all and logged there. */
   release(): void {
     this.#isLogged = true
     this.#inner.onClientGone = null
@@ -64,13 +64,13 @@ export class LoggedExchange implements Exchange {
     this.#inner.forward(target)
   }
 
-  /** What was forwarded is over; undefined: without an answer. */
+  /** Logs the end of a forwarded request. The status is undefined if no response came. */
   onForwarded(status: number | undefined): void {
     this.#record(status)
   }
 
   respond(response: OwnResponse): void {
-    // The line first: once answered, the connection may go on with the next head.
+    // Log first: after the response, the connection may move on to the next request head.
     if (!this.isFinished) this.#record(response.status, grpcStatusOf(response))
     this.#inner.respond(response)
   }

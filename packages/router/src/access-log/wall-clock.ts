@@ -22,12 +22,12 @@ export class WallClock {
   }
 
   /**
-   * The time in ASCII; valid until the next call.
+   * Returns the time as ASCII bytes, which are valid until the next call.
    *
-   * @param monotonicMs a moment of the last seconds
+   * @param monotonicMs a time within the last few seconds
    */
   iso(monotonicMs: number): Uint8Array {
-    // Looked at anew every second, since the wall clock may be set.
+    // Recompute the offset every second, because the wall clock may be adjusted.
     if (Math.abs(monotonicMs - this.#offsetAtMs) >= MS_PER_SECOND) {
       this.#offsetAtMs = monotonicMs
       this.#offsetMs = this.#wallMs() - this.#nowMs()

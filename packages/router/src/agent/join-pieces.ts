@@ -1,6 +1,6 @@
 import type { AssignmentChange, InstancesChange } from '@waiter/protocol'
 
-/** Two pieces of an assignment as one: of a service that both have, the later one counts, and so does what it says of the whole. */
+/** Merges two pieces of an assignment. The later piece wins for shared services and for the top-level fields. */
 export function joinAssignments(earlier: AssignmentChange | undefined, later: AssignmentChange): AssignmentChange {
   if (earlier === undefined) return later
   const isReplaced = isAmong([...later.removals, ...later.upserts.map(({ definition }) => definition.id)])
@@ -11,7 +11,7 @@ export function joinAssignments(earlier: AssignmentChange | undefined, later: As
   }
 }
 
-/** The same with healthy instances. */
+/** Merges two pieces of an update of healthy instances in the same way. */
 export function joinInstances(earlier: InstancesChange | undefined, later: InstancesChange): InstancesChange {
   if (earlier === undefined) return later
   const isReplaced = isAmong(later.services.map(({ serviceId }) => serviceId))

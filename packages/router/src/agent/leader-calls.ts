@@ -41,10 +41,10 @@ import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedule
 import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
 import { joinInstances } from './join-pieces.ts'
 
-/** A call waits so long for the next leader. */
+/** How long a call waits for a new leader. */
 const LEADER_WAIT_MS = 1_500
 const LEADER_RETRY_MS = 100
-/** Characters of one part of a long list of services: few parts, since a busy leader needs a moment for each. */
+/** The page size of a service listing, in characters. Pages are large because a busy leader delays each one. */
 const LISTING_SIZE = 16 * 1024 * 1024
 /** The call had no effect, or its outcome is unknown. Another leader may answer. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
@@ -211,7 +211,7 @@ export class LeaderCalls {
     return locator.leader() ?? locator.any()
   }
 
-  /** Calls the leader; when that one does not lead any more, the next one. All calls may be repeated. */
+  /** Calls the leader, and retries with the next one if leadership has changed. All calls are safe to repeat. */
   async #call<Response>(start: StartCall<Response>, timeoutMs?: number): Promise<Response> {
     const { locator } = this.#options
     const giveUpAtMs = this.clock.elapsedMs() + LEADER_WAIT_MS

@@ -20,11 +20,11 @@ import { joinAssignments } from './join-pieces.ts'
 import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
 import { RouterUplink } from './router-uplink.ts'
 
-/** At most one load report in this time: under load, figures change with every request. */
+/** The minimum interval between load reports. Under load, the figures change with every request. */
 const REPORT_FLOOR_MS = 50
 /** The whole load is repeated at this interval, so that a lost report cannot keep an instance alive. */
 const REPEAT_LOADS_MS = 30_000
-/** A lost stream is opened anew after this, doubling up to the maximum. */
+/** The first reconnect delay. It doubles up to the maximum. */
 const RECONNECT_MS_FIRST = 20
 const RECONNECT_MS_MAX = 500
 
@@ -36,28 +36,28 @@ export interface RouterAgentOptions extends LeaderCallsOptions {
   /** The host it runs on, and which start of it. */
   readonly hostId?: string
   readonly startId?: string
-  /** Which of the node's workers, from 1. */
+  /** The worker's number within its node, starting at 1. */
   readonly worker: number
   readonly httpUrl: string
-  /** Where other routers borrow slots of this one; absent: nowhere. */
+  /** The address at which other routers borrow slots. Absent if this router lends none. */
   readonly peerAddress?: string
-  /** Where this router gossips; empty: it does not (yet). */
+  /** Returns this router's gossip address, or an empty string while it has none. */
   readonly gossipAddress?: () => string
   readonly host: AgentHost
-  /** Absent: this router answers no questions. */
+  /** Handles the leader's queries. Without it, the router answers none. */
   readonly answer?: AnswerQuestion
   readonly onLeaderEvent?: (event: LeaderEvent) => void
   readonly log: Logger
 }
 
 /**
- * The router's side of `Coordinator.Attach`: reports load up, applies assignments, acknowledges them. While the leader
- * is away it keeps trying; the router goes on with what it was assigned last.
+ * The router's side of `Coordinator.Attach`: reports load, and applies and acknowledges assignments. Without a leader
+ * it keeps reconnecting, and the router serves with its last assignment.
  */
 export class RouterAgent extends LeaderCalls implements LeaderLink {
   readonly #options: RouterAgentOptions
   readonly #unsubscribe: () => void
-  /** Where the present stream goes. */
+  /** The address of the current stream. */
   #address: string | undefined
   #stream: AttachStream | undefined
   #isClosed = false
@@ -100,8 +100,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
 
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
     this.#uplink?.need(fromNeed(definition, sourceTokens))
-    // Without its load, the leader would not take a slot from a router that needs it less. This cannot wait for the
-    // floor: nothing that runs here will ever free a slot for this request. One report for all needs of a turn.
+    // Report the load at once, ignoring the minimum interval: the leader needs it to move a slot from another router,
+    // and no local request will ever free a slot for this one. All needs of an event loop turn share one report.
     if (this.#isNeedReportDue) return
     this.#isNeedReportDue = true
     setImmediate(() => {
@@ -165,7 +165,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     return this.#uplink !== undefined
   }
 
-  /** Another one leads: this router's stream goes there, also when the old one only hangs. */
+  /** Moves the stream to the new leader, even if the stream to the old one is only hanging. */
   #onLeader(): void {
     const address = this.leaderAddress()
     if (this.#isClosed || (address === this.#address && this.#isWelcome)) return
@@ -238,7 +238,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#options.log.info({ term, leaderId }, 'attached to the leader')
     this.#options.onLeaderEvent?.('attached')
     if (this.#isDraining) this.#tellDraining()
-    // Needs first: of a service that the leader does not know, it ignores the load.
+    // Send needs first, because the leader ignores the load of a service that it does not know.
     for (const need of this.#options.host.collectNeeds()) this.needService(need.definition, need.sourceTokens)
     this.#report()
     for (const request of this.#options.host.collectSuccessions()) this.wantSuccession(request)
@@ -259,7 +259,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#uplink?.acknowledge(assignment.version, serviceIds)
   }
 
-  /** A missing answer only makes the caller wait. */
+  /** Answers a query from the leader. A failure only makes the caller wait. */
   async #answer(stream: AttachStream, question: RouterQuestion): Promise<void> {
     const { answer, log } = this.#options
     try {

@@ -3,8 +3,8 @@ import { type AgentHost, fromLoadRow, fromReference, type ServiceUseRow, toUse }
 import type { AttachRequest, ServiceNeeded, Welcome } from '@waiter/protocol/messages'
 
 /**
- * The first needs of a burst are sent one by one, so that the leader starts them without delay. After each so many, a
- * message carries one more.
+ * The first needs of a burst are sent one by one, so that the leader starts them without delay. The batch size grows by
+ * one after every this many needs.
  */
 const NEEDS_PER_STEP = 8
 const BATCH_NEEDS_MAX = 16
@@ -93,7 +93,7 @@ export class RouterUplink {
     this.#acknowledgeNext()
   }
 
-  /** A request has ended on a slot that the router no longer has. */
+  /** Tells the leader that a request has ended on a slot that the router no longer has. */
   acknowledgeReducedUse(): void {
     this.#isUseReduced = true
     this.#acknowledgeNext()

@@ -3,10 +3,10 @@ import type { StatusCheck } from '@waiter/slots'
 import { askPage } from '../http/ask-page.ts'
 import { judgeLocation } from './async-location.ts'
 
-/** An instance says within this whether it still works, or is taken to be busy. */
+/** An instance that does not report its status within this time is assumed to be still working. */
 const STATUS_TIMEOUT_MS = 5_000
 
-/** What an instance is asked about a request that it works on. */
+/** A status check for an asynchronous request. */
 export interface StatusQuestion {
   readonly protocol: BackendProtocol
   readonly host: string
@@ -28,7 +28,7 @@ export async function askStatus(question: StatusQuestion): Promise<StatusCheck> 
   }
 }
 
-/** Fields of lines made by `renderHeader`, for a client that takes them one by one. */
+/** Parses lines from `renderHeader` into a map, for an HTTP client that takes separate fields. */
 export function fieldsOfLines(lines: string): Record<string, string> {
   const pairs = lines.split('\r\n').filter(line => line !== '')
   return Object.fromEntries(pairs.map(line => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 2)]))

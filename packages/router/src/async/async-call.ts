@@ -8,10 +8,10 @@ import { judgeLocation } from './async-location.ts'
 import type { AsyncAbout, AsyncTicket, AsyncTickets } from './async-tickets.ts'
 import type { InstancePlace } from './instance-addresses.ts'
 
-/** A kept connection that turns out dead is replaced this often. */
+/** Limits the retries after a pooled connection turns out to be dead. */
 const UNSENT_ATTEMPTS_MAX = 3
 
-/** What the instance answered, as far as it says how the work goes. */
+/** The parts of an instance's response that show the state of the work. */
 export interface CallAnswer {
   readonly status: number
   readonly location: LocationKind
@@ -28,14 +28,12 @@ export interface AsyncCallParts {
   readonly renderHeader: (name: string, value: string) => string
   readonly connectTimeoutMs: number
   readonly timeouts: Pick<RequestTimeouts, 'socketTimeoutMs' | 'streamingTimeoutMs'>
-  /** The instance answered; called once the answer has been relayed, or the client has gone. */
+  /** Called once the instance's response has been relayed, or the client has disconnected. */
   readonly onAnswered: (answer: CallAnswer) => void
   readonly answerError: (error: RequestError) => void
 }
 
-/**
- * One call of a client about its asynchronous request, straight to the instance: it takes no slot and does not queue.
- */
+/** Forwards a client's status or result call directly to the instance, without taking a slot or queuing. */
 export class AsyncCall implements ForwardTarget {
   readonly protocol: BackendProtocol
   readonly host: string
@@ -76,7 +74,7 @@ export class AsyncCall implements ForwardTarget {
     const { kind, target } = judgeLocation(get('location'), { protocol, host, port, target: requestTarget })
     this.#answer = { status, location: kind }
     if (about !== 'status' || kind !== 'own') return
-    // Where the result is, or where to ask on.
+    // A 303 points to the result, and a 202 to the next status URL.
     const next = status === 303 ? 'result' : status === 202 ? 'status' : undefined
     if (next !== undefined)
       this.replacedLocation = renderHeader('location', tickets.urlOf(next, { ...ticket, location: target }))

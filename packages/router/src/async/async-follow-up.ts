@@ -4,11 +4,11 @@ import { askRouters } from '../questions/questions.ts'
 import type { AnsweredRequest, AsyncRequests } from './async-requests.ts'
 import type { AsyncTicket } from './async-tickets.ts'
 
-/** Routers answer within milliseconds, or they are not well. */
+/** Healthy routers respond within milliseconds. */
 const ASK_TIMEOUT_MS = 2_000
 /** The router that holds the slot is looked up at most this often, however often the client polls. */
 const LOOK_INTERVAL_MS = 5_000
-/** Requests of which is remembered when that was. */
+/** Limits the cache of last lookup times. */
 const LOOKED_MAX = 10_000
 
 export interface AsyncFollowUpOptions {
@@ -18,7 +18,7 @@ export interface AsyncFollowUpOptions {
   readonly log: Logger
 }
 
-/** What follows for the slot of an asynchronous request, wherever it is kept, from what its client was answered. */
+/** Releases or adopts the slot of an asynchronous request, on any router, based on the responses to its client. */
 export class AsyncFollowUp {
   readonly #options: AsyncFollowUpOptions
   readonly #lookedAtMs = new BoundedMap<string, number>(LOOKED_MAX)
@@ -61,7 +61,7 @@ export class AsyncFollowUp {
     const { answers, silentRouterIds } = await askRouters(link, topic, { requestId }, ASK_TIMEOUT_MS)
     const all = [...answers.values()]
     if (all.includes(true)) return true
-    // A router that does not know the question may keep the slot all the same.
+    // A router that does not support the query may still hold the slot.
     return silentRouterIds.length > 0 || all.some(answer => answer !== false) ? undefined : false
   }
 }

@@ -1,12 +1,12 @@
 import type { BackendProtocol } from '@waiter/proxy'
 import type { LocationKind } from '@waiter/slots'
 
-/** Longer locations are none that we could keep in a URL of ours. */
+/** A longer location does not fit into Waiter's status URL. */
 export const LOCATION_CHARS_MAX = 2_048
 /** A location with blanks or joined fields is not an intended address. */
 const VISIBLE = /^[\x21-\x7e]+$/
 
-/** What was asked of which instance: where its `location` starts from. */
+/** The instance and request target against which a `location` is resolved. */
 export interface LocationBase {
   readonly protocol: BackendProtocol
   readonly host: string
@@ -15,22 +15,22 @@ export interface LocationBase {
   readonly target: string
 }
 
-/** Where a `location` leads. */
+/** A resolved `location` header. */
 export interface Location {
   readonly kind: LocationKind
-  /** Path and query on the instance itself; empty elsewhere. */
+  /** The path and query on the instance. Empty if the location points elsewhere. */
   readonly target: string
 }
 
 const NOWHERE: Location = { kind: 'none', target: '' }
 const ELSEWHERE: Location = { kind: 'foreign', target: '' }
 
-/** Resolves a response's `location`: is it of the instance that said it? It does no I/O. */
+/** Resolves a response's `location`, and checks whether it points to the responding instance. It does no I/O. */
 export function judgeLocation(location: string | undefined, base: LocationBase): Location {
   if (location === undefined || location.length > LOCATION_CHARS_MAX || !VISIBLE.test(location)) return NOWHERE
   const host = base.host.includes(':') ? `[${base.host}]` : base.host
   const scheme = base.protocol === 'https' || base.protocol === 'h2' ? 'https' : 'http'
-  // Put together as text: a path that begins with two slashes is a path here.
+  // Concatenate the URL, so that a path that begins with two slashes is not read as a host.
   const asked = URL.parse(`${scheme}://${host}:${base.port}${base.target}`)
   const url = asked && URL.parse(location, asked.href)
   if (!url) return NOWHERE

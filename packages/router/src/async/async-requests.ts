@@ -6,7 +6,7 @@ import type { StatusQuestion } from './ask-status.ts'
 import { judgeLocation, type LocationBase } from './async-location.ts'
 import type { AsyncTicket, AsyncTickets } from './async-tickets.ts'
 
-/** Asynchronous requests that one router keeps slots for; what more comes is answered, but its slot is not kept. */
+/** Limits the asynchronous requests that hold slots on one router. Further ones are served without holding a slot. */
 export const HELD_MAX = 10_000
 
 export interface AsyncRequestsOptions {
@@ -15,7 +15,7 @@ export interface AsyncRequestsOptions {
   /** Monotonic. */
   readonly nowMs: () => number
   readonly wallMs: () => number
-  /** Calls back once, unless the function that it returns is called before. */
+  /** Schedules a callback, and returns a function that cancels it. */
   after(delayMs: number, callback: () => void): () => void
   readonly askStatus: (question: StatusQuestion) => Promise<StatusCheck>
   readonly nextId: () => string
@@ -33,15 +33,15 @@ export interface AnsweredRequest {
   /** The token that alone describes the service; empty if there is none. */
   readonly token: string
   readonly authorizationMode: AuthorizationMode
-  /** What the instance is asked with. */
+  /** Returns the headers for status checks. */
   readonly headers: () => Readonly<Record<string, string>>
 }
 
-/** A request that goes on after its answer. */
+/** A request whose work continues after its response. */
 export interface AsyncWork {
-  /** Where clients ask how it goes. */
+  /** The URL at which clients poll the status. */
   readonly url: string
-  /** The answer is over: from now on its slot is looked after here. False: it is not, for there are too many. */
+  /** Takes over the slot once the response has ended. Returns false if the limit is reached. */
   begin(): boolean
 }
 
@@ -55,8 +55,8 @@ interface Held {
 }
 
 /**
- * Asynchronous requests whose slots this router keeps: it asks their instances how they go, and gives each slot
- * back when the work is over, however that is learnt.
+ * Holds the slots of this router's asynchronous requests. It polls their instances, and releases each slot when a poll
+ * or a client shows that the work has ended.
  */
 export class AsyncRequests {
   readonly tickets: AsyncTickets
@@ -77,7 +77,7 @@ export class AsyncRequests {
     return this.#held.has(requestId)
   }
 
-  /** Does its instance go on working behind this answer? Undefined: no, it is an ordinary one. */
+  /** Starts tracking a response whose work continues on the instance. Returns undefined for an ordinary response. */
   accept(request: AnsweredRequest, location: string | undefined): AsyncWork | undefined {
     const { kind, target } = judgeLocation(location, request.base)
     if (kind !== 'own') return undefined

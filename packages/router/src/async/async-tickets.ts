@@ -2,10 +2,10 @@ import type { SealedBox } from '@waiter/auth'
 import type { AuthorizationMode } from '@waiter/services'
 import { LOCATION_CHARS_MAX } from './async-location.ts'
 
-/** What a URL of ours about an asynchronous request is for. */
+/** The kind of an asynchronous request URL. */
 export type AsyncAbout = 'status' | 'result'
 
-/** All that any router must know to go on with a request that another one accepted. */
+/** The data that lets any router continue an asynchronous request that another router accepted. */
 export interface AsyncTicket {
   readonly requestId: string
   /** The router that keeps its slot. */
@@ -34,9 +34,9 @@ const PREFIX = '/waiter-async/v2/'
 export const TICKET_CHARS_MAX = 8_192
 
 /**
- * URLs about asynchronous requests: `/waiter-async/v2/status/<request id>/<ticket><path>?<query>`. The ticket is sealed:
- * clients can neither see which address it means nor make one up. Path and query are there for people, and for links
- * that are relative; a client may add to the query, and change nothing else.
+ * Builds and parses the URLs of asynchronous requests: `/waiter-async/v2/status/<request id>/<ticket><path>?<query>`.
+ * The ticket is encrypted, so clients can neither see the instance's address nor forge one. The path and query are
+ * there for readability and for relative links. A client may add to the query, but change nothing else.
  */
 export class AsyncTickets {
   readonly #box: SealedBox
@@ -49,7 +49,7 @@ export class AsyncTickets {
     return `${PREFIX}${about}/${ticket.requestId}/${this.#box.seal(ticket, about)}${ticket.location}`
   }
 
-  /** The ticket in a URL, its location as the client asks for it; undefined: it is none of ours. */
+  /** Parses the ticket in a URL, with the location as the client requests it. Returns undefined for an invalid URL. */
   read(path: string, query: string | null): { readonly about: AsyncAbout; readonly ticket: AsyncTicket } | undefined {
     const [, about, requestId, sealed, rest = ''] =
       /^\/waiter-async\/v2\/(status|result)\/([^/]{1,256})\/([^/]+)(\/.*)$/.exec(path) ?? []

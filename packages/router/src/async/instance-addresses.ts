@@ -3,11 +3,11 @@ import type { LeaderLink } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceTable } from '../services/service-table.ts'
 
-/** What the leader said of an instance holds so long: another one may get its port after it. */
+/** How long an address from the leader is cached. Another instance may reuse the port later. */
 const REMEMBERED_MS = 5_000
 const REMEMBERED_MAX = 10_000
 
-/** Where an instance listens, and what it is one of. */
+/** An instance's address, with data about its service. */
 export interface InstancePlace {
   readonly host: string
   readonly port: number
@@ -32,9 +32,9 @@ export class InstanceAddresses {
   }
 
   /**
-   * Undefined: it has ended.
+   * Returns the instance's address, or undefined if it has ended.
    *
-   * @throws when only the leader knows, and cannot be asked
+   * @throws if only the leader knows, and it is unreachable
    */
   async find(serviceId: ServiceId, instanceId: InstanceId): Promise<InstancePlace | undefined> {
     const { table, leader, nowMs } = this.#options

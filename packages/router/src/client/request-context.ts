@@ -3,15 +3,15 @@ import type { HeaderPair, Identity } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
 import { identityHeaders, toDebugHeaders } from './debug-headers.ts'
 
-/** What belongs to one request whatever becomes of it. */
+/** Per-request data that every kind of response needs. */
 export interface RequestContext {
   /** Correlation id: the client's, or one made here. Appears on every answer. */
   readonly cid: string
-  /** Who sent it, once that is known. */
+  /** The sender, once authenticated. */
   readonly identity?: Identity | undefined
-  /** Headers that its answer carries, whatever the answer is. */
+  /** Headers to add to any response to this request. */
   readonly answerHeaders?: readonly (readonly [name: string, value: string])[]
-  /** What the response says to `x-waiter-debug` so far, without user and service. Undefined without that header. */
+  /** The debug headers collected so far, except for user and service. Undefined without `x-waiter-debug`. */
   readonly debugHeaders?: readonly HeaderPair[] | undefined
 }
 

@@ -1,9 +1,9 @@
 import type { MembersView } from '@waiter/protocol'
 
-/** The control nodes, as the API needs them. */
+/** The API's interface to the control nodes. */
 export interface ClusterLink {
   members(): Promise<MembersView>
   transferLeader(nodeId: string): Promise<void>
-  /** Resolves when it is noted. */
+  /** Asks to remove a node, and resolves once the request is recorded. */
   leave(nodeId: string, force: boolean): Promise<void>
 }

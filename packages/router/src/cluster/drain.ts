@@ -2,15 +2,15 @@ import type { Logger } from '@waiter/base'
 
 export interface DrainOptions {
   readonly log: Logger
-  /** Finishes what runs and ends the process; its node starts a fresh one. */
+  /** Finishes running requests and ends the process. The node then starts a new one. */
   readonly endProcess?: () => void
-  /** It began, or is over. */
+  /** Called when draining begins or ends. */
   readonly onDrain?: (isDraining: boolean) => void
 }
 
 /**
- * Whether this router asks load balancers to send no more: `/status` says 503, and it gets no slots of its own any more;
- * what comes all the same is served with slots of others.
+ * Tracks whether this router is draining. While it is, `/status` returns 503 and the router gets no slots of its own.
+ * Requests that still arrive are served with borrowed slots.
  */
 export class Drain {
   readonly #options: DrainOptions
@@ -26,12 +26,12 @@ export class Drain {
     this.#onChange = onChange
   }
 
-  /** When it began; undefined: it has not. */
+  /** The time at which draining began, or undefined if the router is not draining. */
   get since(): string | undefined {
     return this.#since
   }
 
-  /** The router drains or stops, so calls that wait for news should answer now. */
+  /** True if the router is draining or stopping, so long polls should return now. */
   get isLeaving(): boolean {
     return this.#isStopped || this.#since !== undefined
   }
@@ -40,13 +40,13 @@ export class Drain {
     return this.#isCrash
   }
 
-  /** Begins, or goes on with another end: after `timeoutMs` the process ends if `isCrash`. */
+  /** Starts draining, or replaces the current timeout. With `isCrash`, the process exits after `timeoutMs`. */
   begin({ timeoutMs, isCrash }: { readonly timeoutMs: number; readonly isCrash: boolean }): void {
     this.#since ??= new Date().toISOString()
     this.#isCrash = isCrash
     clearTimeout(this.#timer)
     this.#onChange(true)
-    // One that ends is replaced at once: its node stays.
+    // A router that exits is replaced at once, so its node does not count as draining.
     this.#options.onDrain?.(!isCrash)
     this.#options.log.warn({ timeoutMs, isCrash }, 'draining: load balancers should send requests elsewhere')
     if (!isCrash) return
@@ -54,13 +54,13 @@ export class Drain {
     this.#timer.unref()
   }
 
-  /** Its node is about to stop, or goes on after all. */
+  /** Starts draining because the node is about to stop, or cancels that. */
   set(isDraining: boolean): void {
     if (isDraining) this.begin({ timeoutMs: 0, isCrash: false })
     else this.end()
   }
 
-  /** It serves as before. */
+  /** Stops draining, and serves normally again. */
   end(): void {
     if (this.#since === undefined) return
     this.#since = undefined

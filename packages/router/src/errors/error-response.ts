@@ -5,7 +5,7 @@ import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
 import { contentTypeOf } from '../http/headers.ts'
 
-/** What the answer repeats of the request. */
+/** The request details that an error response includes. */
 export interface ErrorContext {
   readonly cid: string
   readonly method: string
@@ -14,7 +14,7 @@ export interface ErrorContext {
   readonly query: string | null
   readonly accept: string | undefined
   readonly contentType: string | undefined
-  /** A gRPC call: answered in trailers, unless it accepts a page. */
+  /** True for a gRPC call, which gets its error in trailers unless it accepts a page. */
   readonly isGrpc?: boolean
   readonly principal: string | null
   readonly serviceId: string | null
@@ -23,7 +23,7 @@ export interface ErrorContext {
   readonly token?: string
   readonly supportInfo: readonly SupportInfo[]
   readonly timestamp: Date
-  /** Headers of every answer of Waiter's own. */
+  /** The headers of every response that Waiter generates. */
   readonly own: readonly (readonly [name: string, value: string])[]
 }
 
@@ -43,7 +43,7 @@ const TITLES: Readonly<Record<string, string>> = {
   'waiter.CorsRequestForbidden': 'Cross-Origin Request Forbidden',
 }
 
-/** What a client accepts if a person will read the response. */
+/** Media types that indicate that a person will read the response. */
 const PAGES = /application\/json|text\/html|text\/plain/
 
 type Format = 'json' | 'html' | 'text'
@@ -66,10 +66,10 @@ function headersOf({ status, headers = [] }: RequestError): NonNullable<RequestE
   return isChallenged ? headers : [...headers, OTHER_CHALLENGE]
 }
 
-/** A 401 must name a scheme (RFC 9110 §15.5.2). Where none of a client's helps, as behind a proxy that logs in, this one does. */
+/** A 401 must name a scheme (RFC 9110 §15.5.2). This one is used if no other applies, as behind a login proxy. */
 const OTHER_CHALLENGE = ['www-authenticate', 'Waiter realm="waiter"'] as const
 
-/** JSON, HTML or text: what `accept` gives the greatest weight, then by the request's own content type, else text. */
+/** Picks JSON, HTML or text: by the weights in `accept`, then by the request's content type, else text. */
 export function chooseFormat(context: { accept: string | undefined; contentType: string | undefined }): Format {
   const ranges = (context.accept ?? '').toLowerCase().split(',')
   let chosen: Format = context.contentType === 'application/json' ? 'json' : 'text'
@@ -82,14 +82,14 @@ export function chooseFormat(context: { accept: string | undefined; contentType:
   return chosen
 }
 
-/** Of equal weights the first counts. */
+/** Among formats of equal weight, the first wins. */
 const FORMATS: readonly (readonly [type: string, format: Format])[] = [
   ['application/json', 'json'],
   ['text/html', 'html'],
   ['text/plain', 'text'],
 ]
 
-/** The weight that one range of `accept` gives a type (RFC 9110 §12.4.2); 0 when it is about others. */
+/** Returns the weight that one `accept` range gives a type (RFC 9110 §12.4.2), or 0 if it does not match. */
 function weightOf(range: string, type: string): number {
   const [name = '', ...parameters] = range.split(';').map(part => part.trim())
   if (name !== type) return 0
@@ -226,7 +226,7 @@ function linkUrls(escaped: string): string {
   return escaped.replace(/https?:\/\/[^\s<&]+/g, url => `<a href="${url}">${url}</a>`)
 }
 
-/** Makes a request error of whatever was thrown; unknown things become a 500 without their text. */
+/** Converts a thrown value to a request error. Unknown errors become a 500 that hides their message. */
 export function toRequestError(error: unknown): RequestError {
   if (error instanceof WaiterError)
     return { status: error.status, message: error.message, details: { ...error.details, code: error.code } }

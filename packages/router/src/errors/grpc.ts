@@ -19,9 +19,9 @@ const CODES: Readonly<Record<number, number>> = {
   504: 4,
 }
 const UNKNOWN_CODE = 2
-/** Of every gRPC answer: a client that sees another status looks no further and makes up a code of its own. */
+/** The HTTP status of every gRPC response. With any other, a client ignores `grpc-status` and derives its own code. */
 export const GRPC_HTTP_STATUS = 200
-/** UNAVAILABLE: the backend has too much to do. */
+/** gRPC's UNAVAILABLE, which means that the backend is overloaded. */
 const BUSY = '14'
 
 const GRPC_CONTENT_TYPE = /^application\/grpc(?:$|[+;])/
@@ -31,12 +31,12 @@ export function isGrpcRequest(head: Pick<RequestHead, 'httpVersion' | 'get'>): b
   return head.httpVersion === '2.0' && GRPC_CONTENT_TYPE.test(head.get('content-type') ?? '')
 }
 
-/** True when a `grpc-status` means that the instance has too much to do. */
+/** Checks whether a `grpc-status` means that the instance is overloaded. */
 export function isBusyStatus(grpcStatus: string | undefined): boolean {
   return grpcStatus === BUSY
 }
 
-/** The `grpc-status` that stands for a status of Waiter's own. */
+/** Maps the HTTP status of a Waiter error to a `grpc-status`. */
 export function grpcStatusOf(status: number): string {
   return String(CODES[status] ?? UNKNOWN_CODE)
 }

@@ -1,7 +1,7 @@
 import type { RequestError } from '@waiter/auth'
 import { DEPLOYMENT_MESSAGES } from '@waiter/services'
 
-/** Sentences that an administrator may replace, by key, as they are by default. */
+/** The default texts of the messages that an administrator may override, by key. */
 const SENTENCES: Readonly<Record<string, string>> = {
   'backend-connect-error': 'Request failed to connect to service backend',
   'backend-request-failed': 'Request to service backend failed',
@@ -17,7 +17,7 @@ export const DEFAULT_MESSAGES: Readonly<Record<string, string>> = { ...DEPLOYMEN
 /** Keys that `messages` may have. */
 export const MESSAGE_KEYS = Object.keys(DEFAULT_MESSAGES) as [string, ...string[]]
 
-/** By key: the sentence to say instead. */
+/** The configured message overrides, by key. */
 export type Messages = Readonly<Record<string, string | undefined>>
 
 /** The message of the 503 for a service that cannot start. */
@@ -28,7 +28,7 @@ export function deploymentMessage(
   return `Deployment error: ${(Object.hasOwn(messages, key) ? messages[key] : undefined) ?? message}`
 }
 
-/** The error in the administrator's words; details that follow a sentence stay. */
+/** Applies the configured message override to an error, and keeps any details that follow the message. */
 export function withMessages(error: RequestError, messages: Messages): RequestError {
   const reason = error.details?.['deployment-error']
   if (typeof reason === 'string') {

@@ -12,13 +12,13 @@ import { arrivalHeaders } from '../client/debug-headers.ts'
 /** Caches must know that pages of other origins may get another answer. */
 export const VARY: HeaderPair = ['vary', 'origin']
 
-/** What services may be asked with; the engine refuses CONNECT. */
+/** The methods that services can receive. The proxy engine refuses CONNECT. */
 export const ALL_METHODS = 'DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT'
 
 /** Waiter has fewer codes than this. */
 const CODES_MAX = 500
 
-/** What an error is about, as far as that is known. */
+/** The context of an error, as far as it is known. */
 export interface ErrorAbout {
   readonly serviceId?: string | null
   readonly instanceId?: string | null
@@ -35,9 +35,9 @@ export interface OwnAnswersOptions {
   readonly onlyPrincipal: string | null
 }
 
-/** What Waiter itself has to say: the headers of its answers, and errors in the form that the client understands. */
+/** Renders the responses that Waiter generates itself: their headers, and errors in the client's preferred format. */
 export class OwnAnswers {
-  /** How many errors it has answered, by code. */
+  /** Counts the error responses by code. */
   readonly errorCounts: Map<string, number> = new Map()
   readonly #options: OwnAnswersOptions
   readonly #serverHeader: HeaderPair
@@ -64,7 +64,7 @@ export class OwnAnswers {
     }
     if (error.status >= 400) this.#count(codeOf(error))
     const own = this.headersOf(context, about.serviceId)
-    // A redirect says everything in its head.
+    // A redirect needs no body.
     if (error.status < 400) exchange.respond({ status: error.status, headers: [...own, ...(error.headers ?? [])] })
     else
       exchange.respond(
@@ -84,7 +84,7 @@ export class OwnAnswers {
     return withMessages(isAuthenticated ? error : withoutOwner(error), this.#options.messages)
   }
 
-  /** The page for bytes that the engine refuses by itself. */
+  /** Renders the error page for input that the proxy engine refuses. */
   renderRefusal(
     status: number,
     message: string,
@@ -158,7 +158,7 @@ function renderError(exchange: Exchange, error: RequestError, context: ErrorCont
   try {
     return renderRequestError(error, context)
   } catch {
-    // Details that cannot be rendered must not cost the client its answer.
+    // The client must get a response even if the details cannot be rendered.
     return {
       status: error.status,
       headers: [['content-type', 'text/plain']],

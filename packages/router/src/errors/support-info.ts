@@ -1,4 +1,4 @@
-/** What a link may be filled with. */
+/** The fields that a support link may use as variables. */
 export const SUPPORT_FIELDS = [
   'cid',
   'host',
@@ -17,11 +17,11 @@ export const SUPPORT_FIELDS = [
 
 export type SupportField = (typeof SUPPORT_FIELDS)[number]
 
-/** A link on the error page's foot, as configured. */
+/** A configured link in the footer of the error page. */
 export interface SupportInfo {
   readonly label: string
   readonly link: { readonly type: string; readonly value: string }
-  /** `{name}` in the link is what the error says under this field. */
+  /** Maps each `{name}` placeholder in the link to a field of the error. */
   readonly variables?: Readonly<Record<string, SupportField>> | undefined
   /** For errors of these classes only. */
   readonly 'error-classes'?: readonly string[] | undefined
@@ -34,8 +34,8 @@ export interface SupportLink {
 }
 
 /**
- * The links for one error, filled in: what is not known leaves nothing, what is known is percent-encoded, so that no
- * value of a request can lead elsewhere.
+ * Builds the support links for an error. Unknown values become empty, and known ones are percent-encoded, so that a
+ * request cannot change where a link leads.
  */
 export function supportLinksFor(
   entries: readonly SupportInfo[],

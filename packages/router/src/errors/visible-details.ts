@@ -2,7 +2,7 @@ import type { ServiceSummary } from '@waiter/protocol'
 
 type Details = Readonly<Record<string, unknown>>
 
-/** What a failed instance wrote: as private as its log files. */
+/** The detail fields that hold a failed instance's output. They are as private as its log files. */
 const OUTPUT = new Set(['stderr', 'stdout', 'start-output'])
 
 /** Why a service cannot start. The output of instances is only for users who may inspect the service. */
@@ -11,7 +11,7 @@ export function visibleDetails(details: Details, isInsider: boolean): Details {
   return Object.fromEntries(Object.entries(details).filter(([name]) => !OUTPUT.has(name)))
 }
 
-/** What is known of a service's starts while they do not succeed, and of instances that have failed lately. */
+/** Returns details about a service's unsuccessful starts and recently failed instances. */
 export function startFacts(summary: ServiceSummary | undefined): Details {
   const { startTrouble, startProgress, startOutput, recentFailure } = summary ?? {}
   return {

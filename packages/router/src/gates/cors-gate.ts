@@ -30,7 +30,7 @@ const OK = 200
 /** Longest list of headers that is echoed. */
 const REQUESTED_HEADERS = /^[\w!#$%&'*+.^`|~, -]{1,1024}$/
 
-/** Cross-origin requests of browsers: which are let through, and what the answers say about it. */
+/** Decides which cross-origin requests are allowed, and provides the CORS headers of their responses. */
 export class CorsGate {
   readonly #options: CorsGateOptions
 
@@ -50,9 +50,9 @@ export class CorsGate {
   }
 
   /**
-   * A request of a page for a service: what its answer says to the page, or why the service does not get it.
+   * Checks a cross-origin request to a service, and returns its CORS response headers or a refusal.
    *
-   * @param discovery the tokens that it names
+   * @param discovery the tokens that the request names
    */
   admit(
     exchange: Exchange,
@@ -117,11 +117,11 @@ export class CorsGate {
       requestedHeaders: requested !== undefined && REQUESTED_HEADERS.test(requested) ? requested : undefined,
       maxAgeSecs: this.#options.maxAgeSecs,
     })
-    // Every answer of Waiter's own says by itself that it varies.
+    // Every response that Waiter generates already has a `vary` header.
     return { status: OK, headers: headers.filter(([name]) => name !== 'vary') }
   }
 
-  /** What the answer to an allowed request of a page says. */
+  /** Returns the CORS headers for the response to an allowed request. */
   answerHeaders(origin: string, isApi: boolean): readonly (readonly [name: string, value: string])[] {
     const { exposedHeaders } = this.#options
     return [
@@ -137,8 +137,8 @@ export class CorsGate {
 const NO_REQUEST = { origin: '', scheme: 'http', authority: '', path: '/', method: 'GET', rules: undefined }
 
 /**
- * Does a browser leave a page by posting a form? Over plain http browsers do not say so, except to this machine: there a
- * form is taken for one. A script that sends the same cannot read the answer.
+ * Checks for a navigation by form post. Over plain http, browsers mark navigations only for localhost, so elsewhere any
+ * form post counts as one. A script that sends the same request cannot read the response.
  */
 function isNavigationByForm({ head }: Exchange): boolean {
   const mode = head.get('sec-fetch-mode') ?? 'navigate'
@@ -149,7 +149,7 @@ function refusal(reason: string, errorClass: string, advice: Readonly<Record<str
   return { status: 403, message: 'Cross-origin request not allowed', errorClass, details: { reason, ...advice } }
 }
 
-/** On a token's host, the token says who may read them. */
+/** API paths whose CORS policy comes from the token when they are requested on its host. */
 const CORS_BY_TOKEN = /^\/(?:\.well-known\/auth|waiter-async\/v2)\//
 
 /** Do a token's `cors-rules` hold for this path of the API? */

@@ -6,18 +6,18 @@ import type { ServiceTable } from '../services/service-table.ts'
 
 export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
-/** Services whose start a user watches; the oldest are forgotten, and their users wait without a page. */
+/** Limits the tracked service starts. The oldest are evicted, and their users wait without a page. */
 const SERVICES_MAX = 10_000
 /** Without a time from the leader, a service whose page timed out this long ago is shown as starting again. */
 const FORGET_MS = 600_000
 const MS_PER_S = 1_000
 const SEE_OTHER = 303
 
-/** What becomes of a request of a service that may show a page while it starts. */
+/** The decision for a request to a service that has an interstitial page. */
 export interface InterstitialOutcome {
-  /** The page comes first. */
+  /** Set if the client must first be redirected to the page. */
   readonly redirect?: RequestError
-  /** What the backend is asked for, when that is not what the client sent. */
+  /** The request target for the backend, if it differs from the client's. */
   readonly requestTarget?: string
 }
 
@@ -29,7 +29,7 @@ interface Start {
   readonly leaderSinceMs: number
 }
 
-/** While a service starts, browsers see a page instead of nothing. */
+/** Shows browsers an interstitial page while a service starts. */
 export class Interstitials {
   readonly #table: Pick<ServiceTable, 'get' | 'announce' | 'isInformed'>
   readonly #clocks: Clocks
@@ -53,7 +53,7 @@ export class Interstitials {
       wantsInterstitial({ interstitialSecs, isOnTheFly, accept: head.get('accept') }) &&
       this.#isStarting(descriptor.serviceId, interstitialSecs * MS_PER_S)
     if (!isShown) return rest === head.query ? {} : { requestTarget: encodeTarget(targetOf(head.path, rest)) }
-    // The page will ask again: by then an instance should be on its way.
+    // Start the service now, so that an instance is starting by the time that the page retries.
     this.#table.announce(descriptor.definition, descriptor.tokens)
     const location = encodeTarget(targetOf(`${INTERSTITIAL_PATH}${head.path}`, rest))
     return {
@@ -68,7 +68,7 @@ export class Interstitials {
     }
   }
 
-  /** What becomes of the page of each service that a user has waited for, for `/state`. */
+  /** Returns the interstitial state of each service that a user has waited for, for `/state`. */
   state(): { readonly isInitialized: boolean; readonly byService: Readonly<Record<string, string>> } {
     const byService = [...this.#starts.keys()].map(id => [id, this.#stateOf(id)] as const)
     return { isInitialized: this.#table.isInformed, byService: Object.fromEntries(byService) }

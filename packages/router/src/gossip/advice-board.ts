@@ -12,15 +12,15 @@ interface Received {
   readonly accusation: Accusation
 }
 
-/** Which instances other routers leave alone, as they say. */
+/** Stores the instance ejections that other routers report through gossip. */
 export class AdviceBoard {
   readonly #bySender = new Map<MemberId, ReadonlyMap<string, Received>>()
 
   /**
-   * Takes what one router says now, instead of what it said before.
+   * Replaces the ejections that one router has reported.
    *
-   * @param accuser routers of one node see the network from the same place
-   * @returns services of which it says something else than before
+   * @param accuser shared by the routers of one node, because they have the same view of the network @returns the
+   * services whose ejections have changed
    */
   receive(
     from: MemberId,
@@ -52,7 +52,7 @@ export class AdviceBoard {
     return changed
   }
 
-  /** Everything that stands against instances of a service. */
+  /** Returns all reported ejections of a service's instances. */
   against(serviceId: ServiceId): readonly Accusation[] {
     const found: Accusation[] = []
     for (const received of this.#bySender.values())

@@ -1,6 +1,6 @@
 import type { GossipStatus, Member, MemberId, MemberState, RowEntry } from '@waiter/gossip'
 
-/** What the driver counts beside the machine. */
+/** The gossip state machine's status, plus the counters of its driver. */
 export interface GossipMemberStatus extends GossipStatus {
   readonly packetsSent: number
   readonly packetsReceived: number
@@ -13,15 +13,15 @@ export interface GossipMemberStatus extends GossipStatus {
   readonly loopDelayP99Ms: number
 }
 
-/** This router's place in the gossip group, once it has one. */
+/** This router's membership in the gossip group. */
 export interface GossipMember {
   readonly id: MemberId
   readonly address: string
   /** All other members, including the recently dead. */
   members(): readonly Member[]
-  /** What a member says under keys that begin so; its own as well. */
+  /** Returns a member's entries whose keys begin with `prefix`. The member may be this router. */
   entries(id: MemberId, prefix: string): readonly RowEntry[]
-  /** False: it exceeds a limit, and was not said. */
+  /** Publishes an entry. Returns false, and publishes nothing, if it exceeds a limit. */
   set(key: string, value: string, ttlMs?: number): boolean
   delete(key: string): void
   setSeeds(seeds: readonly string[]): void

@@ -6,7 +6,7 @@ const WINDOW_MS = 60_000
 /** The limit for one window. Further lines are counted, and the next logged line has the count. */
 const LINES_MAX = 30
 
-/** Log lines about who comes and goes, few of them when many do. */
+/** Logs membership changes, with a rate limit. */
 export class MemberLog {
   readonly #log: Logger
   readonly #nowMs: () => number

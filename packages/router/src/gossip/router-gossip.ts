@@ -24,7 +24,7 @@ import {
 export interface RouterGossipSettings {
   /** How often the router publishes its load, if it has changed. */
   readonly loadIntervalMs: number
-  /** Of so many services, those with the most to do. */
+  /** The load is published for at most this many services, the busiest first. */
   readonly loadServicesMax: number
   /** Publish this router's ejections, and use those of others. */
   readonly sharesEjections: boolean
@@ -41,13 +41,13 @@ export interface RouterGossipOptions {
   readonly log: Logger
 }
 
-/** Instances that one row accuses; with more, the rest is kept to oneself. */
+/** Limits the ejections in this router's row. Further ones are not published. */
 const SHARED_MAX = 256
 /** An ejection that ends before it reaches the others is not published. */
 const SHARED_MS_MIN = 500
 /** The delay of the event loop is published once in this many load intervals. */
 const LOOP_EVERY = 10
-/** Routers to look for when they do not gossip with us. */
+/** Limits the list of routers to contact while they are not gossip members. */
 const SEEDS_MAX = 1_024
 
 interface Shared {
@@ -79,12 +79,12 @@ export class RouterGossip {
     this.#memberLog = new MemberLog(options.log, options.nowMs)
   }
 
-  /** Its place in the group; undefined while it has none. */
+  /** This router's membership, or undefined while it is not in the group. */
   get member(): GossipMember | undefined {
     return this.#member
   }
 
-  /** It has a place in the group from now on. */
+  /** Starts gossiping as the given member. */
   join(member: GossipMember): void {
     this.#member = member
     member.setSeeds([...this.#seeds.values()])
@@ -108,7 +108,7 @@ export class RouterGossip {
     for (const id of ids) this.#receive(id)
   }
 
-  /** What it is, known once it listens. */
+  /** Publishes the router's identity, which is known once it listens. */
   introduce(about: AboutRouter): void {
     this.#about = about
     this.#member?.set(ABOUT_KEY, renderAbout(about))
@@ -125,7 +125,7 @@ export class RouterGossip {
 
   onMember(change: MemberChange): void {
     this.#memberLog.tell(change)
-    // A suspect's row holds until it is dead.
+    // A suspected member's row stays valid until the member is declared dead.
     if (change.state !== 'suspect') this.#receive(change.id)
   }
 
@@ -133,7 +133,7 @@ export class RouterGossip {
     this.#receive(id)
   }
 
-  /** Whether this very router process is there, as far as gossip knows: one that is only doubted counts. */
+  /** Checks whether gossip considers this router process alive. A suspected member counts as alive. */
   reaches(routerId: RouterId): boolean {
     const member = this.#member
     if (member === undefined) return false
@@ -142,12 +142,12 @@ export class RouterGossip {
       .some(({ id, state }) => (state === 'alive' || state === 'suspect') && aboutOf(member, id)?.routerId === routerId)
   }
 
-  /** What others say against instances of a service. */
+  /** Returns the ejections that other routers report for a service's instances. */
   adviceOn(serviceId: ServiceId): readonly Accusation[] {
     return this.advice.against(serviceId)
   }
 
-  /** Which instances this router leaves alone has changed. */
+  /** Publishes a change in the instances that this router has ejected. */
   noteSuspicions(runtime: ServiceRuntime): void {
     if (this.#member === undefined || !this.#options.settings.sharesEjections) return
     this.#share(this.#member, runtime.id, runtime.machine.suspicions())
@@ -194,7 +194,7 @@ export class RouterGossip {
     for (const serviceId of changed) table.get(serviceId)?.advise(this.advice.against(serviceId))
   }
 
-  /** Only what has changed travels, so that this costs next to nothing at rest. */
+  /** Publishes only the load figures that have changed, so an idle router sends almost nothing. */
   #tellLoad(): void {
     const member = this.#member
     if (member === undefined) return
@@ -211,7 +211,7 @@ export class RouterGossip {
   }
 }
 
-/** What a member says it is. */
+/** Reads a member's self-description. */
 export function aboutOf(member: GossipMember | undefined, id: MemberId): AboutRouter | undefined {
   return parseAbout(member?.entries(id, ABOUT_KEY)[0]?.value)
 }

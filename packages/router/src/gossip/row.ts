@@ -1,21 +1,21 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
 import { z } from 'zod'
 
-/** What a router says of itself. */
+/** The self-description that a router publishes. */
 export interface AboutRouter {
   readonly routerId: string
   readonly nodeId: string
   readonly version: string
   readonly httpUrl: string
-  /** Where it lends slots. */
+  /** The address at which the router lends slots. */
   readonly peerAddress: string
 }
 
-/** A router leaves an instance alone. How long is the lifetime of the entry. */
+/** A router's report that it has ejected an instance. The entry's TTL is the length of the ejection. */
 export interface Observation {
   readonly serviceId: ServiceId
   readonly failures: number
-  /** Tells one ejection from the next. */
+  /** Distinguishes consecutive ejections of one instance. */
   readonly ejection: number
 }
 
@@ -46,7 +46,7 @@ export function renderAbout(about: AboutRouter): string {
   return JSON.stringify({ router, node, version, http, peers })
 }
 
-/** Undefined: it makes no sense, for example because a later version wrote it. */
+/** Returns undefined if the text cannot be parsed, for example because a later version wrote it. */
 export function parseAbout(text: string | undefined): AboutRouter | undefined {
   const parsed = aboutSchema.safeParse(jsonOf(text))
   if (!parsed.success) return undefined
@@ -84,16 +84,16 @@ export function parseLoad(text: string): Load | undefined {
 
 const LOOP_STEPS_MS = [0, 10, 20, 50, 100, 200, 500, 1_000] as const
 
-/** Rounded up, so that it stays the same while nothing happens. */
+/** Rounds the delay up, so that the published value is stable on an idle router. */
 export function roundLoopDelay(delayMs: number): number {
   const last = LOOP_STEPS_MS[LOOP_STEPS_MS.length - 1] as number
-  // A timer of whole milliseconds is one late at rest.
+  // Timers have millisecond resolution, so they fire about 1 ms late even when idle.
   const JITTER_MS = 2
   if (delayMs <= JITTER_MS) return 0
   return LOOP_STEPS_MS.find(step => delayMs <= step) ?? Math.ceil(delayMs / last) * last
 }
 
-/** The services with the most to do, so many at most; those without anything to do are left out. */
+/** Picks the `countMax` busiest services, and leaves out idle ones. */
 export function chooseLoads<Row extends Load>(rows: Iterable<Row>, countMax: number): readonly Row[] {
   const busy = [...rows].filter(({ outstanding, waiting }) => outstanding + waiting > 0)
   if (busy.length <= countMax) return busy

@@ -10,7 +10,7 @@ export interface PageRequest {
   readonly host: string
   readonly port: number
   readonly path: string
-  /** `Host` or `:authority`; absent: the address. */
+  /** The value of `Host` or `:authority`. It defaults to the address. */
   readonly authority?: string
   readonly headers: Readonly<Record<string, string>>
   readonly timeoutMs: number
@@ -24,10 +24,10 @@ export interface Page {
 }
 
 /**
- * Gets one page of an instance, in the protocol that the instance speaks. Certificates are not checked, as health checks
- * do not either: instances make their own.
+ * Fetches one page from an instance, in the instance's protocol. As in health checks, certificates are not verified,
+ * because instances use self-signed ones.
  *
- * @throws when there is no answer in time
+ * @throws if no response arrives in time
  */
 export function askPage(page: PageRequest): Promise<Page> {
   return page.proto === 'h2' || page.proto === 'h2c' ? askHttp2(page) : askHttp1(page)

@@ -1,4 +1,4 @@
-/** Each power of two is divided into so many buckets: quantiles are at most 1/8 too high. */
+/** Sets the number of buckets per power of two. Quantiles are at most 1/8 too high. */
 const SUBBUCKETS_LOG2 = 3
 const SUBBUCKETS = 1 << SUBBUCKETS_LOG2
 const VALUE_MAX = 2 ** 31 - 1
@@ -8,8 +8,8 @@ const BUCKETS = (31 - SUBBUCKETS_LOG2) * SUBBUCKETS + SUBBUCKETS
 export const QUANTILES = ['0.0', '0.25', '0.5', '0.75', '0.95', '0.99', '0.999', '1.0'] as const
 
 /**
- * How often which magnitude occurred: whole numbers (microseconds, bytes) in buckets that grow with them. Recording is
- * a few instructions and no allocation; the buckets (1 KiB) appear with the first value.
+ * A histogram of integers (microseconds, bytes) with logarithmic buckets. Recording takes a few instructions and does
+ * not allocate, except for the buckets (1 KiB) on the first value.
  */
 export class LogHistogram {
   count = 0

@@ -1,7 +1,7 @@
 const TICK_MS = 5_000
 /** Weight of one tick in a moving average over a minute. */
 const ALPHA = 1 - Math.exp(-TICK_MS / 60_000)
-/** After this many idle ticks the rate is below every display. */
+/** After this many idle ticks, the rate is too small to display. */
 const IDLE_TICKS_MAX = 240
 
 /** Counts events and their rate per second, as a moving average over about a minute. Costs nothing while nothing happens. */

@@ -127,7 +127,7 @@ const HEADS: ReadonlyMap<string, string> = new Map(
   ),
 )
 
-/** The lines that stand before its series. */
+/** Returns the header lines that precede a metric's series. */
 export function headOf(name: MetricName): string {
   return HEADS.get(name) ?? ''
 }

@@ -1,9 +1,9 @@
 import { Meter } from './meter.ts'
 
-/** Handlers that are counted apart: the API has fewer endpoints than this. */
+/** Limits the handlers that get their own counter. The API has fewer endpoints than this. */
 const HANDLERS_MAX = 200
 
-/** What this router counts that belongs to no service. */
+/** Router-wide counters that belong to no service. */
 export class RouterMetrics {
   /** Calls of the API by endpoint, for example `get /apps/:id`. */
   readonly apiCalls: Map<string, number> = new Map()

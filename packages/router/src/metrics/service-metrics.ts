@@ -5,19 +5,19 @@ const US_PER_MS = 1_000
 /** How many statuses get their own counter in one service. A backend can send 500 different ones. */
 const STATUSES_MAX = 64
 
-/** Errors that Waiter itself answers with for reasons of the service. */
+/** The service-related reasons for which Waiter itself returns an error. */
 export type ErrorReason = 'suspended' | 'queue-length' | 'deployment-error'
 
-/** What one router measures of one service, beside the counts of its requests. Everything here is cheap to update. */
+/** One router's metrics for one service, in addition to its request counts. All are cheap to update. */
 export class ServiceMetrics {
   readonly requestRate: Meter
   readonly statuses: Map<number, number> = new Map()
   readonly errors: Map<ErrorReason, Meter> = new Map()
-  /** From the request's head to the end of the answer (µs). */
+  /** The time from the request head to the end of the response (µs). */
   readonly process: LogHistogram = new LogHistogram()
-  /** From the request's head to a slot (µs). */
+  /** The time from the request head to getting a slot (µs). */
   readonly getInstance: LogHistogram = new LogHistogram()
-  /** From the slot to the head of the answer (µs). */
+  /** The time from getting a slot to the response head (µs). */
   readonly backendResponse: LogHistogram = new LogHistogram()
   queueTimeouts = 0
 

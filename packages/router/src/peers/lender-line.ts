@@ -4,15 +4,15 @@ import type { BorrowRequest, BorrowResponse, RouterServiceClient } from '@waiter
 import type { BorrowerNews, SlotGrant } from '@waiter/slots'
 import { fromNeed, fromReturn, toGrant } from './peer-wire.ts'
 
-/** Messages that may wait to be sent; a lender that takes less is as good as lost. */
+/** Limits the unsent messages. A lender that falls further behind is treated as lost. */
 const BACKLOG_MAX = 10_000
 
 export interface LenderLineOptions {
-  /** Of the lender; closed with the line. */
+  /** The lender's client. It is closed together with the stream. */
   readonly client: RouterServiceClient
   readonly borrowerId: RouterId
   readonly lenderId: RouterId
-  /** What is still in use of what this lender lent before. */
+  /** Earlier grants from this lender that are still in use. */
   readonly heldGrantIds: readonly number[]
   readonly onGrant: (grant: SlotGrant) => void
   /** The stream broke; called once, and never after `close`. */
@@ -62,17 +62,17 @@ export class LenderLine {
     })
   }
 
-  /** Nothing is used and nothing is wanted: the lender may forget us. */
+  /** Tells the lender that no slots are in use or wanted, so that it may drop this borrower. */
   sayGoodbye(): void {
     if (this.#isOver) return
     this.#isOver = true
     this.#stream.write({ hello: undefined, needs: [], returns: [], goodbye: true })
     this.#stream.end()
-    // The channel closes when the stream has ended, and takes nothing with it.
+    // The channel closes only after the stream has ended, so no message is lost.
     this.#client.close()
   }
 
-  /** Ends the stream without a word: as if it had broken. */
+  /** Aborts the stream without a goodbye, as if it had broken. */
   cut(): void {
     if (!this.#isOver) this.#end()
   }

@@ -20,7 +20,9 @@ export function fromNeed(need: SlotNeed): proto.SlotNeed {
   return { ...need, waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })) }
 }
 
-/** Ages are differences of one clock each: a broken one must not put a request before all others. */
+/**
+ * Decodes a need. Each router measures ages on its own clock, and a broken clock must not let a request jump the queue.
+ */
 export function toNeed(message: proto.SlotNeed): SlotNeed {
   return {
     ...message,
@@ -33,7 +35,7 @@ export function toNeed(message: proto.SlotNeed): SlotNeed {
   }
 }
 
-/** On the wire, 0 means no deadline: that is also what a router says that knows of none. */
+/** On the wire, 0 means no deadline. Routers without deadline support also send 0. */
 function fromLeft(leftMs: number): number {
   const LEFT_MS_MIN = 0.001
   return leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(LEFT_MS_MIN, leftMs)

@@ -18,20 +18,20 @@ import type {
 
 /** Prometheus waits for this call, and times out after ten seconds by default. */
 const MEASURE_TIMEOUT_MS = 8_000
-/** A worker that says nothing for so long hangs. */
+/** A worker that is silent for this long is considered hung. */
 const SILENCE_MS_MAX = 1_000
 
-/** One piece of what a router measured. */
+/** One chunk of a router's metrics. */
 export type Measures = readonly MetricFamily[]
 
-/** What the other workers of the node measured. */
+/** The metrics of the node's other workers. */
 export interface SiblingMeasures {
   readonly pages: readonly Measures[]
   /** Workers that did not answer in time. */
   readonly silent: number
 }
 
-/** Lets the other workers of this node ask what this one measures. */
+/** Serves this worker's metrics to the other workers of its node. */
 export function createMeasureHandler(
   measure: () => AsyncIterable<Measures>,
 ): Pick<RouterServiceServer, 'measure' | 'measureInPieces'> {
@@ -65,7 +65,7 @@ export class Siblings {
     return this.#addresses
   }
 
-  /** Replaces who they are. */
+  /** Replaces the list of worker addresses. */
   set(addresses: readonly string[]): void {
     this.close()
     this.#addresses = addresses

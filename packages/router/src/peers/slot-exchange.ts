@@ -17,7 +17,7 @@ import {
 import { LenderLine } from './lender-line.ts'
 import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
 
-/** A lender that cannot be reached is tried again after this, doubling up to the maximum. */
+/** The first retry delay for an unreachable lender. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 20
 const RETRY_MS_MAX = 1_000
 /** A stream is closed after one to two such periods without use. Not sooner, because opening one delays a request. */
@@ -30,12 +30,12 @@ export interface SlotExchangeOptions {
   readonly routerId: RouterId
   readonly clients: Pick<RpcClients, 'router'>
   readonly find: FindService
-  /** The clock of the requests that `find` leads to. */
+  /** The clock used by the requests of the services that `find` returns. */
   readonly clock?: MonotonicClock
   readonly log: Logger
 }
 
-/** For people and metrics. */
+/** Counters for status output and metrics. */
 export interface ExchangeCounts {
   readonly lent: number
   readonly borrowed: number
@@ -48,9 +48,8 @@ export interface ExchangeCounts {
 type BorrowCall = ServerDuplexStream<BorrowRequest, BorrowResponse>
 
 /**
- * Lends and borrows slots over gRPC: one stream per borrower and lender, opened when something is wanted and closed
- * when nothing has been for a while. What is to be sent is gathered until the end of the turn. `SlotLender` and
- * `SlotBorrower` make the decisions.
+ * Lends and borrows slots over gRPC, with one stream per borrower and lender. A stream opens on demand and closes when
+ * idle. Messages are batched until the end of the event loop turn. `SlotLender` and `SlotBorrower` make the decisions.
  */
 export class SlotExchange {
   readonly #options: SlotExchangeOptions
@@ -79,7 +78,7 @@ export class SlotExchange {
     this.#checkIdleLater()
   }
 
-  /** What is offered to other routers. */
+  /** The gRPC handlers that other routers call. */
   get handlers(): Pick<RouterServiceServer, 'borrow'> {
     return { borrow: (call: BorrowCall) => this.#serve(call) }
   }
@@ -94,8 +93,8 @@ export class SlotExchange {
   }
 
   /**
-   * This router knows the service from now on. Until the leader says who lends slots of it, its homes do (rule H2):
-   * that is one message sooner, and works without a leader.
+   * Registers a new service. Until the leader names its lenders, the router borrows from its homes (rule H2), which
+   * saves one message and works without a leader.
    */
   serviceOpened(serviceId: ServiceId): void {
     this.#lender.serviceOpened(serviceId)
@@ -115,7 +114,7 @@ export class SlotExchange {
     return this.#borrower.refuseSlotsOf(instanceIds)
   }
 
-  /** Counts everything that runs on borrowed slots here too: for a leader that knows nothing yet. */
+  /** Also counts all requests on borrowed slots locally, for a new leader that has no state yet. */
   adoptAll(): void {
     this.#borrower.adoptAll()
   }
@@ -169,7 +168,7 @@ export class SlotExchange {
 
   // -- borrowing ----------------------------------------------------------------------------------------------------
 
-  /** At the end of the turn: however much happened in it, each peer gets one message. */
+  /** Flushes at the end of the event loop turn, so that each peer gets one message per turn. */
   #scheduleFlush(): void {
     if (this.#isFlushDue) return
     this.#isFlushDue = true
@@ -204,7 +203,9 @@ export class SlotExchange {
     return true
   }
 
-  /** Tried again until the lender answers or is dead: it counts as in use what we had, until we say that it is not. */
+  /**
+   * Reconnects until the lender responds or is dead, because it counts our slots as in use until we report otherwise.
+   */
   #onLineLost(lenderId: RouterId, error: Error | undefined): void {
     const delayMs = this.#retries.get(lenderId)?.delayMs ?? RETRY_MS_FIRST
     this.#options.log.info({ err: error, lenderId, delayMs }, 'connection to a lending router lost; retrying')
@@ -288,7 +289,7 @@ export class SlotExchange {
   #greet(call: BorrowCall, { borrowerId, lenderId, heldGrantIds }: NonNullable<BorrowRequest['hello']>): RouterId {
     if (lenderId !== this.#options.routerId)
       throw new WaiterError(`router ${borrowerId} looks for ${lenderId} here`, { code: 'WTR_OTHER_ROUTER' })
-    // It may be alive. But if it ended, we would never learn that it uses nothing.
+    // The borrower may be alive. But if it has exited, we would never learn that its slots are free.
     if (this.#dead.has(borrowerId))
       throw new WaiterError(`router ${borrowerId} was given up by the leader`, { code: 'WTR_ROUTER_GIVEN_UP' })
     const former = this.#borrowers.get(borrowerId)

@@ -1,33 +1,33 @@
 import type { LeaderLink, LeaderQuestions, RouterAnswers } from '@waiter/protocol'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 
-/** What a service is waited for to be. */
+/** The service state that a caller waits for. */
 export type GoalState = 'deleted' | 'exist' | 'healthy'
 
 /** What routers ask each other through the leader, by topic. `cluster/answers.ts` has the answers. */
 export interface Questions extends LeaderQuestions {
-  /** Overrides and suspension changed: read them anew. */
+  /** Reloads a service's overrides and suspension after a change. */
   refresh: { readonly argument: { readonly serviceId: string }; readonly answer: true }
-  /** Wait until the service is what it is to be. */
+  /** Waits until the service reaches the goal state. */
   await: { readonly argument: AwaitArgument; readonly answer: AwaitAnswer }
-  /** What this router measured of a service; null: it knows none of that name. */
+  /** Returns this router's metrics for a service, or null if the service is unknown. */
   metrics: { readonly argument: { readonly serviceId: string }; readonly answer: Record<string, unknown> | null }
   /** The core description of a service; null: this router does not know it. */
   description: { readonly argument: { readonly serviceId: string }; readonly answer: ServiceDescription | null }
-  /** By which tokens this router was asked for a service. Routers of 0.1.0 answer null. */
+  /** Returns the tokens through which requests reached a service on this router. Routers of 0.1.0 return null. */
   references: { readonly argument: { readonly serviceId: string }; readonly answer: TokenSets | null }
-  /** Row per service of what this router counts. */
+  /** Returns this router's counters, one row per service. */
   usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }
   /** Does this router keep the slot of this asynchronous request? */
   'async-held': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
   /** The client has seen an asynchronous request end. The answer is true if this router held its slot. */
   'async-complete': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
-  /** The node's routers are about to go; every worker of the node says so. */
+  /** Tells the node's routers to drain. Every worker of the node confirms. */
   drain: {
     readonly argument: { readonly nodeId: string; readonly timeoutMs: number; readonly isCrash: boolean }
     readonly answer: boolean
   }
-  /** They serve again; every worker of the node says so. */
+  /** Tells the node's routers to stop draining. Every worker of the node confirms. */
   undrain: { readonly argument: { readonly nodeId: string }; readonly answer: boolean }
 }
 
@@ -54,7 +54,7 @@ export interface UsageRow {
   readonly 'waiting-for-available-instance': number
 }
 
-/** Asks every router, this one included; those that said something, and those that did not in time. */
+/** Queries every router, including this one. Returns the responses, and the routers that timed out. */
 export async function askRouters<Topic extends keyof Questions>(
   link: Pick<LeaderLink, 'askRouters'>,
   topic: Topic,

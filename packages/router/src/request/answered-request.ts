@@ -7,10 +7,10 @@ import { WITHOUT_CLIENT } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
 import type { RequestEnvironment } from './request-environment.ts'
 
-/** A longer `authorization` is not kept for as long as the work takes: there may be thousands. */
+/** A longer `authorization` is not retained during asynchronous work, because thousands of requests may be pending. */
 const AUTHORIZATION_CHARS_MAX = 8_192
 
-/** A request that was answered 202, as those need it who may have to look after its slot. */
+/** Collects the data that `AsyncRequests` needs to hold the slot of a request that got a 202. */
 export function answeredRequest(
   { parts, protocol, requestTarget }: ProxiedRequest,
   slot: Slot,

@@ -24,10 +24,10 @@ const CREDENTIAL_FIELDS: Readonly<Record<AuthorizationMode, readonly string[]>> 
 }
 /** If the tokens of a service disagree, the mode that locks it out least often wins. */
 const MODES_BY_PRECEDENCE: readonly AuthorizationMode[] = ['waiter', 'client-or-waiter', 'client']
-/** What Waiter shows to a service: the service's own password. */
+/** Matches the credentials that Waiter sends to a service, which contain the service's own password. */
 const SERVICE_CREDENTIALS = /^waiter:[0-9a-f]{64}$/
 
-/** What a service finds in the `authorization` of one request. */
+/** The `authorization` that a service receives with one request. */
 export interface BackendAuthorization {
   readonly mode: AuthorizationMode
   /** The client's header lines. Empty if it sent none that the service may see. */
@@ -61,7 +61,7 @@ export interface OutgoingParts {
   readonly authorization: BackendAuthorization
 }
 
-/** The lines that a service finds in a request beside the client's own. */
+/** Renders the header lines that Waiter adds to a request for a service. */
 export class BackendFields {
   readonly #options: BackendFieldsOptions
   readonly #viaByVersion: Readonly<Record<RequestHead['httpVersion'], string>>
@@ -97,7 +97,7 @@ export class BackendFields {
     return Promise.all(verdicts).then(settled => (settled.includes(true) ? '' : lines))
   }
 
-  /** Waiter's credentials, who asks, and the way that the request came. */
+  /** Renders Waiter's credentials, the user's identity and the forwarding headers. */
   linesOf({ exchange, runtime, identity, authorization }: OutgoingParts): string {
     const { clientLines } = authorization
     const mode = clientLines === '' ? authorization.mode : 'client'
@@ -108,7 +108,7 @@ export class BackendFields {
     return shared + clientLines + this.#options.forwarded.linesOf(exchange)
   }
 
-  /** The same for every request of one user to a service. */
+  /** Renders the lines that all requests of one user to a service share. */
   #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, mode: AuthorizationMode, via: string): string {
     const { passwordFor, renderHeader } = this.#options
     // Deriving a password costs more than everything else here.
@@ -119,7 +119,7 @@ export class BackendFields {
     return lines
   }
 
-  /** A service that a request names by its id gets what it gets through its tokens. */
+  /** Returns the authorization mode. A service that is named by its id gets the same mode as through its tokens. */
   modeOf({ authorizationMode, discovery, effective, serviceId }: Descriptor): AuthorizationMode {
     if (!discovery.hasRawServiceId || discovery.records.length > 0) return authorizationMode
     const { services, table, tokens } = this.#options
@@ -139,7 +139,7 @@ function isServiceCredential(authorization: string): boolean {
   return encoded !== undefined && SERVICE_CREDENTIALS.test(Buffer.from(encoded, 'base64').toString())
 }
 
-/** The client's connection field names it: it is not for those behind the next proxy (RFC 9110 §7.6.1). */
+/** Checks whether the `connection` header marks `authorization` as hop-by-hop (RFC 9110 §7.6.1). */
 function isForThisHopOnly(head: RequestHead): boolean {
   const options = head.get('connection')?.toLowerCase() ?? ''
   return options.includes(AUTHORIZATION) && options.split(',').some(option => option.trim() === AUTHORIZATION)

@@ -1,6 +1,6 @@
 import type { RequestEnvironment } from './request-environment.ts'
 
-/** News of an instance that has ended are there within some milliseconds; an answer is not held back for longer than this. */
+/** Limits how long a response waits for the report of an instance's exit, which normally takes milliseconds. */
 const PATIENCE_MS = 250
 const LOOK_EVERY_MS = 25
 

@@ -17,7 +17,7 @@ export const FORWARDED_FIELDS: readonly string[] = [
   'x-real-ip',
 ]
 const LOOPBACK = ['127.0.0.0/8', '::1']
-/** Peers whose fields were dropped are logged once each, and no more than so many: any client can send such a field. */
+/** Limits how many peers are logged (once each) for dropped fields, because any client can send such a field. */
 const LOGGED_PEERS_MAX = 16
 
 /** @param trustedProxies as configured; without any, proxies on this machine and those that may name the user are trusted */
@@ -42,7 +42,7 @@ export class ForwardedFields {
     this.#log = log
   }
 
-  /** Lines for the service. Host and address go on as the engine read them: neither can end a line. */
+  /** Renders the forwarding headers. Host and address need no escaping, because neither can contain a line break. */
   linesOf(exchange: Exchange): string {
     if (exchange.hasWithheldFields) return this.#render(exchange)
     const { head, remoteAddress, isSecure } = exchange
@@ -60,7 +60,7 @@ export class ForwardedFields {
 
   #render(exchange: Exchange): string {
     const { head, remoteAddress, isSecure } = exchange
-    // An IPv4 client of a socket that listens on both kinds.
+    // A dual-stack socket reports IPv4 clients as IPv4-mapped IPv6 addresses.
     const peer = remoteAddress.startsWith('::ffff:') ? remoteAddress.slice(7) : remoteAddress
     const given = exchange.hasWithheldFields ? this.#givenBy(exchange, peer) : undefined
     const chain = given?.get('x-forwarded-for')
@@ -73,7 +73,7 @@ export class ForwardedFields {
     return lines
   }
 
-  /** What the peer said, if it is trusted. */
+  /** Returns the forwarding headers that the peer sent, if the peer is trusted. */
   #givenBy({ head, remoteAddress }: Exchange, peer: string): ReadonlyMap<string, string> | undefined {
     const given = new Map<string, string>()
     for (const name of FORWARDED_FIELDS) {

@@ -1,7 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 
 const ABSOLUTE_URL = /^https?:\/\/([^/?#]+)(.*)$/i
-/** Of responses whose `location` is for the client to go to. */
+/** A 201 response has a `location` that the client may follow, as redirects do. */
 const CREATED = 201
 
 /** True for a status with a `location` that a client may follow. */
@@ -10,11 +10,12 @@ export function hasLocation(status: number): boolean {
 }
 
 /**
- * Some servers, nginx for one, redirect to the host that the request names and the port on which they listen themselves:
- * `http://shop.example:10043/docs/`. No client knows that port, so that only its own address can be meant.
+ * Rewrites a redirect that leaks the instance's port. Some servers, such as nginx, combine the requested host with
+ * their own port: `http://shop.example:10043/docs/`. Clients do not know that port, so the URL must mean the public
+ * address.
  *
- * @param port of the instance that answers
- * @returns the location with the client's own address, or undefined when it names anything else
+ * @param port the port of the responding instance @returns the location with the address that the client used, or
+ * undefined if it points elsewhere
  */
 export function locationForClient(
   location: string | undefined,
@@ -23,7 +24,7 @@ export function locationForClient(
 ): string | undefined {
   const [, authority, rest] = ABSOLUTE_URL.exec(location ?? '') ?? []
   if (authority === undefined || authority.toLowerCase() !== `${head.host}:${port}`) return undefined
-  // A proxy in front of us may say so to whom it likes: it is only its own client that is sent there.
+  // `x-forwarded-proto` needs no trust here, because it affects only the redirect of the sender's own client.
   const isHttps = isSecure || head.get('x-forwarded-proto')?.toLowerCase() === 'https'
   return `${isHttps ? 'https' : 'http'}://${head.authority}${rest}`
 }

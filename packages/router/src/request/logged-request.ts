@@ -20,7 +20,7 @@ export abstract class LoggedRequest extends QueuedRequest {
   protected grpcStatus: string | undefined
   /** Retries of both unsent and unanswered attempts. */
   protected retries = 0
-  /** What the instance did wrong last. */
+  /** The instance's most recent failure. */
   protected backendFailure: string | undefined
 
   constructor(parts: ProxiedRequestParts, environment: RequestEnvironment) {
@@ -37,7 +37,7 @@ export abstract class LoggedRequest extends QueuedRequest {
     this.record(undefined, error.errorClass)
   }
 
-  /** Writes the request's line, before its connection may go on with another head. */
+  /** Writes the request's log line. Call it before the connection moves on to the next request head. */
   protected record(
     problem: string | undefined,
     errorClass?: string,

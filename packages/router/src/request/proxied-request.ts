@@ -24,11 +24,11 @@ import { LoggedRequest, NEVER } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 
-/** Connections that nothing was sent on may be replaced this often: an instance that just died is gone within that. */
+/** Limits the retries of a request that was never sent. An instance that just died is removed within that many. */
 const UNSENT_ATTEMPTS_MAX = 10
 /** A connection attempt that fails only after this time has met a host that drops packets. */
 const SILENT_CONNECT_MS = 1_000
-/** Served before requests that came later: it has waited already. */
+/** A retry has already waited, so it goes ahead of later requests. */
 const RETRY_PRIORITY = 1
 const SWITCHING_PROTOCOLS = 101
 /** What a client over HTTP/2 sees when its WebSocket is accepted (RFC 8441): it has no 101. */
@@ -36,10 +36,10 @@ const ACCEPTED_CONNECT = 200
 const ACCEPTED = 202
 
 /**
- * One request on its way through this router: gets a slot at once or waits for one, is forwarded, and gives the slot
- * back with what became of it. With a free slot all of this happens before `start` returns.
+ * Proxies one request: gets a slot or waits for one, forwards the request, and releases the slot with the outcome. If a
+ * slot is free, forwarding begins before `start` returns.
  *
- * It is its own `ForwardTarget`, filled in anew for each grant: one object less for every request.
+ * The object is its own `ForwardTarget`, refilled for each grant, which saves one allocation per request.
  */
 export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   readonly protocol: BackendProtocol
@@ -49,7 +49,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   extraResponseHead = ''
   replacedLocation: string | undefined
   changedRequestField: ForwardTarget['changedRequestField']
-  /** An instance may have got it already. */
+  /** True if an instance may already have received the request. */
   isRepeated = false
   readonly connectTimeoutMs: number
   readonly responseTimeoutMs: number
@@ -63,9 +63,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   /** Debug headers about the last instance that it was sent to. */
   #instanceHeaders: readonly HeaderPair[] | undefined
   #isBusy = false
-  /** The instance that it has a tunnel to. */
+  /** The instance at the other end of the request's tunnel. */
   #tunnelOn: InstanceId | undefined
-  /** Goes on behind the answer. */
+  /** The work that continues after a 202 response. */
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
   #problem: string | undefined
@@ -73,9 +73,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #allowedSilenceMs = 0
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
-  /** The instance works on, though no client waits for its answer. */
+  /** True if the instance is still working although no client waits for its response. */
   #isAbandoned = false
-  /** What is left to do when it is done. */
+  /** The slot to release and the outcome to count once the instance finishes an abandoned request. */
   #unfinished: { readonly slot: Slot; readonly status: ReleaseStatus; readonly count: CountName } | undefined
 
   constructor(parts: ProxiedRequestParts, environment: RequestEnvironment) {
@@ -112,7 +112,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#allowedSilenceMs = allowedSilenceMs
     if (allowedSilenceMs > 0) runtime.allowedSilences.add(allowedSilenceMs)
     if (totalTimeoutMs !== Number.POSITIVE_INFINITY) {
-      // It may have waited for another version before.
+      // Subtract the time that the request may have spent waiting for another version.
       const leftMs = Math.max(0, totalTimeoutMs - (nowMs - exchange.arrivedAtMs))
       this.#cancelTotalTimer = this.environment.after(leftMs, () => this.#onTotalTimeout())
     }
@@ -189,7 +189,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#noteGrpcStatus(get)
   }
 
-  /** gRPC tells by `grpc-status` what others tell by their status. */
+  /** Records `grpc-status`, which gRPC uses instead of the HTTP status. */
   #noteGrpcStatus(get: HeaderGetter): void {
     if (this.protocol !== 'h2c' && this.protocol !== 'h2') return
     const status = get('grpc-status')
@@ -198,7 +198,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (isBusyStatus(status)) this.#isBusy = true
   }
 
-  /** Its parts, with the debug headers that are known by now. */
+  /** The request's parts, with the debug headers known so far. */
   get context(): ProxiedRequestParts {
     const { parts } = this
     if (parts.debugHeaders === undefined || this.#instanceHeaders === undefined) return parts
@@ -219,7 +219,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (this.#slot !== undefined) this.parts.runtime.noteProgress(this.#slot.instanceId)
   }
 
-  /** The backend answers. */
+  /** Handles the backend's response head. */
   onResponseHead(status: number, get: HeaderGetter, fieldCount: number): void {
     this.status = status
     this.answeredAtMs = this.environment.nowMs()
@@ -233,7 +233,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.response = accessLog.responsePart(get, fieldCount)
     if (status !== SWITCHING_PROTOCOLS) return
     if (this.parts.exchange.head.httpVersion === '2.0') this.status = ACCEPTED_CONNECT
-    // The end of the tunnel has a line of its own.
+    // The end of the tunnel gets its own log line.
     this.type = 'websocket-upgrade'
     this.record(undefined)
     this.type = 'waiter-proxy'
@@ -241,18 +241,18 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   #openTunnel(): void {
     this.#cancelTotalTimer?.()
-    // A silent WebSocket keeps no instance from its health checks.
+    // An idle WebSocket does not exempt an instance from its health checks.
     this.#endAllowedSilence()
     const { runtime, exchange } = this.parts
     const instanceId = this.#slot!.instanceId
     this.#tunnelOn = instanceId
-    // Once the engine has made it a tunnel: it may have to be closed at once.
+    // Wait until the engine has set up the tunnel, because it may have to be closed at once.
     queueMicrotask(() => {
       if (!this.#isOver) runtime.tunnels.add(instanceId, exchange)
     })
   }
 
-  /** The instance may have taken it on, to work on it behind its answer. */
+  /** Checks whether a 202 response starts asynchronous work on the instance. */
   #acceptAsync(location: string | undefined): void {
     const slot = this.#slot
     if (slot === undefined) return
@@ -266,7 +266,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (corrected !== undefined) this.replacedLocation = this.environment.renderHeader('location', corrected)
   }
 
-  /** Whatever became of the answer, or of the client: the instance works on, in the slot that it has. */
+  /** Keeps the slot for the asynchronous work, regardless of what happened to the response or the client. */
   #keepAsync(kind: Outcome['kind']): void {
     this.#isOver = true
     this.#cancelTotalTimer?.()
@@ -287,11 +287,11 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.parts.runtime.release(unfinished.slot, unfinished.status)
   }
 
-  /** How the present forward ended. */
+  /** Handles the outcome of the current forwarding attempt. */
   onOutcome(outcome: Outcome): void {
     const slot = this.#slot
     if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
-    // Answered already: `#onTotalTimeout` has the slot.
+    // `#onTotalTimeout` has already responded and taken the slot.
     if (slot === undefined) return
     if (this.#asyncWork?.begin() === true) {
       this.#keepAsync(outcome.kind)
@@ -332,17 +332,17 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
   }
 
-  /** Looks at the clock once: that costs as much as all its metrics. */
+  /** Completes the request. It reads the clock only once, because a read costs as much as all the metrics. */
   #complete(slot: Slot, { status, tunnelEnd }: Extract<Outcome, { kind: 'completed' }>): void {
     const nowMs = this.environment.nowMs()
     this.record(undefined, undefined, nowMs)
     this.parts.runtime.metrics.onStatus(status)
-    // A gRPC backend says in a trailer that it is unavailable: as bad as status 503.
+    // A gRPC backend reports UNAVAILABLE in a trailer, which counts like status 503.
     if (tunnelEnd === undefined) this.#tally(status >= 500 || this.#isBusy, nowMs)
     this.#end(slot, status === 503 || this.#isBusy ? 'instance-busy' : 'success', 'successful', nowMs)
   }
 
-  /** Nothing reached a backend: any other instance may have it, whatever the method. */
+  /** Retries a request that never reached a backend. This is safe for every method. */
   #retryUnsent(slot: Slot, outcome: Extract<Outcome, { kind: 'not-sent' }>): void {
     this.#unsentAttempts += 1
     const status = this.#judgeUnsent(outcome)
@@ -355,7 +355,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#slot = undefined
     const { runtime } = this.parts
     if (status === 'unused') {
-      // The instance is well: queued first, this request gets the slot that it gives back.
+      // The instance is healthy. Queue first, so that this request gets the slot that it releases.
       this.#wait(RETRY_PRIORITY)
       runtime.release(slot, 'unused')
       return
@@ -419,7 +419,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     return true
   }
 
-  /** A request is over after so long, wherever it is (`x-waiter-total-timeout`). */
+  /** Ends the request when `x-waiter-total-timeout` expires, whether it is queued or forwarded. */
   #onTotalTimeout(): void {
     if (this.#isOver) return
     const { runtime, exchange, timeouts } = this.parts
@@ -430,7 +430,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       runtime.armTimer()
       this.#fail(error, 'generic-error')
     } else if (this.answeredAtMs === NEVER) {
-      // Answering cancels the forward, whose outcome is ours already.
+      // Responding cancels the forward. Clear the slot first, so that the resulting outcome is ignored.
       this.#slot = undefined
       this.#endWithError(slot, 'generic-error', error)
     } else {
@@ -439,7 +439,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
   }
 
-  /** Was it this version of the same tokens, and this user? */
+  /** Checks whether the request is for this version of the same tokens, and from this user. */
   isFor({ serviceId, tokens }: Descriptor, principal: string | undefined): boolean {
     const { descriptor, identity } = this.parts
     return (
@@ -450,7 +450,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     )
   }
 
-  /** Takes it out of the queue unanswered, so that another service may have it. Undefined: it does not wait. */
+  /** Removes the request from the queue, so that another service can serve it. Undefined if it is not queued. */
   leaveQueue(): ProxiedRequestParts | undefined {
     const { runtime } = this.parts
     if (this.#isOver || !runtime.machine.cancel(this)) return undefined
@@ -471,7 +471,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
   }
 
-  /** What the instance made of it: versions are judged by that. */
+  /** Records the instance's success or failure, by which versions are judged. */
   #tally(isFailed: boolean, nowMs: number = this.environment.nowMs()): void {
     this.parts.runtime.record(isFailed, nowMs - this.grantedAtMs)
   }
@@ -495,7 +495,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.parts.runtime.release(slot, status, nowMs, this.#latencyMs())
   }
 
-  /** As load balancing takes it: an instance that fails is not fast. */
+  /** Returns the latency for load balancing. A quick failure must not make an instance look fast. */
   #latencyMs(): number {
     if (!this.parts.runtime.machine.wantsLatency) return NEVER
     if (this.#isBusy || (this.status ?? 0) >= 500) return Number.POSITIVE_INFINITY
@@ -516,7 +516,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#count(count)
   }
 
-  /** Its client has what it gets. */
+  /** Cleans up after the response has ended. */
   #leave(nowMs: number): void {
     this.#isOver = true
     this.#cancelTotalTimer?.()

@@ -15,12 +15,12 @@ export function abandonedTimeoutMs({ socketTimeoutMs }: RequestTimeouts): number
   return Math.min(ABANDONED_MS_MAX, Math.max(ABANDONED_MS_MIN, socketTimeoutMs))
 }
 
-/** Until when a request may wait for an instance: what would be too late as a whole is not begun. */
+/** Returns the deadline for waiting in the queue, which never exceeds the total timeout. */
 export function queueDeadlineMs(arrivedAtMs: number, { queueTimeoutMs, totalTimeoutMs }: RequestTimeouts): number {
   return arrivedAtMs + Math.min(queueTimeoutMs, totalTimeoutMs)
 }
 
-/** Why a request that waited until then is refused. */
+/** Builds the error for a request that reached its queue deadline. */
 export function lateError(runtime: ServiceRuntime, timeouts: RequestTimeouts): RequestError {
   const { queueTimeoutMs, totalTimeoutMs, grpcTimeoutMs } = timeouts
   if (totalTimeoutMs <= queueTimeoutMs) return totalTimeoutError(totalTimeoutMs, runtime.id)
@@ -41,10 +41,7 @@ export function grpcTimeLeft(
   return { name: 'grpc-timeout', value: renderGrpcTimeout(arrivedAtMs + grpcTimeoutMs - nowMs) }
 }
 
-/**
- * Tells the instance how much of the time that the client gave is left, by the header in which the client gave it: a
- * backend that asks another service can pass it on.
- */
+/** Renders the remaining total timeout in the header that the client used, so that the backend can pass it on. */
 export function timeLeftLine(arrivedAtMs: number, { totalTimeoutMs }: RequestTimeouts, nowMs: number): string {
   if (totalTimeoutMs === Number.POSITIVE_INFINITY) return ''
   const leftMs = Math.max(1, Math.floor(arrivedAtMs + totalTimeoutMs - nowMs))

@@ -12,30 +12,30 @@ import type { ProxiedRequest } from './proxied-request.ts'
 export interface RequestEnvironment {
   readonly nowMs: () => number
   readonly renderHeader: (name: string, value: string) => string
-  /** Calls back once, unless the function that it returns is called before. */
+  /** Schedules a callback, and returns a function that cancels it. */
   after(delayMs: number, callback: () => void): () => void
   readonly connectTimeoutMs: number
   /** Where this client reaches Waiter's API, for links. */
   readonly apiUrlOf: (exchange: Exchange) => string
   /** Undefined when it is switched off. */
   readonly accessLog: AccessLog | undefined
-  /** `via` and the like: the same for every response to this router by a protocol. */
+  /** Returns `via` and the other response lines that are constant for a protocol. */
   readonly responseLinesOf: (protocol: BackendProtocol) => string
-  /** Credentials, who asks, `via`, `x-forwarded-for` and the like. */
+  /** Returns the added request lines: credentials, identity, `via`, `x-forwarded-for` and the like. */
   requestLinesOf(request: OutgoingParts): string
-  /** Knows whether work goes on behind an answer, and looks after its slot. */
+  /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void
   answerError(request: ProxiedRequest, error: RequestError): void
 }
 
-/** What one request is about. */
+/** The inputs of one proxied request. */
 export interface ProxiedRequestParts {
   readonly exchange: Exchange
   readonly runtime: ServiceRuntime
   readonly descriptor: Descriptor
   readonly timeouts: RequestTimeouts
-  /** What every line about this descriptor's requests has; undefined without a log. */
+  /** The log fields that this descriptor's requests share. Undefined if the request log is off. */
   readonly logPart: ServiceLogPart | undefined
   readonly cid: string
   /** Undefined without `x-waiter-debug`. */
@@ -43,7 +43,7 @@ export interface ProxiedRequestParts {
   /** Undefined when the token disables authentication. */
   readonly identity: Identity | undefined
   readonly authorization: BackendAuthorization
-  /** What gates want the answer to say. */
+  /** The response headers that the gates add. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
   /** Path and query for the backend, when they are not the client's. */
   readonly requestTarget?: string | undefined

@@ -5,11 +5,11 @@ import type { KeyValueStore } from '@waiter/store'
 import { askRouters } from '../questions/questions.ts'
 import type { ServiceTable } from './service-table.ts'
 
-/** Descriptions that users asked for by `/service-id` and that perhaps never run; the oldest go. */
+/** Limits the cached descriptions from `/service-id` calls, which may never run. The oldest are evicted. */
 const REMEMBERED_MAX = 10_000
 /** Other routers answer at once or not at all. */
 const ASK_TIMEOUT_MS = 1_000
-/** Where the leader records what runs. */
+/** The store prefix under which the leader records running services. */
 const SERVICE_PREFIX = 'services/'
 const SERVICE_ID = /^[a-z0-9-]{1,256}$/
 
@@ -22,9 +22,9 @@ export interface KnownDescriptionsOptions {
 }
 
 /**
- * Core descriptions by service id, for requests that name a service by `^SERVICE-ID#…`: of what this router knows, of
- * what runs anywhere, and of what a user asked any router for a while ago. The store does not keep the latter: they
- * come in endless variety.
+ * Finds core descriptions by service id, for requests that use `^SERVICE-ID#…`. It covers services that this router
+ * knows, services that run anywhere, and descriptions recently sent to any router. The store does not keep the last
+ * kind, because their number is unbounded.
  */
 export class KnownDescriptions {
   readonly #options: KnownDescriptionsOptions
@@ -46,7 +46,7 @@ export class KnownDescriptions {
     this.#remembered.set(id, core)
   }
 
-  /** By which tokens any router was asked for a service. Without a leader, only this router is counted. */
+  /** Collects the tokens through which any router reached a service. Without a leader, only this router counts. */
   async gatherReferences(id: ServiceId): Promise<TokenSets> {
     const { history, leader } = this.#options
     const link = leader()

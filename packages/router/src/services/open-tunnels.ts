@@ -1,14 +1,13 @@
 import type { InstanceId } from '@waiter/base'
 
-/** As much of an exchange as is needed to end its tunnel. */
+/** The part of an exchange that is needed to close its tunnel. */
 export interface OpenTunnel {
   closeTunnel(): void
 }
 
 /**
- * The upgraded connections of one service on this router, by instance: a WebSocket would outlast the time that a
- * removed instance has, so it gets a close frame before the instance is stopped. Bounded by the connections that there
- * are.
+ * Tracks one service's upgraded connections on this router, by instance. A WebSocket would outlast a removed instance's
+ * grace period, so it gets a close frame before the instance stops. The number of open connections bounds the size.
  */
 export class OpenTunnels {
   readonly #byInstance = new Map<InstanceId, Set<OpenTunnel>>()
@@ -27,7 +26,7 @@ export class OpenTunnels {
     if (tunnels?.delete(tunnel) && tunnels.size === 0) this.#byInstance.delete(instanceId)
   }
 
-  /** These instances are stopped in a moment. Closing what is being closed changes nothing. */
+  /** Closes the tunnels of instances that are about to stop. It is safe to call repeatedly. */
   closeOn(instanceIds: readonly InstanceId[]): void {
     this.#closing = new Set(instanceIds)
     for (const instanceId of instanceIds)

@@ -1,4 +1,4 @@
-/** The largest of the values that came in the last one to two periods; noting one costs a comparison. */
+/** Tracks the maximum over the last one to two periods. Recording a value costs one comparison. */
 export class RecentMaximum {
   readonly #periodMs: number
   #beganAtMs: number

@@ -6,8 +6,8 @@ import { type Descriptor, ReferenceHistory } from '@waiter/services'
 const REFERENCES_MAX = 20_000
 
 /**
- * Notices in which ways services are reached, and has the leader record what is new. Costs nothing where a
- * selection is remembered: it is noted when it is made.
+ * Tracks the references through which services are reached, and sends new ones to the leader. A reference is recorded
+ * when its selection is created, so cached selections cost nothing.
  */
 export class ReferenceRecorder {
   /** Also has the references of services that are gone. */
@@ -15,7 +15,7 @@ export class ReferenceRecorder {
   readonly #rowsByService = new Map<ServiceId, Map<string, ReferenceRow>>()
   #size = 0
   #news: ReferenceRow[] = []
-  /** Something is to be collected. */
+  /** Called when there are new references to collect. */
   onNews: () => void = () => undefined
 
   note({ serviceId, reference }: Pick<Descriptor, 'serviceId' | 'reference'>): void {

@@ -5,7 +5,7 @@ import type { ServiceFailure } from '@waiter/slots'
 import { startFacts } from '../errors/visible-details.ts'
 import type { ServiceRuntime } from './service-runtime.ts'
 
-/** No slot came in time: says how long it waited and where to look. */
+/** Builds the error for a queue timeout. It says how long the request waited and where to look. */
 export function queueTimeoutError(runtime: ServiceRuntime, queueTimeoutMs: number): RequestError {
   const { summary, machine, counts } = runtime
   const slots = machine.counts()
@@ -39,13 +39,13 @@ export function queueTimeoutError(runtime: ServiceRuntime, queueTimeoutMs: numbe
   }
 }
 
-/** A gRPC request whose deadline passed while it waited: gRPC has a code for that, and callers look at it. */
+/** Builds the error for a gRPC deadline that passed in the queue. Callers rely on gRPC's dedicated code for it. */
 export function deadlineExceededError(error: RequestError, grpcTimeoutMs: number): RequestError {
   const details = { ...error.details, code: 'WTR_GRPC_DEADLINE', 'grpc-timeout-ms': grpcTimeoutMs }
   return { ...error, status: 504, details }
 }
 
-/** What this process or machine lacks when it cannot open a connection: the instance may be well. */
+/** Connection errors caused by resource exhaustion on this machine. The instance may be healthy. */
 const OWN_LACKS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])
 
 /** Could the request not be sent for a reason that lies with the router, or with an old connection? */
@@ -53,7 +53,7 @@ export function isOwnProblem({ reason, code }: Extract<Outcome, { kind: 'not-sen
   return reason === 'stale' || OWN_LACKS.has(code)
 }
 
-/** Not a byte reached a backend, and the request may not try again. */
+/** Builds the error for a request that never reached a backend and may not be retried. */
 export function unsentError(
   outcome: Extract<Outcome, { kind: 'not-sent' }>,
   attempts: number,
@@ -69,7 +69,7 @@ export function unsentError(
   return { status: 502, message: 'Request failed to connect to service backend', details: { ...details, ...cause } }
 }
 
-/** The request took as long as it may in all. */
+/** Builds the error for a request that exceeded its total timeout. */
 export function totalTimeoutError(timeoutMs: number, serviceId: string): RequestError {
   return {
     status: 504,
@@ -78,7 +78,7 @@ export function totalTimeoutError(timeoutMs: number, serviceId: string): Request
   }
 }
 
-/** No answer within the socket time-out. */
+/** Builds the error for a backend that did not respond within the socket timeout. */
 export function responseTimeoutError(timeoutMs: number, serviceId: string): RequestError {
   return {
     status: 504,
@@ -89,15 +89,16 @@ export function responseTimeoutError(timeoutMs: number, serviceId: string): Requ
 
 const BROKEN_OFF: ReadonlySet<FailureReason> = new Set(['closed', 'reset'])
 
-/** What it looks like when an instance ends under a request. */
+/** Checks for the failures that occur when an instance exits during a request. */
 export function isBrokenOff({ reason }: { readonly reason: FailureReason }): boolean {
   return BROKEN_OFF.has(reason)
 }
 
 /**
- * A backend broke off, or took no more of the body, before it answered; or its answer breaks a rule, which is named.
+ * Builds the error for a backend that disconnected or stopped reading the body before it responded, or whose response
+ * breaks a protocol rule. The error names that rule.
  *
- * @param recentFailure how an instance of the service has failed lately: perhaps the one that the request was on
+ * @param recentFailure a recent failure of one of the service's instances, possibly the one that had the request
  */
 export function unansweredError(
   { reason, detail }: Pick<Extract<Outcome, { kind: 'failed-before-response' }>, 'reason' | 'detail'>,
@@ -115,17 +116,17 @@ export function unansweredError(
     : error
 }
 
-/** Why requests that wait are refused when this process ends. */
+/** The failure that queued requests get when this process stops. */
 export const STOPPING: ServiceFailure = {
   code: 'WTR_STOPPING',
   message: 'This Waiter is stopping, and no instance was free in time. The request was not begun: send it again.',
 }
-/** A process that is replaced, and most restarts, are over by then. */
+/** A process replacement, and most restarts, finish within this time. */
 const STOPPING_RETRY_SECS = '5'
 
 /**
- * The service cannot run: the reason in one sentence, what the newest failed instance left behind as details. Or this
- * process ends ({@link STOPPING}).
+ * Builds the error for a service that cannot run, with a one-sentence reason and the details of the newest failed
+ * instance. It is also used when this process stops ({@link STOPPING}).
  */
 export function serviceFailureError(runtime: ServiceRuntime, failure: ServiceFailure): RequestError {
   if (failure === STOPPING)
@@ -145,7 +146,7 @@ export function serviceFailureError(runtime: ServiceRuntime, failure: ServiceFai
   }
 }
 
-/** The leader's sentences; one of an earlier release says less. */
+/** Returns the leader's explanation. A leader of an earlier release gives less detail. */
 function explanationOf(details: ServiceFailure['details']): string {
   return [details?.cause, details?.advice].filter(text => typeof text === 'string').join(' ')
 }
@@ -161,7 +162,7 @@ export function requestErrorOf(error: DescriptorError): RequestError {
   }
 }
 
-/** The token's owner took it down. */
+/** Builds the error for a token that is in maintenance. */
 export function maintenanceError({ token, owner, message }: Maintenance): {
   readonly ok: false
   readonly error: DescriptorError
@@ -169,7 +170,6 @@ export function maintenanceError({ token, owner, message }: Maintenance): {
   const details = { token, owner }
   return { ok: false, error: { kind: 'forbidden', status: 503, message, errorClass: 'waiter.Maintenance', details } }
 }
-/** The service is suspended. */
 export function suspendedError(runtime: ServiceRuntime, suspension: SuspensionRecord): RequestError {
   return {
     status: 503,
@@ -183,7 +183,6 @@ export function suspendedError(runtime: ServiceRuntime, suspension: SuspensionRe
   }
 }
 
-/** The service's queue has no room for another request. */
 export function queueFullError(runtime: ServiceRuntime, maxQueueLength: number): RequestError {
   return {
     status: 503,

@@ -1,10 +1,10 @@
-/** Retries that a service may always have in hand: a quiet one, too, loses an instance now and then. */
+/** The minimum retry budget. Even a quiet service loses an instance now and then. */
 const FLOOR = 20
-/** How fast it comes back to that without requests. */
+/** The rate at which the budget refills to the minimum without requests. */
 const FLOOR_PER_SECOND = 2
-/** What each request adds: in the long run at most one request in four is sent twice. */
+/** The budget that each request adds. In the long run, at most one request in four is sent twice. */
 const PER_REQUEST = 0.25
-/** What may be saved up: the requests that one dying instance of a busy service leaves without an answer. */
+/** The maximum budget. It covers the requests that fail when one instance of a busy service dies. */
 const TOKENS_MAX = 500
 const MS_PER_SECOND = 1000
 
@@ -30,7 +30,7 @@ export class RetryBudget {
     this.#refilledAtMs = nowMs
   }
 
-  /** A request came in. */
+  /** Adds to the budget for one incoming request. */
   deposit(): void {
     this.#tokens = Math.min(TOKENS_MAX, this.#tokens + PER_REQUEST)
   }

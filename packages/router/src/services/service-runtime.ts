@@ -26,9 +26,9 @@ const SLOWEST_FACTOR = 2
 /** An instance that was seen at work longer ago than this may have hung since. */
 const PROGRESS_COUNTS_MS = 60_000
 
-/** Time as services need it. */
+/** The clock and timers that service runtimes use. */
 export interface RuntimeTime {
-  /** Since any moment; never set back. */
+  /** Returns monotonic time, with an arbitrary origin. */
   nowMs(): number
   epochMs(): number
   /** Runs `task` after `delayMs`; the returned function cancels it. */
@@ -51,11 +51,11 @@ export interface RuntimeListener {
   onLoadChange(runtime: ServiceRuntime): void
   /** A request ended on an instance that was taken away or shrunk. */
   onReducedUse(runtime: ServiceRuntime): void
-  /** More or fewer requests wait than before, or others. */
+  /** The set of queued requests has changed. */
   onQueueChange(runtime: ServiceRuntime): void
   /** A request ended on a slot that another router lent. */
   onBorrowedRelease(slot: BorrowedSlot, status: ReleaseStatus, latencyMs: number): void
-  /** Which instances are left alone here has changed. */
+  /** The set of locally ejected instances has changed. */
   onSuspicions(runtime: ServiceRuntime): void
   /** A request that runs on a borrowed slot is counted here, too, from now on. */
   onAdopted(runtime: ServiceRuntime): void
@@ -73,7 +73,7 @@ export interface RuntimeOptions {
 export interface RequestCounts {
   total: number
   outstanding: number
-  /** Of the outstanding ones: answered 202, while their instances work on. */
+  /** The outstanding requests that got a 202 and whose instances are still working. */
   async: number
   successful: number
   'client-error': number
@@ -82,8 +82,8 @@ export interface RequestCounts {
 }
 
 /**
- * One service as this router knows it: its reservation machine, what the leader said last, and its counters. Owns the
- * one timer that the machine needs.
+ * One service's state on this router: its reservation machine, its latest assignment, and its counters. It owns the one
+ * timer that the machine needs.
  */
 export class ServiceRuntime implements SharedService {
   readonly id: ServiceId
@@ -97,7 +97,7 @@ export class ServiceRuntime implements SharedService {
     'generic-error': 0,
     'instance-error': 0,
   }
-  /** Requests that meant this service and went to an older version, and the other way round. */
+  /** Counts requests that fell back from this service to an older version (`source`), or to this service (`target`). */
   readonly fallbacks: { source: number; target: number } = { source: 0, target: 0 }
   readonly #latencyCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
   #finished = 0
@@ -126,13 +126,13 @@ export class ServiceRuntime implements SharedService {
   requestLines:
     | { readonly identity: unknown; readonly mode: string; readonly via: string; readonly lines: string }
     | undefined
-  /** Waiter's own for its backend, in Base64; kept like the lines. */
+  /** Caches Waiter's credentials for this service's backends, in Base64. */
   credentials: string | undefined
-  /** When the leader was asked for it last, while nothing of it was assigned. */
+  /** When the router last asked the leader for this service while it had no assignment. */
   neededAtMs: number = Number.NEGATIVE_INFINITY
-  /** The leader took the service away: forgotten once nothing runs here any more. */
+  /** True once the leader has removed the service. The runtime is dropped when its last request ends. */
   isRemoved = false
-  /** Other routers have slots of it. */
+  /** True if other routers have slots of this service. */
   hasLenders = false
   readonly #listener: RuntimeListener
   readonly #time: RuntimeTime
@@ -159,7 +159,7 @@ export class ServiceRuntime implements SharedService {
     })
   }
 
-  /** A request for this service came in. */
+  /** Counts an incoming request. */
   accept(nowMs: number = this.#time.nowMs()): void {
     this.counts.total += 1
     this.#addOutstanding(1, nowMs)
@@ -170,7 +170,7 @@ export class ServiceRuntime implements SharedService {
     this.#listener.onLoadChange(this)
   }
 
-  /** That request is over, whatever became of it. */
+  /** Counts the end of an accepted request, regardless of its outcome. */
   finish(nowMs: number = this.#time.nowMs()): void {
     this.#addOutstanding(-1, nowMs)
     this.#listener.onLoadChange(this)
@@ -188,23 +188,23 @@ export class ServiceRuntime implements SharedService {
     this.#listener.onLoadChange(this)
   }
 
-  /** Work that another router looked after goes on under this one. */
+  /** Counts an asynchronous request that this router takes over from another. */
   takeOverAsync(): void {
     this.#addOutstanding(1, this.#time.nowMs())
     this.#listener.onLoadChange(this)
   }
 
-  /** The answer is over, and the instance works on: the request stays outstanding, its slot in use. */
+  /** Keeps a request outstanding, and its slot in use, while the instance works on after the response. */
   keepAsync(slot: Slot): void {
     this.counts.async += 1
     this.#asyncHolds ??= new AsyncHolds()
     this.#asyncHolds.count(slot.instanceId, 1, this.#time.nowMs())
     this.#listener.onLoadChange(this)
-    // A borrowed one stays with us by itself.
+    // A borrowed slot needs no action: it stays here until it is returned.
     if (!(slot instanceof BorrowedSlot)) this.machine.release(slot, 'success-async', this.#time.nowMs())
   }
 
-  /** That work is over. */
+  /** Ends an asynchronous request, and releases its slot. */
   endAsync(slot: Slot, status: 'success' | 'instance-error'): void {
     this.counts.async -= 1
     this.#asyncHolds?.count(slot.instanceId, -1, this.#time.nowMs())
@@ -213,7 +213,7 @@ export class ServiceRuntime implements SharedService {
     this.release(slot, status)
   }
 
-  /** An instance has answered, or has failed to; tunnels and vanished clients say nothing about it. */
+  /** Records an instance's response or failure. Tunnels and client disconnects are not recorded. */
   record(isFailed: boolean, tookMs: number): void {
     this.#finished += 1
     if (isFailed) this.#failed += 1
@@ -221,13 +221,13 @@ export class ServiceRuntime implements SharedService {
     this.#latencyCounts[latencyBucket(tookMs)]! += 1
   }
 
-  /** A long body goes on: its instance may have no time for health checks, but it has not hung. */
+  /** Records progress on a long body. The instance may be too busy for health checks, but it is not hung. */
   noteProgress(instanceId: InstanceId): void {
     this.#progress.set(instanceId, this.#time.nowMs())
     this.#listener.onLoadChange(this)
   }
 
-  /** For how long an instance has given no sign to requests that run there; undefined: none runs. */
+  /** Returns how long an instance has been silent on its running requests, or undefined if it has none. */
   #silentMs(instanceId: InstanceId, nowMs: number): number | undefined {
     const unansweredMs = this.machine.unansweredMs(instanceId, nowMs)
     const progressAtMs = this.#progress.get(instanceId)
@@ -266,13 +266,13 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /** A lent slot comes back. */
+  /** Takes back a slot that was lent to another router. */
   giveBack(slot: Slot, status: ReleaseStatus, latencyMs = -1): void {
     this.#releaseOwn(slot, status, this.#time.nowMs(), latencyMs)
     this.#listener.onLoadChange(this)
   }
 
-  /** A slot goes to another router. */
+  /** Lends a slot to another router. */
   lend(slot: Slot): BorrowedInstance {
     this.#listener.onLoadChange(this)
     const { instanceId, host, port, startedAtMs, isExpired } = slot
@@ -294,13 +294,13 @@ export class ServiceRuntime implements SharedService {
     return slot
   }
 
-  /** What is known of a slot's instance, wherever the slot is from. */
+  /** Returns the lease of a slot's instance, whether the slot is local or borrowed. */
   leaseOf(slot: Slot): InstanceLease | undefined {
     if (!(slot instanceof BorrowedSlot)) return this.leases.get(slot.instanceId)
     return { ...slot.instance, slots: 1, expired: slot.isExpired }
   }
 
-  /** Leaves an instance alone for a while; false: it is not assigned here. */
+  /** Ejects an instance for a period. Returns false if it is not assigned to this router. */
   eject(instanceId: InstanceId, periodMs: number): boolean {
     const { waiting } = this.machine
     const isKnown = this.machine.eject(instanceId, periodMs, this.#time.nowMs())
@@ -309,7 +309,7 @@ export class ServiceRuntime implements SharedService {
     return isKnown
   }
 
-  /** Takes what other routers say of its instances: all of it, whenever that changes. */
+  /** Replaces the full list of ejections that other routers report for this service. */
   advise(accusations: readonly Accusation[]): void {
     const { waiting } = this.machine
     this.machine.advise(accusations, this.#time.nowMs())
@@ -317,7 +317,7 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /** Takes what the leader assigns: which instances, how many slots, and whether anything comes up at all. */
+  /** Applies the leader's assignment: the instances, their slots, and whether the service can start at all. */
   apply(definition: ServiceDefinition, leases: readonly InstanceLease[], summary: ServiceSummary | undefined): void {
     const { waiting } = this.machine
     this.definition = definition
@@ -336,7 +336,7 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /** The leader is away: slots that it took away while in use serve on. */
+  /** Keeps serving on revoked slots that are still in use, while there is no leader. */
   keepInUse(): void {
     const { waiting } = this.machine
     this.machine.keepInUse()
@@ -344,10 +344,7 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /**
-   * Requests that were waiting got slots: the leader must learn that their instances are in use, or it takes them for
-   * idle and stops one.
-   */
+  /** Reports that queued requests got slots. Otherwise the leader would consider their instances idle and stop one. */
   #tellOfGrants(waitingBefore: number): void {
     if (this.machine.waiting < waitingBefore) this.#listener.onLoadChange(this)
   }
@@ -362,7 +359,7 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /** From now on no request may wait here: this process ends. */
+  /** Refuses current and future queued requests, because this process is stopping. */
   refuseWaiting(reason: ServiceFailure): void {
     this.#refusal = reason
     this.machine.fail(reason)
@@ -422,7 +419,10 @@ export class ServiceRuntime implements SharedService {
     }
   }
 
-  /** To be called after anything that changes who waits: tells others, and sets the timer to when the machine wants to be woken (a deadline, the end of an ejection). */
+  /**
+   * Call this after every change to the queue. It notifies the listener, and sets the timer to the machine's next
+   * wake-up (a deadline, or the end of an ejection).
+   */
   armTimer(): void {
     if (this.machine.waiting > 0 || this.#hadWaiters) {
       this.#hadWaiters = this.machine.waiting > 0

@@ -17,21 +17,21 @@ import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, type RuntimeTime, ServiceRuntime, systemTime } from './service-runtime.ts'
 
-/** While requests wait, the leader is asked this often at most: each question carries the whole definition. */
+/** The minimum interval between repeated needs while requests wait. Each need carries the whole definition. */
 const NEED_REPEAT_MS = 1_000
-/** Services announced lately. */
+/** Limits the cache of recently announced services. */
 const ANNOUNCED_MAX = 10_000
 
 /** An unreachable instance is ejected for this long, in case the assignment that withdraws it is still to come. */
 const UNREACHABLE_EJECTION_MS = 3_000
 
-/** People and pings that wait for a service to come or go. */
+/** Limits the API calls and pings that wait for a service to appear or disappear. */
 const ASSIGNMENT_LISTENERS_MAX = 10_000
 
 export interface ServiceTableOptions {
   readonly ejection: EjectionConfig
   readonly random: { next(): number; below(bound: number): number }
-  /** The system's unless given. */
+  /** Defaults to the system clock. */
   readonly time?: RuntimeTime
   /** Nothing is assigned from this instance any more: pooled connections to it can go. */
   readonly onInstanceRetired: (host: string, port: number) => void
@@ -44,14 +44,14 @@ export interface ServiceTableOptions {
   readonly successions: () => readonly SuccessionRequest[]
 }
 
-/** What services want from gossip. */
+/** The part of gossip that services use. */
 interface TableGossip {
   adviceOn(serviceId: ServiceId): readonly Accusation[]
   noteSuspicions(runtime: ServiceRuntime): void
   applyPeers(change: PeerChange): void
 }
 
-/** What the table asks of the line to the leader. */
+/** The part of the leader link that the table uses. */
 type TableLink = Pick<LeaderLink, 'noteLoadChange' | 'noteReducedUse' | 'needService' | 'followService'>
 
 /** All services that this router knows: what the leader assigned, and what requests here asked for. */
@@ -67,7 +67,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #assignmentListeners = new Set<() => void>()
   /** Services with requests on instances that were taken away or shrunk. */
   readonly #reduced = new Set<ServiceRuntime>()
-  /** Of these, those whose use a leader found when this router came to it: others may have got those slots meanwhile. */
+  /** The services that were in `#reduced` when a full assignment arrived. Other routers may have those slots by now. */
   readonly #doubted = new Set<ServiceRuntime>()
   readonly #announcedAtMs = new BoundedMap<ServiceId, number>(ANNOUNCED_MAX)
   #isInformed = false
@@ -77,7 +77,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   #link: TableLink | undefined
   #refusal: ServiceFailure | undefined
 
-  /** Called after the leader said something new of a service, or took it away. */
+  /** Called after the leader has updated or removed a service. */
   onServiceChange: (serviceId: ServiceId) => void = () => undefined
 
   constructor(options: ServiceTableOptions) {
@@ -90,7 +90,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#link = link
   }
 
-  /** Lets it lend slots to other routers and borrow theirs; before that, it has its own only. */
+  /** Enables lending and borrowing of slots. Until this call, the router uses only its own slots. */
   share(exchange: SlotExchange | undefined): void {
     this.#exchange = exchange
   }
@@ -100,7 +100,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#gossip = gossip
   }
 
-  /** How lending and borrowing went; undefined: it does neither. */
+  /** Returns the lending and borrowing counters, or undefined if slot sharing is off. */
   exchangeCounts(): ExchangeCounts | undefined {
     return this.#exchange?.counts()
   }
@@ -133,9 +133,9 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   /**
-   * The process is stopping. Refuses the requests that wait for an instance, now and later.
+   * Refuses the requests that wait for an instance, now and later, because the process is stopping.
    *
-   * @param which `isHopelessOnly`: where an instance is assigned, its slots may still become free
+   * @param which `isHopelessOnly` spares services with an assigned instance, whose slots may still become free
    */
   refuseWaiting(reason: ServiceFailure, { isHopelessOnly = false }: { readonly isHopelessOnly?: boolean } = {}): void {
     this.#refusal = reason
@@ -159,7 +159,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return this.#isInformed
   }
 
-  /** A service will be asked for: it may start before its first request comes. */
+  /** Announces a service to the leader, so that it can start before its first request. */
   announce(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
     const nowMs = this.#time.nowMs()
     if (nowMs < (this.#announcedAtMs.get(definition.id) ?? Number.NEGATIVE_INFINITY) + NEED_REPEAT_MS) return
@@ -235,7 +235,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       this.#options.references.forget(id)
       this.#exchange?.setLenders(id, [])
     }
-    // After all of it has been applied: what follows from one service may depend on another.
+    // Notify only after the whole assignment is applied, because a decision about one service may depend on another.
     for (const id of [...listed, ...removed]) this.onServiceChange(id)
     for (const id of listed) this.#runtimes.get(id)?.failIfHopeless()
     // This comes after the new leases, so that repeated requests get other instances.
@@ -367,7 +367,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return this.#options.successions()
   }
 
-  /** A request that means one service goes to an older version of it. */
+  /** Counts a request that falls back from one service to an older version. */
   countFallback(from: ServiceId, target: ServiceRuntime): void {
     target.fallbacks.target += 1
     const source = this.#runtimes.get(from)
@@ -421,7 +421,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 }
 
-/** More runs on some instance than is assigned: it was taken away or shrunk. */
+/** Checks whether an instance has more requests than assigned slots, because it was removed or its share shrank. */
 function isReduced(runtime: ServiceRuntime): boolean {
   for (const [instanceId, inUse] of runtime.machine.inUseByInstance())
     if (inUse > (runtime.leases.get(instanceId)?.slots ?? 0)) return true

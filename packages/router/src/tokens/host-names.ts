@@ -1,6 +1,8 @@
 import { foldHost, hostKey } from '@waiter/services'
 
-/** Names of live tokens that are not the plainest way to write their host: `Shop`, `shop.` and `shop.localhost` beside `shop`. */
+/**
+ * Indexes live token names that are non-canonical spellings of a host: `Shop`, `shop.` or `shop.localhost` for `shop`.
+ */
 export class HostNames {
   readonly #namesByKey = new Map<string, Set<string>>()
 
@@ -14,7 +16,7 @@ export class HostNames {
     else this.#namesByKey.set(key, names)
   }
 
-  /** Keys of the hosts that there are such names for. */
+  /** Returns the keys of the hosts that have such names. */
   keys(): Iterable<string> {
     return this.#namesByKey.keys()
   }

@@ -5,7 +5,7 @@ import type { TokenReplica } from './token-replica.ts'
 /** How many hosts are logged. `/state/host-names` shows the rest. */
 const LOGGED_MAX = 100
 
-/** Tells operators, once for each host, that it may mean tokens of several owners. Call it when all tokens are known. */
+/** Logs a warning, once per host, if it matches tokens of several owners. Call it after all tokens are loaded. */
 export function logNameCollisions(tokens: TokenReplica, log: Logger): void {
   const logged = new Set<string>()
   const tell = (host: string): void => {

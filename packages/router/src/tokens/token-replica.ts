@@ -16,12 +16,12 @@ import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
 /** Where tokens live in the store. */
 export const TOKEN_PREFIX: string = STORE_PREFIXES.tokens
 
-/** A token with what identifies its content. */
+/** A token with its etag and store metadata. */
 export interface KnownToken {
   readonly record: TokenRecord
-  /** Of the record, also when that says that the token is deleted. */
+  /** The record's etag. A deleted token has one too. */
   readonly etag: string
-  /** What it takes in the store. */
+  /** The record's size in the store. */
   readonly bytes: number
   /** Version of the store entry; 0 when the token does not exist (any more). */
   readonly version: Version
@@ -31,8 +31,8 @@ export interface KnownToken {
 export type TokenListener = (name: string, before: KnownToken | undefined, after: KnownToken | undefined) => void
 
 /**
- * All tokens, in memory, a few milliseconds behind the store: what routing reads. Before `ready` resolves it knows
- * nothing; when the store is away it keeps what it had.
+ * An in-memory replica of all tokens, which routing reads. It lags a few milliseconds behind the store. It is empty
+ * until `ready` resolves, and keeps its data while the store is unreachable.
  */
 export class TokenReplica extends StoreMirror<KnownToken> {
   /** When a token last changed here, by the wall clock. */
@@ -51,7 +51,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       prefix: TOKEN_PREFIX,
       parse: (text, version) => {
         const record = JSON.parse(text) as TokenRecord
-        // Most tokens change again before this router gets a request for them.
+        // Compute the etag lazily, because most tokens change again before this router gets a request for them.
         let etag: string | undefined
         return {
           record,
@@ -105,13 +105,16 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.#ownersOf(hostKey(token)).filter(other => other.token !== token)
   }
 
-  /** What one host may mean, if that has several owners: tokens of earlier releases, given away, or copied by administrators. */
+  /**
+   * Returns the tokens that a host matches, if they have several owners. This happens with tokens from earlier
+   * releases, and with those that were transferred or copied by administrators.
+   */
   findNameCollision(hostKey: string): readonly OwnedName[] | undefined {
     const tokens = this.#ownersOf(hostKey)
     return tokens.some(({ owner }) => owner !== tokens[0]?.owner) ? tokens : undefined
   }
 
-  /** All of them, by host. */
+  /** Yields all name collisions, by host. */
   *nameCollisions(): Generator<readonly [host: string, tokens: readonly OwnedName[]]> {
     for (const key of this.#hostNames.keys()) {
       const tokens = this.findNameCollision(key)
@@ -131,7 +134,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.#generation
   }
 
-  /** What an owner has stored. */
+  /** Returns an owner's storage usage. */
   usageOf(owner: string): OwnerUsage {
     return this.#usages.get(owner) ?? NOTHING_STORED
   }
@@ -142,7 +145,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     else this.#usages.set(record.owner, usage)
   }
 
-  /** @returns what ends it */
+  /** @returns a function that unsubscribes */
   onChange(listener: TokenListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)

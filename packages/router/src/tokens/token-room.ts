@@ -2,39 +2,39 @@ import { WaiterError } from '@waiter/base'
 import { type TokenRecord, truncateHistory } from '@waiter/services'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 
-/** What one owner has in the store. */
+/** One owner's storage usage. */
 export interface OwnerUsage {
   readonly liveTokens: number
-  /** Of live tokens, with their former versions. */
+  /** The size of live tokens, including their former versions. */
   readonly liveBytes: number
-  /** Of deleted ones. */
+  /** The size of deleted tokens. */
   readonly deletedBytes: number
 }
 
 export const NOTHING_STORED: OwnerUsage = { liveTokens: 0, liveBytes: 0, deletedBytes: 0 }
 
-/** What `usage` is with one more token, or (`sign` -1) with one less. */
+/** Returns `usage` with one token added, or removed if `sign` is -1. */
 export function withToken(usage: OwnerUsage, record: TokenRecord, bytes: number, sign: 1 | -1): OwnerUsage {
   return record.deleted === true
     ? { ...usage, deletedBytes: usage.deletedBytes + sign * bytes }
     : { ...usage, liveTokens: usage.liveTokens + sign, liveBytes: usage.liveBytes + sign * bytes }
 }
 
-/** A token that is about to be written, and whose room it takes. */
+/** A token that is about to be written, with its owner's usage and quota. */
 export interface TokenFit {
   readonly token: string
   readonly record: TokenRecord
-  /** Of the record's owner, without this token. */
+  /** The owner's usage, excluding this token. */
   readonly others: OwnerUsage
-  /** The live token as it is stored now, if the same owner has it; else 0. */
+  /** The stored size of the live token if it has the same owner, else 0. */
   readonly presentBytes: number
   /** Bytes that one owner may store. */
   readonly limit: number
 }
 
 /**
- * The text to store: as many former versions as fit, the newest ones. An owner above the limit can still change tokens,
- * as long as they do not grow.
+ * Serializes a token with as many recent versions as fit the quota. An owner over the quota can still change tokens, as
+ * long as they do not grow.
  *
  * @throws WaiterError WTR_OWNER_FULL
  */
@@ -51,8 +51,8 @@ export function fitLiveToken({ token, record, others, presentBytes, limit }: Tok
 }
 
 /**
- * The text to store of a deleted token, which always fits. Its content is kept as long as all of its owner's tokens are within the
- * limit; beyond it only the fact remains that there was a token.
+ * Serializes a deleted token, which always fits. Its content is kept if the owner stays within the quota; otherwise
+ * only a tombstone remains.
  */
 export function fitDeletedToken({ record, others, limit }: TokenFit): string {
   const room = Math.min(VALUE_BYTES_MAX, limit - others.liveBytes - others.deletedBytes)
@@ -62,7 +62,7 @@ export function fitDeletedToken({ record, others, limit }: TokenFit): string {
   return JSON.stringify({ cluster, owner, root, deleted, 'last-update-time': time, 'last-update-user': user })
 }
 
-/** A token as it is stored, without the oldest of its former versions when it would be larger than `bytesMax` with them. */
+/** Serializes a token, and drops its oldest versions if it would exceed `bytesMax`. */
 export function renderToken(record: TokenRecord, bytesMax: number): string {
   let text = JSON.stringify(record)
   for (let versions = countVersions(record); versions > 1 && Buffer.byteLength(text) > bytesMax; ) {

@@ -47,8 +47,8 @@ interface Changed {
 }
 
 /**
- * Tells watchers of changed tokens, in batches: all changes of a turn are one message. A token that a watcher's query
- * selected and does not select any more, because it was deleted or otherwise, is a `DELETE` to that watcher.
+ * Sends token changes to watchers, one batch per event loop turn. A token that stops matching a watcher's query,
+ * through deletion or otherwise, is sent to that watcher as a `DELETE`.
  */
 export class TokenWatchers {
   readonly #watchers = new Set<TokenWatcher>()
@@ -74,10 +74,9 @@ export class TokenWatchers {
   }
 
   /**
-   * Sends what there is, then what changes.
+   * Sends the current tokens, and then every change.
    *
-   * @returns what ends it
-   * @throws WaiterError 503 WTR_TOO_MANY_WATCHERS
+   * @returns a function that ends the watch @throws WaiterError 503 WTR_TOO_MANY_WATCHERS
    */
   add(watcher: TokenWatcher): () => void {
     if (this.#watchers.size >= TOKEN_WATCHERS_MAX)
@@ -95,7 +94,7 @@ export class TokenWatchers {
     return () => this.#watchers.delete(watcher)
   }
 
-  /** Tells those who asked for updates of references. */
+  /** Notifies the watchers that subscribed to reference updates. */
   tellReference(update: ReferenceUpdate): void {
     const event = { type: 'UPDATE', object: update, 'reference-type': update['reference-type'] } as const
     for (const watcher of this.#watchers)
