@@ -6,7 +6,7 @@ import { tellingLineOf } from './last-output.ts'
 
 /** Most services have started by then, so earlier progress is not reported. */
 const QUIET_MS = 1_000
-/** A failed start is no longer reported after this long plus the grace period. */
+/** A failure is no longer reported after this long. The progress message adds the grace period. */
 const FORGOTTEN_AFTER_MS = 300_000
 /** A single failed start may be chance while other instances are running. */
 const VAIN_STARTS_MIN = 2

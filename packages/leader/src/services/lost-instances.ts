@@ -3,7 +3,7 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceLoads } from './service-loads.ts'
 import { isEnded } from './tracked-instance.ts'
 
-/** A request on a host that was given up may take twice as long as the slowest recent one, within these limits. */
+/** The wait for a request on a host that was given up is twice the slowest recent request, within these limits. */
 const PATIENCE_MS_MIN = 5_000
 const PATIENCE_MS_MAX = 30_000
 /** Routers do not report that a request is still unanswered, so the leader looks again at this interval. */
@@ -11,11 +11,11 @@ const REVIEW_MS = 1_000
 
 interface Lost {
   record: InstanceRecord
-  /** It has failed requests, or left them unanswered. It gets none until its host is back. */
+  /** True if requests to the instance have failed or gone unanswered. It gets no more until its host is back. */
   isFailing: boolean
-  /** When it last was in the assignments. Undefined while it still is. */
+  /** When the instance was removed from the assignments. Undefined while it is still assigned. */
   withdrawnAtMs: Millis | undefined
-  /** Routers were told to end its requests. */
+  /** True once routers were told to abort the instance's requests. */
   isUnreachable: boolean
 }
 
@@ -65,7 +65,8 @@ export class LostInstances {
     const patienceMs = Math.min(PATIENCE_MS_MAX, Math.max(PATIENCE_MS_MIN, 2 * loads.slowestSuccessMs))
     for (const [instanceId, lost] of this.#lost) {
       const { hostContact, isStillChecked, state, healthCheckStatus } = lost.record
-      // Health checks know better than the requests, so requests are evidence only where the checks have stopped.
+      // Health checks are more reliable than requests, so requests count as evidence only where the checks have
+      // stopped.
       const isGivenUp = hostContact === 'given-up' && !isStillChecked
       const isSilent = isGivenUp && (loads.unansweredMs(instanceId, nowMs) ?? 0) >= patienceMs
       lost.isFailing ||= isSilent || (!isStillChecked && hasFailed(instanceId, loads))
@@ -81,7 +82,7 @@ export class LostInstances {
     return healthy.filter(({ instanceId }) => this.#lost.get(instanceId)?.withdrawnAtMs === undefined)
   }
 
-  /** When `choose` may decide otherwise without any news. */
+  /** Returns when the result of `choose` may next change without any event. */
   nextReviewMs({ outstanding }: ServiceLoads, nowMs: Millis): Millis {
     const isOpen = outstanding > 0 && !this.isEmpty && [...this.#lost.values()].some(lost => !lost.isUnreachable)
     return isOpen ? nowMs + REVIEW_MS : Number.POSITIVE_INFINITY
@@ -100,7 +101,7 @@ export class LostInstances {
   }
 }
 
-/** Nothing closes the connections of such an instance. */
+/** Returns true if the instance ended while it was unreachable. Nothing closes the connections to such an instance. */
 function hasEndedOutOfReach(record: InstanceRecord): boolean {
   return record.hostContact !== undefined && isEnded(record)
 }

@@ -1,11 +1,11 @@
-/** What the cookie `x-waiter-auth` says once it is opened. */
+/** The decrypted content of the `x-waiter-auth` cookie. */
 export interface AuthCookie {
   readonly principal: string
   readonly createdAtMs: number
   readonly expiresAtMs: number
   /** The web token of an OpenID login, for backends. */
   readonly webToken: string | undefined
-  /** How the user authenticated; undefined: release 0.1.0 gave the cookie. */
+  /** How the user authenticated. Undefined if release 0.1.0 issued the cookie. */
   readonly proof: string | undefined
   /** The token's host on which a browser got the cookie. It is valid only there. Undefined: it is valid on every host. */
   readonly host: string | undefined
@@ -45,8 +45,8 @@ export function writeAuthCookie(
 }
 
 /**
- * @param maxAgeSecs as configured now: a shorter one also shortens cookies that were given before
- * @returns undefined when it is not well-formed or has run out
+ * @param maxAgeSecs the current setting; lowering it also shortens cookies that were issued earlier
+ * @returns undefined if the cookie is malformed or has expired
  */
 export function readAuthCookie(content: unknown, nowMs: number, maxAgeSecs: number): AuthCookie | undefined {
   if (!Array.isArray(content) || content.length !== 3) return undefined

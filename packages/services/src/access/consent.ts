@@ -1,12 +1,12 @@
 /**
- * What a user agreed to: that one service, or whatever a token names while its owner stays the same, may run as that
- * user.
+ * A user's consent that a service may run as that user. It covers one service, or all services of a token while its
+ * owner stays the same.
  */
 export type ConsentGrant =
   | { readonly mode: 'service'; readonly issuedAtMs: number; readonly serviceId: string }
   | { readonly mode: 'token'; readonly issuedAtMs: number; readonly token: string; readonly owner: string }
 
-/** The content of the consent cookie, as the original writes it. */
+/** The content of the consent cookie, in the original Waiter's format. */
 export type ConsentContent =
   | readonly ['service', issuedAtMs: number, serviceId: string]
   | readonly ['token', issuedAtMs: number, token: string, owner: string]
@@ -47,7 +47,7 @@ export function isConsentGiven(
     : grant.token === request.token && grant.owner === request.owner
 }
 
-/** What a browser must send when its user agrees: only Waiter's own page can. */
+/** The request that a browser sends when its user consents. Only Waiter's own page can produce it. */
 export interface ConsentPost {
   readonly scheme: string
   readonly authority: string
@@ -60,7 +60,7 @@ export interface ConsentPost {
   readonly expectedServiceId: string | undefined
 }
 
-/** Why a consent is not taken, in a sentence; undefined: it is. */
+/** Returns the reason for rejecting a consent, or undefined if it is valid. */
 export function findConsentProblem(post: ConsentPost): string | undefined {
   const { origin, mode } = post
   const own = [`${post.scheme}://${post.authority}`, `https://${post.authority}`].map(text => text.toLowerCase())
@@ -74,7 +74,7 @@ export function findConsentProblem(post: ConsentPost): string | undefined {
   return post.serviceId === post.expectedServiceId ? undefined : 'Invalid service-id for specified token'
 }
 
-/** Not `https://host.evil.example` for `https://host`. */
+/** Returns true if the URL belongs to the origin. `https://host.evil.example` does not belong to `https://host`. */
 function isBelow(url: string, origin: string): boolean {
   return url.startsWith(origin) && (url.length === origin.length || url.charCodeAt(origin.length) === 0x2f)
 }

@@ -13,14 +13,14 @@ export type CorsPolicy =
 /** A request that a browser sent from a page of some origin. */
 export interface CorsRequest {
   readonly origin: string
-  /** How the request itself came: `http` or `https`. */
+  /** The scheme of the request itself: `http` or `https`. */
   readonly scheme: string
   /** Host with port, as sent. */
   readonly authority: string
   readonly path: string
-  /** Of a preflight: the method that is asked for. */
+  /** The request's method. For a preflight, this is the requested method. */
   readonly method: string
-  /** Of the token that the request names. */
+  /** The `cors-rules` of the token that the request names. */
   readonly rules: readonly CorsRule[] | undefined
   /** `sec-fetch-site`: what the browser itself says of the page. No page can set it. */
   readonly fetchSite?: string | undefined
@@ -76,8 +76,9 @@ function escapePattern(text: string): string {
 }
 
 /**
- * Is the page one of the very host that it calls? A page that came by https counts also when its call arrives
- * by http: TLS may end in front of Waiter. One that asks for no referrer sends the origin `null`.
+ * Returns true if the page has the same origin as the host that it calls. An https page also counts if its call arrives
+ * over http, because TLS may be terminated in front of Waiter. A page with a no-referrer policy sends the origin
+ * `null`.
  */
 export function isSameOrigin({
   origin,
@@ -102,13 +103,13 @@ function judgeByRules({ origin, path, method, rules }: CorsRequest): CorsVerdict
   return { isAllowed: false, reason: 'none of the token’s cors-rules allows origin, path and method' }
 }
 
-/** Rules were checked when they were written; a pattern that is none matches nothing. */
+/** Rules were validated when they were written. An invalid pattern matches nothing. */
 function matches(pattern: string, text: string): boolean {
   const compiled = compilePattern(pattern)
   return compiled.ok && compiled.value.matches(text)
 }
 
-/** Headers of the answer to an allowed preflight. */
+/** Builds the response headers for an allowed preflight. */
 export function preflightHeaders(
   methods: readonly string[],
   request: { readonly origin: string; readonly requestedHeaders: string | undefined; readonly maxAgeSecs: number },

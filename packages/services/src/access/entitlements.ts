@@ -3,7 +3,7 @@
  * and users that something runs as are such names.
  */
 export interface Entitlements {
-  /** What descriptions and tokens call a subject. */
+  /** Returns the user name by which descriptions and tokens refer to a subject. */
   nameOf(subject: string): string
   /** May `subject` start processes as `user`? */
   mayRunAs(subject: string, user: string): boolean
@@ -14,7 +14,7 @@ export interface Entitlements {
   mayAdminister(subject: string): boolean
 }
 
-/** Anything may call itself so before an `@`; on machines this account may do everything. */
+/** Any principal could use this name before an `@`, but on a host this account has every privilege. */
 const SUPERUSER = 'root'
 /** In descriptions this name means every user, but `*@example.com` is a valid address. */
 const EVERY_USER = '*'
@@ -48,7 +48,7 @@ export function createSimpleEntitlements(
   { administratorsActForOthers = false }: { readonly administratorsActForOthers?: boolean } = {},
 ): Entitlements {
   const nameOf = createUserNames(domain)
-  // Without a trusted domain, names do not tell users of several domains apart: whole principals do.
+  // Without a trusted domain, users of different domains may share a name, so compare whole principals.
   const identify = domain === undefined ? withDomainInLowerCase : nameOf
   const known = new Set(administrators.map(identify))
   const isAdministrator = (subject: string): boolean => known.has(identify(subject))

@@ -11,7 +11,7 @@ export type HostKind =
   | 'token'
   | 'other'
 
-/** What a request names besides the token of its host. */
+/** The kinds of things that a request can name besides the token of its host. */
 export type Naming =
   /** A service by `x-waiter-token`, or only the id of a service. */
   | 'service'

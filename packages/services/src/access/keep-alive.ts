@@ -1,11 +1,11 @@
-/** What to do with a call of `/.well-known/auth/keep-alive`. */
+/** The outcomes of a call to `/.well-known/auth/keep-alive`. */
 export type KeepAliveDecision =
   | { readonly kind: 'done' }
   | { readonly kind: 'refused'; readonly message: string }
-  /** The cookie runs out too soon: the user is asked anew. */
+  /** The cookie expires too soon, so the user must authenticate again. */
   | { readonly kind: 'authenticate' }
 
-/** @param expiresAtMs of a valid cookie */
+/** @param expiresAtMs when the request's valid cookie expires */
 export function decideKeepAlive(
   query: { readonly offset: string | undefined; readonly done: string | undefined },
   nowMs: number,

@@ -29,7 +29,7 @@ export type PermissionName =
   | 'administrator'
 
 export interface Permission {
-  /** What it permits, behind "may". */
+  /** The permitted action, as a phrase that follows "may". */
   readonly to: string
   readonly roles: readonly Role[]
 }
@@ -63,7 +63,7 @@ export function roleTowards(subject: string, owner: string | undefined, entitlem
   return owner !== undefined && entitlements.mayManageToken(subject, owner) ? 'manager' : 'user'
 }
 
-/** What a subject is to a token. */
+/** Returns a subject's role towards a token. */
 export function roleTowardsToken(
   subject: string,
   { owner, editor }: PreviousToken & { readonly owner?: string },

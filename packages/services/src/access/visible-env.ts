@@ -1,7 +1,10 @@
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { mayReadVersion, type TokenViewer } from './version-access.ts'
 
-/** What others see of a value. No token can be written with it: a copy made by who may not read it is no copy. */
+/**
+ * The placeholder for a hidden value. Writes that contain it are rejected, so a redacted token cannot be stored as a
+ * copy.
+ */
 export const HIDDEN = '<hidden>'
 
 /**
