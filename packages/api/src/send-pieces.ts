@@ -1,12 +1,12 @@
 import type { StreamWriter } from '@waiter/proxy'
 
-/** A client that takes nothing for so long is gone: as long as a request's body may pause. */
+/** A client that reads nothing for this long is considered gone. A request body may pause equally long. */
 const STALL_MS = 60_000
 
 /**
- * Sends a long answer as fast as its client takes it.
+ * Streams a long response with backpressure.
  *
- * @returns whether the client has got all of it
+ * @returns whether the client received all of it
  */
 export async function sendPieces(writer: StreamWriter, pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
   let isClosed = false
@@ -18,7 +18,7 @@ export async function sendPieces(writer: StreamWriter, pieces: AsyncIterable<Uin
   writer.onDrain = () => wake()
   for await (const piece of pieces) {
     if (isClosed) return false
-    // Both listeners may be called from within.
+    // Either listener may be called synchronously.
     const news = new Promise<void>(resolve => {
       wake = resolve
     })

@@ -2,7 +2,7 @@ import type { ServiceView } from '@waiter/protocol'
 import { compilePattern, findParameter, type Pattern, type ServiceDescription } from '@waiter/services'
 import { badRequest } from '../contract/query.ts'
 
-/** What has a meaning of its own in queries for services. */
+/** Query parameters that have their own meaning and are not filters. */
 const NOT_FILTERS: ReadonlySet<string> = new Set([
   'effective-parameters',
   // Clients of the original Waiter send it. It has no effect.
@@ -24,11 +24,11 @@ interface Wanted {
   readonly pattern: Pattern | undefined
 }
 
-/** Which services a query means: parameters by equality or pattern (dotted for nested ones), tokens, versions. */
+/** The filters of a service query: tokens, versions, and parameters by value or pattern (dotted for nested ones). */
 export interface AppFilters {
-  /** Does the query say whose services, so that other people's are shown as well? */
+  /** True if the query names a user, in which case other users' services are listed too. */
   readonly namesUser: boolean
-  /** @param description as the asker may see it */
+  /** @param description the description as the requester may see it */
   selects(service: Pick<ServiceView, 'definition'>, description: ServiceDescription, sources: Sources): boolean
 }
 
@@ -87,7 +87,7 @@ function textsOf(
   }
 }
 
-/** The value at a dotted path as text; none when there is no value. Names of variables may contain dots. */
+/** Returns the value at a dotted path as text, or an empty list if it is missing. Variable names may contain dots. */
 function readPath(value: unknown, path: string): readonly string[] {
   let current: unknown = value
   for (let rest = path; ; ) {

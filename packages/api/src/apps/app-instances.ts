@@ -10,7 +10,7 @@ import { badRequest, flag, integer } from '../contract/query.ts'
 /** The longest drain time for an instance that a user stops. */
 const DRAIN_TIMEOUT_MS_MAX = 3_600_000
 const AWAIT_TIMEOUT_MS_MAX = 300_000
-/** A question needs a moment to get there and back. */
+/** Extra time for the round trip of a query to the routers. */
 const ROUND_TRIP_MS = 1_000
 
 const TAG = 'instances'

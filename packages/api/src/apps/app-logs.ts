@@ -11,7 +11,7 @@ import { badRequest, text } from '../contract/query.ts'
 
 /** Bytes of a file that are fetched at once. */
 const PIECE_BYTES = 256 * 1024
-/** Bytes of a file that one answer has at most; the rest is for further requests with `range`. */
+/** Limits the file bytes in one response. Clients fetch the rest with `range` requests. */
 export const ANSWER_BYTES_MAX: number = 64 * 1024 * 1024
 
 const entriesSchema = z.array(
@@ -30,7 +30,9 @@ interface Place {
   readonly path: string
 }
 
-/** `/apps/:id/logs`: files of an instance's working directory, of ended instances as well while they are remembered. */
+/**
+ * `/apps/:id/logs`: serves the files in an instance's working directory, including those of retained ended instances.
+ */
 export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
@@ -81,7 +83,7 @@ function renderEntry({ name, type, size, path }: LogEntry, base: string): Record
   return { name, type, size, url: `${base}&file=${encodeURIComponent(path)}` }
 }
 
-/** Never as anything that a browser would run: an instance writes what it likes, on Waiter's own origin. */
+/** Keeps browsers from executing a file: an instance controls its content, and it is served from Waiter's origin. */
 const FILE_HEADERS: readonly (readonly [string, string])[] = [
   ['content-type', 'text/plain;charset=utf-8'],
   ['x-content-type-options', 'nosniff'],
@@ -113,7 +115,7 @@ async function sendFile(call: ApiCall, parts: ApiParts, place: Place): Promise<R
   return takenOver()
 }
 
-/** Sends piece after piece, each when the client has taken the former. A file that shrinks meanwhile ends early. */
+/** Streams a file in chunks, with backpressure. The response ends early if the file shrinks. */
 async function stream(
   writer: StreamWriter,
   { link, place, from, to }: { link: LeaderLink; place: Place; from: number; to: number },
@@ -137,7 +139,7 @@ async function stream(
         })
     }
   } finally {
-    // An answer that has begun can only end; chunks that are missing show in `content-range`.
+    // The response has begun, so it can only be ended. The client detects missing bytes from `content-range`.
     writer.end()
   }
 }

@@ -12,7 +12,7 @@ import {
 import type { Endpoints } from '../contract/endpoint.ts'
 import { findService } from './apps.ts'
 
-/** Routers learn by their watch of the store anyway; the answer waits so long for them to say that they know. */
+/** How long the response waits for routers to confirm a change. They also learn of it through their store watch. */
 const REFRESH_TIMEOUT_MS = 2_000
 
 const TAG = 'services'
@@ -23,7 +23,7 @@ const switchedSchema = z.strictObject({
   success: z.boolean(),
 })
 
-/** `/apps/:id/{override,suspend,resume,refresh}`: kept in the store, in force on all routers. */
+/** `/apps/:id/{override,suspend,resume,refresh}`: these settings are kept in the store, and apply on all routers. */
 export function addSwitchRoutes(endpoints: Endpoints, parts: ApiParts): void {
   addOverrideRoutes(endpoints, parts)
   for (const action of ['suspend', 'resume'] as const)
@@ -151,13 +151,13 @@ async function requireManaged(call: ApiCall, parts: ApiParts, id: string): Retur
 /** Longer than any id that Waiter makes; keeps keys of the store short. */
 const SERVICE_ID_CHARS_MAX = 256
 
-/** @returns whether every router has said that it knows */
+/** @returns whether every router confirmed the change */
 async function tellRouters(parts: ApiParts, serviceId: string): Promise<boolean> {
   try {
     const replies = await askRouters(leaderOf(parts), 'refresh', { serviceId }, REFRESH_TIMEOUT_MS)
     return replies.silentRouterIds.length === 0
   } catch (error) {
-    // It is written: routers learn of it by their watch.
+    // The change is already stored, so routers will see it through their watch.
     parts.options.log.warn({ err: error, serviceId }, 'could not notify the routers of a service state change')
     return false
   }

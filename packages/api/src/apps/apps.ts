@@ -26,15 +26,15 @@ import { findFallback, tokenSetsOf, withdrawalsOf } from './render-versions.ts'
 import { appDetailsSchema, appSchema, deletionSchema } from '../schemas/service.ts'
 import { visibleDescription } from './visible-description.ts'
 
-/** Routers answer for their metrics within milliseconds, or they are not well. */
+/** Healthy routers return their metrics within milliseconds. */
 const METRICS_TIMEOUT_MS = 3_000
-/** Longest wait for all routers to let go of a deleted service. */
+/** The longest wait for all routers to drop a deleted service. */
 const AGREE_TIMEOUT_MS_MAX = 300_000
 
 const TAG = 'services'
 const effectiveParameters = flag('Adds `effective-parameters`: the description with defaults and overrides.')
 
-/** `/apps` and `/apps/:id`. Answers are the leader's: they hold for the whole cluster. */
+/** `/apps` and `/apps/:id`. The data comes from the leader, so it covers the whole cluster. */
 export function addAppRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
@@ -125,7 +125,7 @@ function addDeletion(endpoints: Endpoints, parts: ApiParts): void {
       if (service === undefined) return noSuchService(call, id)
       requireManager(call, parts, service.definition.effective['run-as-user'])
       if (!(await leaderOf(parts).deleteService(id)).isDeleted) return noSuchService(call, id)
-      // It can still be looked at, and the next request that means it starts it again.
+      // Keep the description, so that the service can still be inspected and the next request restarts it.
       parts.descriptions.remember(id, service.definition.core, tokenSetsOf(service))
       return call.json({
         message: `Deleted ${id}`,
@@ -143,7 +143,7 @@ function noSuchService(call: ApiCall, id: string): Response {
   return answer(call, 404, { message, result: 'no-such-service-exists', 'service-id': id, success: false })
 }
 
-/** A service by its id, also one that does not run. @throws WaiterError 404 */
+/** Finds a service by its id, even if it is not running. @throws WaiterError 404 */
 export async function findService(parts: ApiParts, id: string): Promise<ServiceView> {
   const service = (await leaderOf(parts).viewServices(id)).services[0] ?? (await viewInactive(parts, id))
   if (service === undefined) throw serviceNotFound(id)
@@ -174,7 +174,7 @@ function contextOf(
   }
 }
 
-/** What every router measured of a service, and all together. */
+/** Collects a service's metrics from every router, and aggregates them. */
 async function gatherMetrics(parts: ApiParts, serviceId: string): Promise<Record<string, unknown>> {
   const link = leaderOf(parts)
   const { answers, silentRouterIds } = await askRouters(link, 'metrics', { serviceId }, METRICS_TIMEOUT_MS)
@@ -197,9 +197,9 @@ function totalOf(metrics: Readonly<Record<string, unknown>>): number {
   return counters?.['request-counts']?.total ?? 0
 }
 
-/** Do all routers know that the service is gone, now or within the time? */
+/** Checks whether all routers have dropped the service, waiting up to `timeoutMs`. */
 async function isGoneEverywhere(parts: ApiParts, serviceId: string, timeoutMs: number): Promise<boolean> {
-  // Also without a time of its own the question needs a moment to get there and back.
+  // Extra time for the round trip of a query, which is needed even with a timeout of zero.
   const ROUND_TRIP_MS = 1_000
   const argument = { serviceId, goal: 'deleted', timeoutMs } as const
   const asked = await askRouters(leaderOf(parts), 'await', argument, timeoutMs + ROUND_TRIP_MS)

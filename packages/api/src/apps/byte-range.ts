@@ -5,9 +5,9 @@ export type ByteRange =
   | { readonly kind: 'unsatisfiable' }
 
 /**
- * Reads a `range` header with one range (RFC 9110 §14); anything else means the whole file, as servers may choose.
+ * Parses a `range` header with a single range (RFC 9110 §14). Anything else selects the whole file, as the RFC allows.
+ * The result's `to` is exclusive.
  *
- * @param to is not part of the range
  * @example parseByteRange('bytes=-4', 10) // { kind: 'part', from: 6, to: 10 }
  */
 export function parseByteRange(header: string | undefined, size: number): ByteRange {

@@ -17,7 +17,7 @@ const refusalSchema = z.strictObject({
   reason: z.enum(['in-use', 'no-such-instance']),
 })
 
-/** `/eject` and `/ejected/:service-id`: ejections are this router's own. */
+/** `/eject` and `/ejected/:service-id`. Ejections are local to this router. */
 export function addEjectRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {

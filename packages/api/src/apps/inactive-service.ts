@@ -3,8 +3,8 @@ import { chooseScaling, computeEffectiveDescription } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 
 /**
- * A service that the leader does not have, because nothing has started it yet or it was deleted, and that a router was
- * asked about (404 is for ids whose description is unknown).
+ * Builds the view of a service that a router knows but the leader does not, because it has not started yet or was
+ * deleted. Only an id with an unknown description gets a 404.
  */
 export async function viewInactive(parts: ApiParts, id: string): Promise<ServiceView | undefined> {
   const { descriptions, options } = parts

@@ -10,10 +10,12 @@ import { renderInstance } from './render-app.ts'
 import { instanceSchema } from '../schemas/service.ts'
 import { visibleDescription } from './visible-description.ts'
 
-/** A watch without news for this long ends; clients open it anew. */
+/** A watch ends after this long without events, and clients reopen it. */
 const STREAMING_TIMEOUT_MS = 20_000
 const STREAMING_TIMEOUT_MS_MAX = 3_600_000
-/** Bytes that may wait for a slow watcher; more end its watch, since it would only fall further behind. */
+/**
+ * Limits the backlog of a slow watcher. Beyond it the watch ends, because the watcher would only fall further behind.
+ */
 const BACKLOG_CHARS_MAX = 4 * 1024 * 1024
 
 /** One message of the stream: one line of JSON. */
@@ -28,7 +30,7 @@ const watchMessageSchema: z.ZodType = z.strictObject({
   }),
 })
 
-/** `GET /apps/instances?watch=true`: healthy instances of the cluster, as they come and go. */
+/** `GET /apps/instances?watch=true`: streams changes to the cluster's healthy instances. */
 export function addInstanceWatchRoutes(endpoints: Endpoints, parts: ApiParts, watch: InstanceWatch): void {
   endpoints.add(
     {

@@ -17,9 +17,9 @@ export interface RenderAppContext {
   readonly mayLookInside: (description: ServiceDescription) => boolean
   readonly routerId: string
   readonly messages: Messages
-  /** Withdrawn versions that are this service. */
+  /** Returns the withdrawn token versions that resolve to this service. */
   readonly findWithdrawals: (serviceId: string) => readonly Withdrawal[]
-  /** What answers for a service while it is not healthy. */
+  /** Returns the id of the service that serves in place of an unhealthy one. */
   readonly findFallback: (service: ServiceView) => string | undefined
 }
 
@@ -129,7 +129,7 @@ function currentTokens(sources: ServiceView['summary']['sourceTokens'], context:
   return [...names].sort()
 }
 
-/** An instance as `/apps/:id` shows it; what it wrote is for those who may look inside its service. */
+/** Renders an instance for `/apps/:id`. Its output is shown only to users who may inspect the service. */
 export function renderInstance(
   record: InstanceRecord,
   { isInsider, baseUrl }: { readonly isInsider: boolean; readonly baseUrl: string },
@@ -138,7 +138,7 @@ export function renderInstance(
     id: record.instanceId,
     'service-id': record.serviceId,
     'started-at': isoTime(record.startedAtMs),
-    // A number, as `spawned-at-ms` is: fractions of a millisecond matter when cold starts are taken apart.
+    // This is a number, like `spawned-at-ms`, because cold start analysis needs fractions of a millisecond.
     'healthy-at-ms': record.healthyAtMs,
     'healthy?': record.state === 'healthy',
     'health-check-status': record.healthCheckStatus,

@@ -12,7 +12,7 @@ import {
 
 type Json = Record<string, unknown>
 
-/** Withdrawn versions of tokens that are this service, newest first. */
+/** Returns the withdrawn token versions that resolve to this service, newest first. */
 export function withdrawalsOf(
   serviceId: string,
   records: Iterable<readonly [token: string, record: WithdrawalRecord]>,
@@ -22,7 +22,7 @@ export function withdrawalsOf(
   return found.sort((a, b) => b.atMs - a.atMs)
 }
 
-/** What became of a service as a version of its tokens (docs/versions.md): only what there is to say. */
+/** Renders a service's rollout status as a version of its tokens (docs/versions.md), leaving out empty fields. */
 export function renderVersionFields({ summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
   return {
     ...(summary.isStale ? { stale: true } : {}),
@@ -54,7 +54,7 @@ export function renderWithdrawal(withdrawal: Withdrawal): Json {
   }
 }
 
-/** All sets of tokens by which a service was asked for, also before this run. */
+/** Returns all token sets through which a service was requested, including those from earlier runs. */
 export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSets {
   const sets = summary.isOnTheFly ? [[], ...summary.sourceTokens] : summary.sourceTokens
   if (otherReferences === undefined) return sets
@@ -68,7 +68,7 @@ export function renderReferences(service: ServiceView): readonly Json[] {
   return tokenSetsOf(service).map(sources => renderReference({ sources }))
 }
 
-/** What answers for a service while it is not healthy: the version before it of the tokens that mean it now. */
+/** Finds the fallback for an unhealthy service: the previous version of the tokens that now resolve to it. */
 export function findFallback(
   service: ServiceView,
   parts: Pick<ResolveInput, 'findToken' | 'config' | 'entitlements'>,

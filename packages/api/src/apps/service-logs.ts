@@ -11,12 +11,12 @@ import { LogPoller } from './log-poller.ts'
 
 const LINES_DEFAULT = 200
 export const LINES_MAX = 10_000
-/** The leader gets up to this much from each host, and merges it while it does nothing else. */
+/** Limits the output that the leader fetches from each host, because merging it blocks the leader. */
 const CHARS_MAX = 1024 * 1024
 const SERVICES_MAX = 100
 /** A cursor with more sources would not fit into a query parameter. */
 export const SOURCES_MAX = 100
-/** Below the idle timeouts of common load balancers. */
+/** The longest wait stays below the idle timeouts of common load balancers. */
 const WAIT_SECS_MAX = 30
 const START = 'start'
 

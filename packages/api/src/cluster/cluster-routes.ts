@@ -7,7 +7,7 @@ import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, text } from '../contract/query.ts'
 
-/** Routers of a node answer at once. */
+/** A node's routers normally respond at once. */
 const TELL_TIMEOUT_MS = 2_000
 
 const membersSchema: z.ZodType<Readonly<Record<string, unknown>>> = z.strictObject({

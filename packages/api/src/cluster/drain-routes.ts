@@ -8,7 +8,7 @@ import { flag, integer, text } from '../contract/query.ts'
 const DRAIN_SECS_DEFAULT = 120
 const DRAIN_SECS_MAX = 86_400
 const MS_PER_SECOND = 1_000
-/** Workers of the node answer at once. */
+/** The node's workers normally respond at once. */
 const TELL_TIMEOUT_MS = 2_000
 
 const drainSchema = z.strictObject({
@@ -17,7 +17,7 @@ const drainSchema = z.strictObject({
   since: z.string().optional(),
 })
 
-/** `/drain`: this node asks load balancers to look elsewhere; what comes all the same is served. */
+/** `/drain`: tells load balancers to avoid this node. Requests that still arrive are served. */
 export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const { drain, options } = parts
   const state = (result: string): Record<string, unknown> => ({
@@ -68,7 +68,7 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (nodeId !== options.nodeId) return call.json(await drainOther(nodeId, wanted))
       drain.begin(wanted)
       const link = parts.leader()
-      // Other workers of this node share its port. Without a leader they are not reached: say so by their absence.
+      // The node's other workers share its port. Without a leader they are unreachable, and missing from the response.
       const replies = await (link === undefined
         ? undefined
         : askRouters(link, 'drain', { nodeId: options.nodeId, ...wanted }, TELL_TIMEOUT_MS).catch(() => undefined))
@@ -100,7 +100,7 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** Routers that said that they are meant. */
+/** Counts the routers that confirmed that the call applies to them. */
 function countOf(replies: { readonly answers: ReadonlyMap<string, boolean> } | undefined, atLeast = 0): number {
   return Math.max(atLeast, [...(replies?.answers.values() ?? [])].filter(isTheirs => isTheirs).length)
 }

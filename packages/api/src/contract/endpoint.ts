@@ -6,15 +6,15 @@ import { type ApiCall, type ApiEnvironment, queryOf } from '../api-context.ts'
 import { badRequest, parseQuery, type QueryOf, type QueryShape } from './query.ts'
 import { decodeBody } from './decode-body.ts'
 
-/** One way in which an endpoint answers. */
+/** One possible response of an endpoint. */
 export interface AnswerSpec {
   readonly description: string
   readonly json?: z.ZodType
-  /** Media types of answers that are no JSON. */
+  /** The media types of non-JSON responses. */
   readonly media?: readonly string[]
 }
 
-/** An endpoint as its users see it: what `/openapi.json` says of it, and what its requests are checked against. */
+/** An endpoint's public contract, which is used for `/openapi.json` and to validate requests. */
 export interface EndpointSpec {
   readonly method: 'get' | 'post' | 'delete' | 'put' | 'patch'
   /** In Hono's notation: `/apps/:id`. */
@@ -24,29 +24,29 @@ export interface EndpointSpec {
   readonly tag: string
   /** The permission that the caller needs on the named object. The handler checks it. */
   readonly access: PermissionName
-  /** A GET that changes something, as the original has them: no page of another origin may cause it. */
+  /** Marks a GET with side effects, as in the original Waiter. Cross-origin pages may not trigger it. */
   readonly isChange?: true
   readonly query?: QueryShape
-  /** What other names in the query mean; absent: nothing. */
+  /** Documents undeclared query parameters. If absent, they have no meaning. */
   readonly otherQuery?: string
   readonly body?: z.ZodType
   readonly answers: Readonly<Record<number, AnswerSpec>>
 }
 
-/** A request to an endpoint, checked. */
+/** A validated request to an endpoint. */
 export interface EndpointRequest<Spec extends EndpointSpec> {
   readonly call: ApiCall
   readonly query: QueryOf<Spec['query'] extends QueryShape ? Spec['query'] : Record<never, never>>
   readonly body: Spec['body'] extends z.ZodType ? z.output<Spec['body']> : undefined
-  /** A part of the path by its name. */
+  /** Returns a path parameter by name. */
   param(name: string): string
 }
 
-/** Bodies of the API beside tokens: overrides, metrics, small commands. */
+/** Limits for request bodies other than tokens: overrides, metrics and small commands. */
 const BODY_LIMITS: JsonLimits = { charsMax: 1_048_576, depthMax: 16, itemsMax: 32_768 }
 export const BODY_BYTES_MAX = 1_048_576
 
-/** All endpoints of the API: routes them, checks their requests, and knows them for the document. */
+/** The registry of API endpoints. It routes and validates requests, and supplies the OpenAPI document. */
 export class Endpoints {
   readonly #app: Hono<ApiEnvironment>
   readonly #specs: EndpointSpec[] = []
@@ -113,7 +113,7 @@ function notJson({ message, details }: TokenError): WaiterError {
   return badRequest(message, details)
 }
 
-/** Browsers say where a request comes from; programs do not. */
+/** Refuses a request that a browser marks as coming from another site. Programs send no such header. */
 function refuseForeignSite(call: ApiCall): void {
   const { head } = call.env.exchange
   const site = head.get('sec-fetch-site') ?? 'none'

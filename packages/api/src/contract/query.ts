@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import { z } from 'zod'
 
-/** A query parameter: all its values in, one checked value out. Absent ones are undefined unless it has a default. */
+/** Parses all values of a query parameter into one validated value. A missing one gives its default, or undefined. */
 export type QueryParameter = z.ZodType<unknown, readonly string[] | undefined>
 export type QueryShape = Readonly<Record<string, QueryParameter>>
 export type QueryOf<Shape extends QueryShape> = { readonly [Key in keyof Shape]: z.output<Shape[Key]> }
@@ -14,11 +14,11 @@ export const VALUES_MAX = 100
 const values = z.array(z.string()).readonly()
 const last = values.transform(given => given.at(-1) ?? '')
 
-/** The last value as it is. */
+/** Declares a string parameter. The last value wins. */
 export const text = (description: string): z.ZodType<string | undefined, readonly string[] | undefined> =>
   last.pipe(z.string().meta({ description })).optional()
 
-/** `true` or anything else, as the original reads it; absent is false. */
+/** Declares a boolean parameter. As in the original Waiter, any value but `true` is false, and so is a missing one. */
 export const flag = (description: string): z.ZodType<boolean, readonly string[] | undefined> =>
   values
     .optional()
@@ -38,7 +38,10 @@ export function integer(
     .optional()
 }
 
-/** `include=a&include=b`, also `include=a,b`: which of these are asked for. Others are ignored, as in the original. */
+/**
+ * Declares a list parameter, written `include=a&include=b` or `include=a,b`. Unknown values are ignored, as in the
+ * original Waiter.
+ */
 export const include = (
   name: string,
   supported: readonly string[],
@@ -77,7 +80,7 @@ export function parseQuery<Shape extends QueryShape>(
   return parsed as QueryOf<Shape>
 }
 
-/** A refusal of what the client sent. */
+/** Builds the error for invalid client input. */
 export function badRequest(message: string, details: Readonly<Record<string, unknown>> = {}): WaiterError {
   return new WaiterError(message, { code: 'WTR_BAD_REQUEST', status: 400, details })
 }

@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { Endpoints } from '../contract/endpoint.ts'
 
-/** A tray with a bell: small enough to live here. */
+/** The favicon, a tray with a bell. It is small enough to inline. */
 const ICON =
   '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><path fill="#2b6cb0" d="M16 6a2 2 0 0 1 1 3.7A11 11 0 0 1 27 20H5A11 11 0 0 1 15 9.7 2 2 0 0 1 16 6z"/><path fill="#2d3748" d="M3 22h26v3H3z"/></svg>'
 

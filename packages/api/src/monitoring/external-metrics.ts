@@ -5,7 +5,7 @@ import { type ApiCall, type ApiParts, leaderOf, requireManager } from '../api-co
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest } from '../contract/query.ts'
 
-/** Instances of one report. */
+/** Limits the instances in one report. */
 export const ROWS_MAX = 10_000
 /** The leader keeps only the figures of a longer report of one instance. */
 export const KEPT_REPORT_CHARS_MAX = 1_024
@@ -19,7 +19,7 @@ const bodySchema = z.object({
     .nullish(),
 })
 
-/** `/metrics/external`: what instances of bypass services say of their own load. */
+/** `/metrics/external`: receives the load that instances of bypass services report. */
 export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const path = '/metrics/external'
   endpoints.add(

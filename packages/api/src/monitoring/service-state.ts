@@ -8,9 +8,9 @@ import type { SectionRequest } from './section-request.ts'
 type Json = Record<string, unknown>
 
 /**
- * Everything about one service: what this router does with it, and what the leader knows of it.
+ * Renders one service's state on this router and on the leader.
  *
- * @param view the leader's; undefined when it knows no such service, or is away
+ * @param view the leader's view; undefined if the leader is unreachable or does not know the service
  */
 export function renderServiceState(
   runtime: ServiceRuntime | undefined,
@@ -86,7 +86,7 @@ function responderStateOf(runtime: ServiceRuntime, view: ServiceView | undefined
   }
 }
 
-/** No environment: it holds the service's password, and what people keep in `env`. */
+/** Renders the scheduler's state without the environment, which holds the service's password and the user's `env`. */
 function schedulerStateOf({ definition, summary, instances }: ServiceView, request: SectionRequest): Json {
   const isInsider = request.mayLookInside(definition.effective)
   const running = instances.filter(record => record.endedAtMs === null)

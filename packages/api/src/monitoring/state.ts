@@ -7,10 +7,10 @@ import type { SectionRequest } from './section-request.ts'
 import { renderServiceState } from './service-state.ts'
 import { createSections, type Watches } from './state-sections.ts'
 
-/** A prefix, an optional name and an MD5. */
+/** A service id consists of a prefix, an optional name and an MD5 hash. */
 const SERVICE_ID = /^[a-z0-9-]{1,129}[0-9a-f]{32}$/
 
-/** `/state`: what this router and the leader know and believe, for people who ask why. */
+/** `/state`: exposes the internal state of this router and the leader, for debugging. */
 export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: Watches): void {
   const { routerId } = parts.options
   const sections = createSections(parts, watches)

@@ -137,7 +137,7 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** No token and no service id is longer, or has other characters. */
+/** Every token name and service id matches this pattern. */
 const NAME = /^[!-~]{1,512}$/
 
 function requireName(parameter: string, value: string | undefined): string {

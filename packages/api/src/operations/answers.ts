@@ -6,7 +6,7 @@ import { renderServiceMetrics } from '../reports/render-service.ts'
 /** While a client waits for a service that this router does not know, the leader is asked this often. */
 const FOLLOW_EVERY_MS = 1_000
 
-/** What a router knows that answers questions. */
+/** The router state that is needed to answer queries. */
 export interface QuestionParts {
   readonly nodeId: string
   readonly table: ServiceTable
@@ -24,7 +24,7 @@ type Answers = {
   readonly [Topic in keyof Questions]: (argument: Questions[Topic]['argument']) => Promise<Questions[Topic]['answer']>
 }
 
-/** Answers what other routers want to know of this one; they ask through the leader. */
+/** Builds the handlers for queries that other routers send through the leader. */
 export function createAnswers({
   nodeId,
   table,
@@ -41,7 +41,7 @@ export function createAnswers({
       return true
     },
     await: async ({ serviceId, goal, timeoutMs }) => {
-      // One that there is not yet cannot be followed: this router asks again until it is there.
+      // A service that does not exist yet cannot be followed, so retry until it does.
       const asking = setInterval(() => table.follow(serviceId), FOLLOW_EVERY_MS)
       try {
         if (goal !== 'deleted') table.follow(serviceId)

@@ -3,9 +3,9 @@ import type { InstancesChange, LeaderLink } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** Watchers of one router: each is a connection that is held open. */
+/** Limits the watchers of one router, because each holds a connection open. */
 export const WATCHERS_MAX = 200
-/** A lost watch is opened anew after this, doubling up to the maximum. */
+/** The first retry delay for a lost watch. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 100
 const RETRY_MS_MAX = 5_000
 
@@ -15,15 +15,15 @@ export interface WatchedInstance {
   readonly record: InstanceRecord
 }
 
-/** What a watcher receives: at first all healthy instances, then those that came, changed or went. */
+/** A watch event. The first lists all healthy instances; later ones list those that were added, changed or removed. */
 export interface InstanceNews {
   readonly updated: readonly WatchedInstance[]
   readonly removed: readonly WatchedInstance[]
 }
 
 /**
- * Healthy instances of the whole cluster, followed for as long as a client watches. When the leader changes, or the
- * line to it breaks, watchers get nothing for a moment and then only what is different.
+ * Follows the cluster's healthy instances while any client watches. If the leader changes or its connection breaks,
+ * events pause briefly, and watchers then get only the differences.
  */
 export class InstanceWatch {
   readonly #leader: () => LeaderLink | undefined
@@ -40,10 +40,9 @@ export class InstanceWatch {
   }
 
   /**
-   * Calls `listener` with what is healthy now, as soon as that is known, then with every change.
+   * Calls `listener` with the healthy instances as soon as they are known, and then with every change.
    *
-   * @returns what ends it
-   * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
+   * @returns a function that ends the watch @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
    */
   add(listener: (news: InstanceNews) => void): () => void {
     if (this.#listeners.size >= WATCHERS_MAX)
@@ -69,7 +68,7 @@ export class InstanceWatch {
     }
   }
 
-  /** Watchers, those that wait for the first listing included. */
+  /** The number of watchers, including those that wait for the first listing. */
   get count(): number {
     return this.#waiting
   }

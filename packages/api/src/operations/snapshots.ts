@@ -13,7 +13,7 @@ import { SpoolFile } from './spool-file.ts'
 /** The data that users have written. Members and running services are not part of it. */
 const PREFIXES: readonly string[] = Object.values(STORE_PREFIXES)
 
-/** Lines are written to the disk so many characters at a time. */
+/** How many characters are buffered before each disk write. */
 const SPOOL_CHARS = 256 * 1024
 
 /** A snapshot that waits to be sent. */
@@ -50,18 +50,18 @@ export async function takeSnapshot(
   }
 }
 
-/** A snapshot that has come whole, and is checked. */
+/** A snapshot that has been fully received and verified. */
 export interface ReceivedSnapshot {
-  /** Puts it into the cluster; see `SnapshotRestorer`. */
+  /** Restores the snapshot into the cluster. See `SnapshotRestorer`. */
   restore(store: KeyValueStore, force: boolean): Promise<Restored>
   close(): Promise<void>
 }
 
 /**
- * Receives a snapshot file. Nothing of it is used before all of it has come and is checked.
+ * Receives a snapshot file. No part of it is used until all of it has arrived and been verified.
  *
- * @param send calls its argument with each piece, and resolves after the last one
- * @throws WaiterError WTR_SNAPSHOT_CORRUPT, WTR_NO_SPACE, or whatever `send` is rejected with
+ * @param send calls its argument with each chunk, and resolves after the last one @throws WaiterError
+ * WTR_SNAPSHOT_CORRUPT, WTR_NO_SPACE, or the error with which `send` rejects
  */
 export async function receiveSnapshot(
   send: (take: (piece: Uint8Array) => Promise<void>) => Promise<void>,

@@ -3,13 +3,13 @@ import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 
-/** What tokens hold may be secret. */
+/** Only the owner may read the file, because tokens can contain secrets. */
 const MODE = 0o600
 const PIECE_BYTES = 256 * 1024
 
 /**
- * Bytes that wait on the disk instead of in memory: written once, then read as often as needed. The file has no name, so that
- * nothing is left of it, however the process ends.
+ * Buffers bytes on disk, to be written once and read any number of times. The file is unlinked, so nothing remains
+ * however the process ends.
  */
 export class SpoolFile {
   readonly #file: FileHandle
@@ -21,7 +21,7 @@ export class SpoolFile {
     this.#directory = directory
   }
 
-  /** @throws WaiterError WTR_NO_SPACE when the directory takes no file */
+  /** @throws WaiterError WTR_NO_SPACE if no file can be created in the directory */
   static async create(directory: string): Promise<SpoolFile> {
     const path = join(directory, `.spool-${randomUUID()}`)
     try {
@@ -46,7 +46,7 @@ export class SpoolFile {
     }
   }
 
-  /** All of it from the beginning; each piece is a buffer of its own. */
+  /** Reads the whole file from the start. Each chunk is a separate buffer. */
   async *read(): AsyncGenerator<Buffer> {
     for (let at = 0; at < this.#bytes; ) {
       const piece = Buffer.allocUnsafeSlow(Math.min(PIECE_BYTES, this.#bytes - at))

@@ -1,8 +1,8 @@
 type Json = { readonly [name: string]: unknown }
 
 /**
- * Sums what several routers measured of one service: counters and meters add up, except those that speak of the whole cluster, quantiles are averaged by
- * how many values stand behind them, which is an estimate.
+ * Aggregates one service's metrics from several routers. Counters and meters are summed, except cluster-wide ones.
+ * Quantiles are estimated as an average weighted by sample count.
  *
  * @example aggregateMetrics([{ counters: { total: 1 } }, { counters: { total: 2 } }]) // { counters: { total: 3 } }
  */
@@ -19,7 +19,7 @@ export function aggregateMetrics(parts: readonly Json[]): Record<string, unknown
   )
 }
 
-/** What every router says of the whole cluster: these do not add up. */
+/** Cluster-wide figures that every router reports, and that must not be summed. */
 const CLUSTER_FIGURES: ReadonlySet<string> = new Set(['healthy', 'unhealthy'])
 
 function combine(name: string, given: readonly unknown[]): unknown {

@@ -12,7 +12,7 @@ const LATENCY_BOUNDS = LATENCY_EXPONENTS.map(exponent => 2 ** exponent / US_PER_
 /** Collects series by family. */
 export class Page {
   readonly #families = new Map<string, MetricFamily>()
-  /** Of every series. */
+  /** The labels that every series gets. */
   readonly #labels: Labels
 
   constructor(labels: Labels) {
@@ -23,7 +23,7 @@ export class Page {
     this.#linesOf(name).push(`${name}${this.#render(labels)} ${value}`)
   }
 
-  /** Without observations it is left out: most of a page would be zeros. */
+  /** Adds a histogram unless it is empty, because most of the page would otherwise be zeros. */
   addHistogram(name: MetricName, histogram: LogHistogram, labels: Labels): void {
     if (histogram.count === 0) return
     const counts = LATENCY_EXPONENTS.map(exponent => histogram.countBelowPowerOfTwo(exponent))

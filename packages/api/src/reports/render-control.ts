@@ -3,7 +3,7 @@ import type { ControlReport } from '@waiter/protocol'
 import type { Measures } from '@waiter/router'
 import { Page } from './prometheus-page.ts'
 
-/** Services rendered before requests get their turn. */
+/** How many services are rendered before yielding to the event loop. */
 const SERVICES_PER_PIECE = 16
 
 /** The metrics of this node's control process. Only the leader has those of the cluster, so no series appears on two nodes. */

@@ -5,7 +5,7 @@ type Json = Record<string, unknown>
 
 const MS_PER_SECOND = 1_000
 
-/** The process under the name that the original's users know (`jvm`), as far as there is a counterpart. */
+/** Renders process metrics under the original Waiter's name (`jvm`), where a counterpart exists. */
 export function renderJvm(): Json {
   const memory = process.memoryUsage()
   const heap = getHeapStatistics()

@@ -3,14 +3,14 @@ import type { Measures, RouterGossip, ServiceRuntime } from '@waiter/router'
 import { Page } from './prometheus-page.ts'
 import type { MetricsSources } from './render-waiter.ts'
 
-/** Services measured before requests get their turn: about a millisecond of work. */
+/** How many services are measured before yielding to the event loop. This is about a millisecond of work. */
 const SERVICES_PER_PIECE = 4
-/** Text made before requests get their turn. */
+/** How much text is rendered before yielding to the event loop. */
 const TEXT_PER_PIECE = 32 * 1024
 
 /**
- * The useful figures for Prometheus, text format 0.0.4. Written by hand: they are kept as plain numbers that cost the
- * hot path nothing, and are only put into words here. Services that this router has nothing to tell of are left out.
+ * Collects metrics for Prometheus (text format 0.0.4) without a client library: they are kept as plain numbers, which
+ * cost the hot path nothing, and are formatted only here. Services without data on this router are left out.
  */
 export async function* measureForPrometheus(sources: MetricsSources, nowMs: number): AsyncGenerator<Measures> {
   const { worker } = sources.options
@@ -31,7 +31,7 @@ function hasFigures({ counts, machine, summary, fallbacks }: ServiceRuntime): bo
   return counts.total > 0 || fallbacks.source > 0 || machine.waitingForeign > 0 || isWithdrawn(summary)
 }
 
-/** One page of what several routers measured; the format wants all series of a family together. */
+/** Renders the metrics of several routers as one page. The format requires a family's series to be adjacent. */
 export async function* renderPrometheus(pieces: readonly Measures[]): AsyncGenerator<Uint8Array> {
   const linesByHead = new Map<string, string[]>()
   for (const { head, lines } of pieces.flat()) {
@@ -53,7 +53,7 @@ export async function* renderPrometheus(pieces: readonly Measures[]): AsyncGener
   if (text !== '') yield Buffer.from(text)
 }
 
-/** What a worker that answers for its node says of those that it asked. */
+/** Reports how many of the node's other workers did not respond to the scrape. */
 export function measureSilence(silent: number): Measures {
   const page = new Page({})
   page.add('waiter_workers_silent', silent)

@@ -50,7 +50,7 @@ export function renderMeter(meter: Meter, nowMs: number): { count: number; value
   return { count: meter.count, value: round(meter.rate(nowMs)) }
 }
 
-/** In seconds. */
+/** Renders a histogram as a timer, in seconds. */
 function renderTimer(histogram: LogHistogram): { count: number; value: Readonly<Record<string, number>> } {
   const quantiles: Readonly<Record<string, number>> = histogram.quantiles() ?? {}
   return {

@@ -4,7 +4,7 @@ import type { ProxyStats } from '@waiter/proxy'
 import type { RouterGossip, RouterMetrics, ServiceTable, TokenReplica } from '@waiter/router'
 import { renderMeter } from './render-service.ts'
 
-/** What the figures of a router are read from. */
+/** The sources of a router's metrics. */
 export interface MetricsSources {
   readonly options: {
     readonly nodeId: string
@@ -23,7 +23,7 @@ export interface MetricsSources {
   readonly gossip: RouterGossip | undefined
 }
 
-/** Everything that belongs to no service, in the shapes of `/metrics`. */
+/** Renders the router-wide metrics in the format of `/metrics`. */
 export function renderWaiterMetrics(sources: MetricsSources, nowMs: number): Record<string, unknown> {
   const { metrics, table, tokens, stats, leader } = sources
   const engine = stats()

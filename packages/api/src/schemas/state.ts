@@ -1,9 +1,9 @@
 import { z } from 'zod'
 
-/** `/state/…`: whose view it is, and the view. */
+/** The response of `/state/…`: the responding router's id, and its state. */
 export const stateSchema: z.ZodType = z.strictObject({ 'router-id': z.string(), state: z.looseObject({}) })
 
-/** `/state`: what there is to look at. */
+/** The response of `/state`, which lists the available sections. */
 export const stateIndexSchema: z.ZodType = z.strictObject({
   details: z.record(z.string(), z.string()),
   'router-id': z.string(),

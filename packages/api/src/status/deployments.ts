@@ -121,7 +121,7 @@ export class Deployments {
     }
   }
 
-  /** Nothing serves, so nothing is lost. This ends the back-off of failed starts. */
+  /** Restarts a service that has no serving instance, so nothing is lost. This resets the back-off of failed starts. */
   async #startAfresh({ id, sources }: ServiceStatus): Promise<void> {
     const { link } = this.#inspector
     const [view] = (await link.viewServices(id)).services

@@ -56,7 +56,7 @@ export class Overview {
     return this.#refreshing
   }
 
-  /** Keeps the rows up to date, and reports changes of rows or warnings. @returns what ends it */
+  /** Keeps the rows up to date, and reports changes of rows or warnings. @returns a function that unsubscribes */
   subscribe(listener: (change: RowChange) => void): () => void {
     if (this.#listeners.add(listener).size === 1) this.#arm()
     return () => {

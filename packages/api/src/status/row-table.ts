@@ -12,7 +12,7 @@ import {
 import { StatusReplica } from './status-replica.ts'
 import type { StatusParts, TokenInspector } from './token-inspector.ts'
 
-/** Requests get a turn after so many rows. */
+/** How many rows are computed before yielding to the event loop. */
 const ROWS_PER_TURN = 250
 
 export interface RowChange {

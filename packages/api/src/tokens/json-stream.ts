@@ -1,27 +1,27 @@
 import type { Exchange, StreamWriter } from '@waiter/proxy'
 
-/** Documents that may wait for a watcher that reads slowly; one more, and it is cut off: it will ask again. */
+/** Limits the documents queued for a slow watcher. Beyond it, the watcher is disconnected and must reconnect. */
 export const STREAM_PENDING_MAX = 1_024
-/** So much is handed to the engine at a time: a listing of all tokens must not count as a client that does not read. */
+/** Limits each write to the engine, so that a listing of all tokens is not mistaken for a stalled client. */
 const PIECE_CHARS_MAX = 64 * 1_024
 
 export interface JsonStreamOptions {
   readonly exchange: Exchange
   readonly headers: readonly (readonly [name: string, value: string])[]
-  /** The stream ends when nothing was sent for so long. */
+  /** The stream ends after this long without a message. */
   readonly idleTimeoutMs: number
   /** Called once, whichever side ended it. */
   readonly onEnd: () => void
 }
 
 /**
- * An answer that goes on: JSON documents one after the other, without separators. Never holds more than
- * `STREAM_PENDING_MAX` documents for its client.
+ * Streams JSON documents one after another, without separators. It never queues more than `STREAM_PENDING_MAX`
+ * documents for its client.
  */
 export class JsonStream {
   readonly #options: JsonStreamOptions
   readonly #writer: StreamWriter
-  /** Documents, the first one perhaps sent in part. */
+  /** The queued documents. The first may be partly sent. */
   readonly #pending: string[] = []
   #isBlocked = false
   #isOver = false
@@ -66,7 +66,7 @@ export class JsonStream {
     }
   }
 
-  /** Begins to wait for the end of a time without news. */
+  /** Starts the idle timer. */
   #rest(): void {
     clearTimeout(this.#timer)
     this.#timer = setTimeout(() => this.end(), this.#options.idleTimeoutMs)
@@ -81,7 +81,7 @@ export class JsonStream {
   }
 }
 
-/** Not between the halves of a surrogate pair: each piece is encoded by itself. */
+/** Finds a cut that does not split a surrogate pair, because each chunk is encoded separately. */
 function cutAt(text: string): number {
   const code = text.charCodeAt(PIECE_CHARS_MAX - 1)
   return code >= 0xd800 && code < 0xdc00 ? PIECE_CHARS_MAX - 1 : PIECE_CHARS_MAX

@@ -7,13 +7,13 @@ const STYLE =
   'th{text-align:left;vertical-align:top;padding-right:1.5rem;font-weight:600;white-space:nowrap}' +
   'pre{margin:0;white-space:pre-wrap}button{font:inherit;padding:.4rem 1rem;margin-right:1rem}'
 
-/** A page of Waiter's own and the headers that keep others from using it. */
+/** A page that Waiter renders, with the headers that keep other sites from using it. */
 export interface OwnPage {
   readonly html: string
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** Tells that the service starts, and goes on to it after a second. */
+/** Renders the page that says that the service is starting, and redirects to it after a second. */
 export function renderInterstitial(target: string, token: string): OwnPage {
   const url = escapeHtml(target)
   return page({
@@ -32,7 +32,7 @@ export function renderConsent(about: {
   readonly cmd: string
   readonly version: string
   readonly serviceId: string
-  /** Where to go on. */
+  /** The URL to continue to after the consent. */
   readonly target: string
 }): OwnPage {
   const facts = [

@@ -1,7 +1,9 @@
 import { hostKey, TOKEN_GATE_PREFIX } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 
-/** Routers learn of a new token within milliseconds: older ones they know without this. */
+/**
+ * Limits the recent names in a gate. Routers learn of a new token within milliseconds, so they know older ones anyway.
+ */
 const NAMES_MAX = 8
 
 /**
@@ -11,7 +13,7 @@ const NAMES_MAX = 8
 export interface NameGate {
   /** Tokens that were created for this host lately, by any owner. */
   readonly names: readonly string[]
-  /** What is written with the token; undefined: nothing needs to be. */
+  /** Returns the gate update to write together with the token, or undefined if none is needed. */
   passedBy(token: string, isCreated: boolean): Write | undefined
 }
 

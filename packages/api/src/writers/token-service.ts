@@ -23,7 +23,7 @@ import { readNameGate } from './name-gate.ts'
 
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
-/** A new token that a control node has failed to write is put to its successor, and to one more. */
+/** If a control node fails to write a new token, the write is retried on the next two leaders. */
 const FAILURES_MAX = 3
 
 export interface TokenServiceOptions {
@@ -33,7 +33,7 @@ export interface TokenServiceOptions {
   readonly entitlements: Entitlements
 }
 
-/** A stored token and where in its life it is. */
+/** A stored token with its version in the store. */
 export interface StoredToken {
   readonly record: TokenRecord | undefined
   readonly version: Version
@@ -44,8 +44,8 @@ type PostInput = Omit<Parameters<typeof decideTokenPost>[0], Known>
 type DeleteInput = Omit<Parameters<typeof decideTokenDelete>[0], 'existing' | 'entitlements' | 'config'>
 
 /**
- * Reads and writes tokens. What to write is decided by pure rules on what is stored; the write goes through only if that
- * is still stored, else everything is decided anew. There is no lock, and routers learn of it by their watch.
+ * Reads and writes tokens with optimistic concurrency. Pure rules decide what to write from the stored value; if that
+ * value has changed meanwhile, they decide again. There is no lock, and routers see the change through their watch.
  */
 export class TokenService {
   readonly #options: TokenServiceOptions
@@ -77,7 +77,7 @@ export class TokenService {
       if (!decision.ok) throw tokenFailure(decision.error)
       const { kind, record } = decision.value
       if (kind === 'no-op') return { result: decision.value, change: 'none' }
-      // Administrators copy what others have: theirs is the last word.
+      // Writes in admin mode copy other users' tokens, so the owner's quota does not apply.
       const isBounded = input.updateMode !== 'admin' && record.deleted !== true
       const value = isBounded ? fitLiveToken(this.#fitOf(input.token, record)) : renderToken(record, VALUE_BYTES_MAX)
       return { result: decision.value, change: { value } }
@@ -96,7 +96,7 @@ export class TokenService {
     })
   }
 
-  /** The token was read right before, so that the replica knows it as it is. */
+  /** Computes the quota inputs. The token was just read, so the replica has its current state. */
   #fitOf(token: string, record: TokenRecord): TokenFit {
     const { replica, services } = this.#options
     const usage = replica.usageOf(record.owner)
@@ -111,7 +111,10 @@ export class TokenService {
     }
   }
 
-  /** @param about `isGated`: other tokens for the same host matter to the decision (`NameGate`), or this one is forgotten */
+  /**
+   * @param about `isGated` is set if other tokens for the same host affect the decision (`NameGate`), or on a hard
+   * delete
+   */
   async #write<T>(
     { name, isGated }: { readonly name: string; readonly isGated: (existing: TokenRecord | undefined) => boolean },
     decide: (existing: TokenRecord | undefined) => { result: T; change: 'none' | { value: string | undefined } },
@@ -128,7 +131,7 @@ export class TokenService {
       const passage = gate?.passedBy(name, change.value !== undefined)
       const outcome = await this.#put(write, passage, attempt < FAILURES_MAX)
       if (outcome.kind === 'written') {
-        // The answer means: from now on this router works with what was written.
+        // Update the replica before responding, so that this router's next request sees the write.
         replica.learn(name, change.value, outcome.version)
         return result
       }
@@ -148,7 +151,7 @@ export class TokenService {
       return await store.compareAndSetAll([passage, write])
     } catch (error) {
       if (!mayTryAgain || !(error instanceof WaiterError && error.retryable)) throw error
-      // The control node that was asked is gone. Its successor knows whether it wrote.
+      // The control node that got the write is gone. Its successor knows whether the write was applied.
       const current = await store.get(write.key)
       const isWritten = current?.value === write.value
       return isWritten
@@ -158,7 +161,7 @@ export class TokenService {
   }
 }
 
-/** A refusal of a token rule as a failure with its status. */
+/** Converts a token rule's refusal to an error with its HTTP status. */
 export function tokenFailure(error: TokenError): WaiterError {
   return new WaiterError(error.message, {
     code: 'WTR_TOKEN_REFUSED',
