@@ -13,7 +13,7 @@ export interface ListView {
   readonly search: string
   readonly filter: Filter
   readonly sort: SortKey | undefined
-  /** From 1. */
+  /** The page number, starting at 1. */
   readonly page: number
 }
 
@@ -83,7 +83,7 @@ export interface Parts {
   readonly cluster?: Members
 }
 
-/** What the document tells its script. */
+/** The session data that the document passes to its script. */
 export interface Session {
   readonly user: string
   readonly isAdministrator: boolean

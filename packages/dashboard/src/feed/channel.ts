@@ -2,7 +2,7 @@ import type { Parts } from '../messages.ts'
 
 /** The response to one viewer. */
 export interface Output {
-  /** False: wait for `onDrain`. */
+  /** Returns false if the caller must wait for `onDrain`. */
   write(piece: Uint8Array): boolean
   end(): void
   onDrain: (() => void) | null
@@ -12,7 +12,7 @@ export interface Output {
 interface Viewer {
   messagesLeft: number
   isBlocked: boolean
-  /** It has got every change so far. */
+  /** True if the viewer has received every change so far. */
   isCurrent: boolean
 }
 
@@ -22,7 +22,7 @@ interface Viewer {
  */
 export class Channel {
   readonly #viewers = new Map<Output, Viewer>()
-  /** Each part as `"name":value`. */
+  /** Holds each part of the view, rendered as `"name":value`. */
   readonly #fields = new Map<string, string>()
 
   get size(): number {

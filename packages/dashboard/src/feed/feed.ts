@@ -8,7 +8,7 @@ import { RowIndex } from './row-index.ts'
 export const VIEWERS_MAX = 500
 /** Figures that change faster are hard to read. */
 export const UPDATE_MS = 2_000
-/** Five minutes. Then the page connects again, and its login is checked again. */
+/** A stream ends after five minutes. The page then reconnects, and its login is checked again. */
 export const STREAM_MESSAGES = 150
 /** The rows are followed for this long after the last viewer: each click ends one stream and opens another. */
 const LINGER_UPDATES = 15
@@ -94,7 +94,7 @@ export class Feed {
     if (this.#prune() === 0 && ++this.#idleUpdates >= LINGER_UPDATES) this.stop()
     for (const topic of [...this.#topics.values()]) {
       if (topic.channel.size > 0) void this.#publish(topic)
-      // Requests to services must not wait for all views.
+      // Yield between views, so that they do not delay requests to services.
       await nextTurn()
     }
   }
@@ -113,7 +113,7 @@ export class Feed {
 
   async #publish(topic: Topic): Promise<void> {
     topic.due += 1
-    // After a long silence the page would blame this router.
+    // Report a slow leader, because after a long silence the page would blame this router.
     if (topic.due > 2) topic.channel.publish({ problem: SLOW_LEADER })
     if (topic.due > 1) return
     const parts = await this.#read(topic.reader)

@@ -3,7 +3,7 @@ import type { ListView, Members, Parts, ServiceView, View } from '../messages.ts
 import { listPage } from './list-page.ts'
 import type { RowChange, RowIndex } from './row-index.ts'
 
-/** What the router knows. */
+/** The router's data sources for the dashboard. */
 export interface Sources {
   readonly overview: {
     readonly rows: ReadonlyMap<string, StatusRow>
@@ -19,7 +19,7 @@ export interface Sources {
   warnings(): readonly string[]
 }
 
-/** Reads one view again and again. */
+/** Reads the current data of one view on each update. */
 export interface Reader {
   /** @param views how many views the router has open */
   read(views: number): Parts | Promise<Parts>
@@ -27,11 +27,11 @@ export interface Reader {
 }
 
 /**
- * An explanation costs the leader a call. While only the load changes, it serves for as many reads as there are open
- * views, up to this number.
+ * An explanation costs a call to the leader, so it is cached while only the load changes. It is reused for as many
+ * reads as there are open views, up to this limit.
  */
 const EXPLANATION_READS_MAX = 30
-/** The same for the members of the cluster. */
+/** The corresponding limit for the cached list of cluster members. */
 const MEMBERS_READS_MAX = 3
 const EXPLAINED = ['state', 'needs-attention', 'instances', 'wanted-instances', 'service-id', 'wanted-version'] as const
 

@@ -20,7 +20,7 @@ export interface Selection {
 
 const REMOVED = -1
 
-/** All rows in order. Most changes are changes of load: they cost one assignment, however many selections there are. */
+/** Keeps all rows sorted. Most changes affect only the load, and cost one assignment regardless of the selections. */
 export class RowIndex {
   readonly #byName = new Map<string, Cell>()
   readonly #selections = new Set<Selection>()

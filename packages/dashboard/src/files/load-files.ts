@@ -25,7 +25,7 @@ export interface PageFiles {
   /** The path of each library, by the name that imports use. */
   readonly libraries: Readonly<Record<string, string>>
   readonly entry: string
-  /** All that the entry imports statically. Browsers fetch these at once instead of level by level. */
+  /** The entry module's static imports. Browsers preload them together instead of level by level. */
   readonly preloads: readonly string[]
 }
 

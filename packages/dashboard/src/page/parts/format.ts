@@ -7,7 +7,7 @@ const UNITS = [
   ['h', 3_600_000],
   ['min', 60_000],
 ] as const
-/** Colours, cursor movements and window titles. */
+/** Matches terminal escape sequences: colours, cursor movements and window titles. */
 const TERMINAL_CODES = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\))/g
 
 export function count(value: number | null): string {
@@ -38,7 +38,7 @@ export function clock(time: string | number): string {
   return `${day === new Date().toDateString() ? '' : day.slice(4, 11)}${date.toTimeString().slice(0, 8)}`
 }
 
-/** As `waiter logs` names an instance. */
+/** Shortens an instance id in the same way as `waiter logs`. */
 export function shortId(instanceId: string): string {
   return instanceId.slice(-6)
 }

@@ -10,7 +10,7 @@ const WHOLE_STEPS = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map(step 
 
 export interface Sample {
   readonly time: number
-  /** One for each line. */
+  /** One value for each plotted line. */
   readonly values: readonly (number | null)[]
 }
 
@@ -20,7 +20,7 @@ interface PlotProps {
   readonly format: (value: number | null) => string
 }
 
-/** Lines over time, as large as the parent element. */
+/** Draws a time series chart that fills its parent element. */
 export function Plot(props: PlotProps): ComponentChild {
   const { samples, lines, format } = props
   const element = useRef<HTMLDivElement>(null)

@@ -5,7 +5,7 @@ import { shortId, withoutTerminalCodes } from '../parts/format.ts'
 import { callApi, describeFailure, pause, useLoop } from '../state/requests.ts'
 
 const LINES_MAX = 1_000
-/** Below the time-outs of common load balancers. */
+/** The long-poll duration, which stays below the timeouts of common load balancers. */
 const WAIT_SECS = 25
 /** A service that writes all the time is read this often. */
 const PAUSE_MS = 2_000

@@ -19,7 +19,7 @@ const EVENTS: Record<EventKind, readonly [title: string, tone: Tone]> = {
   'took-over': ['Version took over', 'good'],
   withdrawn: ['Version was withdrawn', 'bad'],
 }
-/** One decision causes many of these, and they would hide it. */
+/** Routine events. One scaling decision causes many of them, and they would bury it. */
 const ROUTINE: readonly EventKind[] = ['instance-started', 'instance-healthy', 'instance-stopped']
 
 export function Timeline({ decisions, events }: History): ComponentChild {

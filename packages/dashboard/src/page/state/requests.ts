@@ -1,6 +1,6 @@
 import { useLayoutEffect } from 'preact/hooks'
 
-/** After a failure. Each viewer waits up to twice as long, so that they do not all return at once. */
+/** The retry delay. Each viewer adds jitter of up to the same amount, so that they do not all reconnect at once. */
 const RETRY_MS = 1_500
 
 /** An error response of Waiter. */
