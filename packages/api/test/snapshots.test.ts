@@ -63,6 +63,28 @@ t.test('what is there is replaced only by force', async t => {
   t.same(await contentOf(store), { 'tokens/a': 'new', 'tokens/b': 'same', 'members/1': 'x' })
 })
 
+t.test('only a forced restore makes other clusters drop the tokens that Redis has lost', async t => {
+  const bytes = await takeSnapshot(await storeWith({ 'tokens/old': '1' }), header)
+  for (const [force, lost, wanted] of [
+    [false, 0, []],
+    [false, 1, ['write-back']],
+    [true, 0, ['confirm']],
+    [true, 1, ['write-back', 'confirm']],
+  ] as const) {
+    const store = await storeWith(lost > 0 ? { 'tokens/old': '1' } : {})
+    const recoveries: string[] = []
+    const shared: KeyValueStore = {
+      ...store,
+      list: prefix => store.list(prefix),
+      describeShared: async () => ({ isUp: true, isWritable: true, lost }),
+      recoverShared: async how => recoveries.push(how),
+    }
+    await restoreSnapshot(shared, bytes, force)
+    t.strictSame(recoveries, wanted, `force: ${force}, lost: ${lost}`)
+    t.strictSame(await contentOf(store), { 'tokens/old': '1' })
+  }
+})
+
 t.test('a damaged one changes nothing; one that is disturbed says so', async t => {
   const bytes = await takeSnapshot(await storeWith({ 'tokens/a': '1' }), header)
   const store = await storeWith({})

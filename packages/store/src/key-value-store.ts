@@ -69,7 +69,7 @@ export interface SharedHealth {
 /**
  * - `write-back` copies the lost entries into the shared store.
  * - `accept-loss` makes all clusters follow the shared store as it is.
- * - `confirm` does the same, but only if this cluster misses nothing there. It ends a restore.
+ * - `confirm` does the same, but only if this cluster misses nothing there. It ends a forced restore.
  */
 export type Recovery = 'write-back' | 'accept-loss' | 'confirm'
 

@@ -94,8 +94,8 @@ export class SnapshotRestorer {
       await this.#change({ key, value: undefined, expected: version })
     }
     await this.#flush()
-    // Other clusters may still miss tokens that the snapshot lacks.
-    if (shared?.isWritable === true) await store.recoverShared?.('confirm')
+    // A confirmation makes other clusters drop the tokens that only their copies have, so it needs force.
+    if (force && shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
   }
 

@@ -4,7 +4,7 @@ import type { StateChange, StoreState } from '../store-state.ts'
 import type { ChangesPage, Head, Position, RedisData, Seen } from './redis-data.ts'
 import { RedisFailure } from './redis-failure.ts'
 
-/** The log names this many of the keys that differ in a new epoch, or that Redis has lost. */
+/** The log names this many of the keys that differ in a new epoch, that Redis has lost, or that are dropped. */
 const KEYS_LOGGED_MAX = 20
 /** The ids of this many replaced stores are kept. The saved copy is at most a few replacements behind. */
 const FORMER_IDS_MAX = 8
@@ -96,12 +96,14 @@ export class LocalCopy {
       const isCurrent = await tryUpdate()
       if (this.descendsFrom(saved)) return
       const isNewer = saved.version > this.#state.version()
-      const showsLoss =
-        saved.id !== this.#id &&
-        this.#lost === 0 &&
-        this.#head?.isConfirmed !== true &&
-        [...values.keys()].some(key => this.#isVital(key) && this.#state.get(key) === undefined)
-      if (!showsLoss && !(isNewer && isCurrent)) return isNewer ? undefined : this.#noteFormer(saved.id)
+      const isReplaced = saved.id !== this.#id && this.#lost === 0
+      const missing = isReplaced ? [...values.keys()].filter(key => this.#state.get(key) === undefined) : []
+      const showsLoss = this.#head?.isConfirmed !== true && missing.some(key => this.#isVital(key))
+      if (!showsLoss && !(isNewer && isCurrent)) {
+        if (isNewer) return
+        this.#logDropped(missing)
+        return this.#noteFormer(saved.id)
+      }
       // The saved entries lack their own versions. Epoch 0 makes Redis begin a new epoch, which gives all entries new ones.
       this.#epoch = 0
       this.#id = saved.id
@@ -163,8 +165,10 @@ export class LocalCopy {
     }
     const version = first.version + changes.length
     const isSameStore = head.id === this.#id
-    const missing = isSameStore || head.isConfirmed ? [] : this.#state.list('').filter(({ key }) => !entries.has(key))
-    if (missing.some(({ key }) => this.#isVital(key))) return this.#noteLoss(missing, stateOf({ ...head, version }))
+    const missing = isSameStore ? [] : this.#state.list('').filter(({ key }) => !entries.has(key))
+    if (!head.isConfirmed && missing.some(({ key }) => this.#isVital(key)))
+      return this.#noteLoss(missing, stateOf({ ...head, version }))
+    this.#logDropped(missing.map(({ key }) => key))
     // Routers would ignore the lower versions of a Redis that is behind. The copy goes back when an epoch begins.
     if (!head.isBehind) {
       if (isSameStore && this.#epoch !== 0 && this.#epoch !== first.epoch) this.#logNewEpoch(entries)
@@ -202,6 +206,15 @@ export class LocalCopy {
     this.#lost = keys.length
     this.#missing = missing
     this.#missingAt = at
+  }
+
+  #logDropped(missing: readonly Key[]): void {
+    const keys = missing.filter(key => this.#isVital(key))
+    if (keys.length === 0) return
+    this.#log.warn(
+      { count: keys.length, keys: keys.slice(0, KEYS_LOGGED_MAX) },
+      'an operator has forced a restore or accepted a loss; this cluster drops the tokens that Redis lacks',
+    )
   }
 
   #logNewEpoch(entries: ReadonlyMap<Key, Versioned>): void {

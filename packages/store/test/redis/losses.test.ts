@@ -119,6 +119,23 @@ t.test(
   },
 )
 
+for (const isRunning of [true, false])
+  t.test(`a cluster that ${isRunning ? 'runs' : 'is down'} logs the tokens that it drops`, needsRedis, async t => {
+    const { redis, log, open, openFilled, openOther } = await start(t)
+    const first = await openFilled()
+    if (!isRunning) await first.close()
+    await redis.call('FLUSHALL')
+    const other = await openOther()
+    await put(other, 'a', 'one')
+    await other.recoverShared('confirm')
+    t.strictSame(await contentOf(isRunning ? first : await open()), { a: 'one' })
+    const dropped = log.records.items.filter(({ message }) => message.includes('drops the tokens'))
+    t.strictSame(
+      dropped.map(({ fields }) => fields),
+      [{ count: 1, keys: ['b'] }],
+    )
+  })
+
 t.test('a backup of Redis ends the loss, even an older one', needsRedis, async t => {
   const { redis, open, openFilled, untilSaved } = await start(t)
   const first = await openFilled()
