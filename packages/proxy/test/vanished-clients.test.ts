@@ -1,9 +1,11 @@
 import { execFile, spawnSync } from 'node:child_process'
+import { Server } from 'node:net'
 import { promisify } from 'node:util'
 import { silentLogger } from '@waiter/base'
 import t from 'tap'
 import { DEFAULT_LIMITS } from '../src/contract/limits.ts'
 import { VanishedClients, type WatchedClient } from '../src/engine/vanished-clients.ts'
+import { enableKeepAlive } from '../src/sockets/keep-alive.ts'
 import { parseTcpTable, type UnacknowledgedSockets } from '../src/sockets/tcp-table.ts'
 import { TimerWheel } from '../src/time/timer-wheel.ts'
 import { FakeClock } from './support/fake-clock.ts'
@@ -81,6 +83,28 @@ t.test('the parser finds connections with unanswered retransmissions or window p
       [14, { queuedBytes: 1_048_576, attempts: 4 }],
     ],
   )
+})
+
+t.test('keep-alive outlasts a network gap of 30 s, and cuts a vanished client within 100 s', async t => {
+  for (const status of [0, -1]) {
+    let [idleMs, intervalMs, count] = [0, 0, 0]
+    const recorder = (unitMs: number) => ({
+      setKeepAlive: (_isEnabled: boolean, idle: number, interval = 1_000 / unitMs, probes = 10) => {
+        ;[idleMs, intervalMs, count] = [idle * unitMs, interval * unitMs, probes]
+        return status
+      },
+    })
+    const server = Object.assign(new Server(), { _handle: recorder(1_000) })
+    enableKeepAlive(server, DEFAULT_LIMITS.clientKeepAliveMs)
+    if (status !== 0) count = 0
+    server.emit('connection', recorder(1))
+    const way = status === 0 ? 'on the listening socket' : 'on each connection'
+    t.ok((count - 1) * intervalMs > 30_000, `the last probe comes after the gap, ${way}`)
+    t.ok(
+      idleMs + count * intervalMs + 3 * DEFAULT_LIMITS.clientAckCheckMs <= 100_000,
+      `also with a late heartbeat, ${way}`,
+    )
+  }
 })
 
 const NAMESPACE = ['--map-root-user', '--net']

@@ -70,7 +70,7 @@ export interface ProxyLimits {
   readonly interimResponsesMax: number
   /** Time between probes of a client that half-closed: tells "finished sending" from "gone". */
   readonly halfCloseProbeMs: number
-  /** TCP keep-alive probes a client after this silence, in whole seconds. Node then sends ten probes, one per second. */
+  /** TCP keep-alive probes a client after this silence, in whole seconds. Eight unanswered probes, 5 s apart, cut it. */
   readonly clientKeepAliveMs: number
   /** Time between checks for clients that acknowledge no data. Such a client is cut after two to three of these. */
   readonly clientAckCheckMs: number
@@ -112,7 +112,7 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   interimResponsesMax: 64,
   halfCloseProbeMs: 250,
   // In the worst case a heartbeat comes just before the last probe, so both times add up: 55 s + 45 s.
-  clientKeepAliveMs: 45_000,
+  clientKeepAliveMs: 15_000,
   clientAckCheckMs: 15_000,
 }
 
