@@ -2,11 +2,11 @@ import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
 import type { LeaderLink, ServiceSummary, SuccessionRequest } from '@waiter/protocol'
 import type { Descriptor } from '@waiter/services'
 
-/** A leader that is there answers within milliseconds; one that does not must not keep a healthy version from serving. */
+/** A live leader responds within milliseconds. A silent one must not keep a healthy version from serving. */
 const ANSWER_MS = 2_000
-/** A version that fell ill after it took over is announced anew, this often at most. */
+/** The minimum interval between repeated announcements of a version that became unhealthy after taking over. */
 const AGAIN_MS = 5_000
-/** Successions remembered, to tell a new leader of. */
+/** Limits the successions that are kept for sending to a new leader. */
 const SUCCESSIONS_MAX = 1_000
 /** A new leader is sent successions up to this age. Older versions are no longer on probation. */
 const REMEMBERED_MS = 600_000
@@ -33,7 +33,7 @@ export class SuccessionBook {
     this.#nowMs = options.nowMs
   }
 
-  /** Asks the leader, unless that was done. */
+  /** Requests a succession from the leader, unless it was already requested. */
   announce(request: SuccessionRequest, { isAnswered, isFalling }: { isAnswered: boolean; isFalling: boolean }): void {
     const key = keyOf(request.definition.id, request.predecessorId)
     const known = this.#announced.get(key)
@@ -50,7 +50,7 @@ export class SuccessionBook {
     this.#leader()?.wantSuccession(request)
   }
 
-  /** Takes what the leader says of a service. One that has lost all its instances must take over again. */
+  /** Applies the leader's summary of a service. A service that has lost all its instances must take over again. */
   observe(serviceId: ServiceId, summary: ServiceSummary | undefined): void {
     if (summary === undefined || summary.healthy === 0) this.#takeovers.delete(serviceId)
     else if (summary.successions.length > 0) {
@@ -59,13 +59,13 @@ export class SuccessionBook {
     }
   }
 
-  /** This holds even if a new leader has not learnt of it yet, and calls the succession pending. */
+  /** Checks whether a version has taken over, even if a new leader still reports the succession as pending. */
   hasTakenOver({ serviceId, tokens }: Descriptor): boolean {
     const versions = this.#takeovers.get(serviceId)
     return versions !== undefined && tokens.some(({ version }) => versions.includes(version))
   }
 
-  /** The leader was asked a moment ago and has not said anything yet. */
+  /** Checks whether a recent request for this succession still awaits the leader's response. */
   isAwaitingAnswer(successorId: ServiceId, predecessorId: ServiceId): boolean {
     const announced = this.#announced.get(keyOf(successorId, predecessorId))
     const isConnected = this.#leader()?.leader.isConnected ?? false
@@ -81,7 +81,7 @@ export class SuccessionBook {
     return dueAtMs
   }
 
-  /** For a new leader. */
+  /** Returns the successions to send to a new leader. */
   all(): readonly SuccessionRequest[] {
     const sinceMs = this.#nowMs() - REMEMBERED_MS
     for (const [key, { firstAtMs }] of this.#announced) if (firstAtMs < sinceMs) this.#announced.delete(key)

@@ -20,10 +20,10 @@ export type { HeaderReader }
 
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** What a selection comes to for one requester; kept up to date for as long as it is remembered. */
+/** The version chosen for a selection and requester. It is kept up to date while it is cached. */
 export interface Choice {
   resolution: Resolution
-  /** Asked for each request, if there is one. */
+  /** If set, the splitter picks the version for each request. */
   splitter: TrafficSplitter | undefined
 }
 
@@ -36,7 +36,7 @@ export interface VersionChooserOptions {
   readonly clocks: Clocks
 }
 
-/** A choice that follows what happens to the versions among which it was made. */
+/** A choice that is updated when one of its candidate versions changes. */
 interface Followed extends Choice {
   readonly rollout: Rollout
   readonly requester: string | undefined
@@ -44,13 +44,12 @@ interface Followed extends Choice {
 }
 
 /**
- * Chooses which version of a token serves (docs/versions.md). Choosing happens when a selection
- * is seen for the first time, and again when one of the services concerned changes or time demands it; requests only
- * read the outcome.
+ * Chooses which version of a token serves (docs/versions.md). It chooses when a selection is first seen, and again when
+ * one of its services changes or a timer expires. Requests only read the result.
  */
 export class VersionChooser implements VersionFacts {
   readonly successions: SuccessionBook
-  /** The version that answered a selection cannot any more; another does now. */
+  /** Called when a selection's version can no longer serve and another one replaces it. */
   onChange: (from: Descriptor, to: Descriptor, requester: string | undefined) => void = () => undefined
   readonly #options: VersionChooserOptions
   readonly #followedByService = new Map<ServiceId, Set<Followed>>()
@@ -62,9 +61,9 @@ export class VersionChooser implements VersionFacts {
   }
 
   /**
-   * Chooses for a selection. An outcome that is remembered is kept up to date until `forgetAll`; a refusal never is.
+   * Chooses a version for a selection. A cached result is kept up to date until `forgetAll`; a refusal never is.
    *
-   * @param wanted `isLatest`: what the tokens mean now, whatever answers for it
+   * @param wanted `isLatest` selects the tokens' current version, ignoring fallback
    */
   choose(
     latest: Descriptor,
@@ -92,7 +91,7 @@ export class VersionChooser implements VersionFacts {
     return followed
   }
 
-  /** Whatever was remembered is not any more. */
+  /** Clears all cached choices and their timers. */
   forgetAll(): void {
     for (const all of this.#followedByService.values()) for (const { timer } of all) clearTimeout(timer)
     this.#followedByService.clear()
@@ -109,7 +108,7 @@ export class VersionChooser implements VersionFacts {
 
   isWithdrawn(version: Descriptor): boolean {
     if (findWithdrawal(version, this.#options.findWithdrawals) !== undefined) return true
-    // The leader says so some milliseconds before the store does.
+    // The leader reports a withdrawal a few milliseconds before the store does.
     return this.#summaryOf(version.serviceId)?.successions.some(isWithdrawalOf(version)) ?? false
   }
 
@@ -126,21 +125,21 @@ export class VersionChooser implements VersionFacts {
     return this.#options.table.get(serviceId)?.summary
   }
 
-  /** The leader has sent news of a service. Chooses again wherever it is one of the versions. */
+  /** Repeats every choice that involves a service which the leader has just updated. */
   serviceChanged(serviceId: ServiceId): void {
     this.successions.observe(serviceId, this.#summaryOf(serviceId))
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 
-  /** @returns after how long time alone changes the outcome */
+  /** @returns the delay after which the choice must be repeated even if nothing else changes */
   #update(followed: Followed): Millis {
     const { rollout, requester } = followed
     const { clocks } = this.#options
-    // Versions of tokens tell by the wall clock when they were written.
+    // Token versions carry wall-clock timestamps.
     const wallMs = clocks.wallMs()
     const before = rollout.choose(this, wallMs)
     this.#announce(followed, before)
-    // What was announced just now is being answered.
+    // Choose again, because the announcement above now awaits the leader's response.
     const state = rollout.choose(this, wallMs)
     const { chosen, newest, partner } = state
     const isFallback = chosen !== rollout.versions[0]
@@ -152,7 +151,7 @@ export class VersionChooser implements VersionFacts {
     return Math.min(state.choice.untilMs - wallMs, this.successions.answerDueAtMs(newest.serviceId) - clocks.nowMs())
   }
 
-  /** Requests that wait for a version that cannot serve go on to the one that does. */
+  /** Moves queued requests from a version that cannot serve to the one that does. */
   #leave(from: Descriptor, to: Descriptor, requester: string | undefined): void {
     if (from === to || from.serviceId === to.serviceId) return
     if (this.isWithdrawn(from) || !this.isHealthy(from.serviceId)) this.onChange(from, to, requester)
@@ -165,7 +164,7 @@ export class VersionChooser implements VersionFacts {
     followed.timer = setTimeout(again, Math.min(TIMER_MS_MAX, Math.max(1, delayMs))).unref()
   }
 
-  /** Has the leader bring the newest version to size while an older one serves. */
+  /** Asks the leader to scale up the newest version while an older one serves. */
   #announce({ rollout, requester }: Followed, { newest, predecessor, choice }: RolloutState): void {
     const { newestChange } = rollout
     if (predecessor === undefined || newestChange === undefined) return
@@ -194,7 +193,7 @@ export class VersionChooser implements VersionFacts {
     if (split === undefined || !own.ok || !other.ok) return undefined
     this.#options.references.note(partner)
     if (!this.isHealthy(partner.serviceId)) {
-      // Until it is there, the newest version serves its share.
+      // Until the partner version is running, the newest version serves its share.
       this.#options.table.need(this.#options.table.open(partner.definition), partner.reference)
       return undefined
     }
