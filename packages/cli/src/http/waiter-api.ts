@@ -216,13 +216,13 @@ export class WaiterApi {
     return this.#json(request, await this.#client.send(request))
   }
 
-  /** @returns what was done, in words */
+  /** @returns the server's description of the result */
   async drain(node: string): Promise<string> {
     const request: ApiRequest = { method: 'POST', path: `/drain?${query({ node })}` }
     return textOf(this.#json(request, await this.#client.send(request)), 'result')
   }
 
-  /** @returns what was done, in words */
+  /** @returns the server's description of the result */
   async undrain(node: string): Promise<string> {
     const request: ApiRequest = { method: 'POST', path: `/undrain?${query({ node })}` }
     return textOf(this.#json(request, await this.#client.send(request)), 'result')

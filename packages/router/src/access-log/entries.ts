@@ -25,7 +25,7 @@ export interface ResponseLogPart {
 
 /** The outcome of a proxied request. */
 export interface ProxiedEnding {
-  /** Absent when the client left before any. */
+  /** Undefined if the client disconnected before the response. */
   readonly status: number | undefined
   readonly cid: string
   readonly service: ServiceLogPart
@@ -53,7 +53,7 @@ export interface ProxiedEnding {
 export interface OwnEnding {
   readonly cid: string
   readonly type: RequestType
-  /** Absent when the client left before any. */
+  /** Undefined if the client disconnected before the response. */
   readonly status?: number | undefined
   readonly errorClass?: string | undefined
   readonly grpcStatus?: string | undefined
