@@ -315,3 +315,36 @@ t.test('a former version serves only users whom the token admits now, and a new 
   t.not((await idOf('shop', 'carol')).text, former)
   t.strictSame(withKeys.link.needs.slice(needs), [], 'the split starts none of her versions')
 })
+
+t.test('a former owner’s version serves only after a hand-over that keeps its authentication', async t => {
+  const { table } = withKeys.router
+  const [open, split] = [{ authentication: 'disabled' }, { 'traffic-split': { percent: 1 } }]
+  for (const [token, steps, change, isServing] of [
+    ['retaken', ['delete', 'bob'], {}, false],
+    ['retaken-open', ['delete', 'bob'], open, false],
+    ['retaken-split', ['delete', 'bob'], split, false],
+    ['handed-over', ['hand over', 'bob'], {}, true],
+    ['handed-over-open', ['hand over', 'bob'], open, false],
+    ['recreated', ['delete', 'alice'], {}, true],
+  ] as const) {
+    const hers = { ...PROGRAM, name: token, 'run-as-user': 'alice', 'permitted-user': '*' }
+    const next = { ...hers, version: '2', ...change }
+    const his = { ...next, 'run-as-user': 'bob' }
+    const headers = { ...basic('carol'), host: token }
+    await write(withKeys, basic('alice'), token, hers)
+    await outcomeOf(withKeys, '/', headers)
+    const { text: former } = await withKeys.call({ path: '/service-id', headers })
+    const summary = { ...exampleView(former).summary, healthy: 1, requested: 1 }
+    const upserts = [{ definition: table.get(former)!.definition, leases: [], summary }]
+    table.applyAssignment({ isFull: false, upserts, removals: [] })
+    const writes = {
+      delete: ['alice', undefined],
+      'hand over': ['alice', { ...PROGRAM, owner: 'bob' }],
+      alice: ['alice', next],
+      bob: ['bob', his],
+    } as const
+    for (const step of steps) await write(withKeys, basic(writes[step][0]), token, writes[step][1])
+    const answer = await withKeys.call({ path: '/service-id', headers })
+    t.strictSame([answer.status, answer.text === former], [200, isServing], token)
+  }
+})

@@ -67,7 +67,7 @@ export {
   roleTowards,
   roleTowardsToken,
 } from './access/permissions.ts'
-export { isOfFormerOwner, mayReadVersion, type TokenViewer } from './access/version-access.ts'
+export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
 export {
   createServicesConfig,

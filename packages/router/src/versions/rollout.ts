@@ -2,10 +2,10 @@ import type { ServiceId } from '@waiter/base'
 import {
   chooseVersion,
   type Descriptor,
-  type FormerVersion,
   formerVersions,
   isOfFormerOwner,
   latestUpdateMs,
+  mayServeInPlaceOf,
   type ResolveInput,
   type SourceToken,
   type VersionChoice,
@@ -45,9 +45,14 @@ export class Rollout {
   /** Versions of former owners. They serve only as long as they run. */
   readonly #inherited: ReadonlySet<Descriptor>
 
-  private constructor(latest: Descriptor, former: readonly FormerVersion[], fallbackUntilMs: number) {
-    this.versions = [latest, ...former.map(version => version.descriptor)]
-    this.newestChange = former[0]?.supersededBy
+  private constructor(
+    latest: Descriptor,
+    former: readonly Descriptor[],
+    newestChange: SourceToken | undefined,
+    fallbackUntilMs: number,
+  ) {
+    this.versions = [latest, ...former]
+    this.newestChange = newestChange
     this.#fallbackUntilMs = fallbackUntilMs
     this.#inherited = new Set(this.versions.filter(version => isOfFormerOwner(latest.discovery, version.discovery)))
   }
@@ -61,8 +66,11 @@ export class Rollout {
     // While a token splits traffic, two versions may serve.
     const untilMs = isSplit ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
     if (nowMs >= untilMs && !facts.isWithdrawn(latest)) return undefined
-    const former = [...formerVersions(latest, input)]
-    return former.length === 0 ? undefined : new Rollout(latest, former, untilMs)
+    const history = [...formerVersions(latest, input)]
+    const former = history
+      .map(version => version.descriptor)
+      .filter(version => mayServeInPlaceOf(latest.discovery, version.discovery))
+    return former.length === 0 ? undefined : new Rollout(latest, former, history[0]?.supersededBy, untilMs)
   }
 
   /** Chooses by what is known now. */

@@ -36,6 +36,25 @@ export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
   )
 }
 
+/**
+ * May a former version answer requests for the latest one? A former owner's version may only if that owner handed the
+ * token over, and if it requires the same authentication. A user who takes the name of a deleted token inherits nothing.
+ */
+export function mayServeInPlaceOf(latest: Discovery, former: Discovery): boolean {
+  if (!isOfFormerOwner(latest, former)) return true
+  const authenticationOf = ({ template }: Discovery): string => template.authentication ?? 'standard'
+  return (
+    authenticationOf(latest) === authenticationOf(former) &&
+    !latest.records.some(({ record }, index) => wasDeletedSince(record, former.records[index]?.record ?? record))
+  )
+}
+
+function wasDeletedSince(record: TokenRecord, version: PreviousToken): boolean {
+  for (let at: PreviousToken | undefined = record; at !== undefined && at !== version; at = at.previous)
+    if (at.deleted === true) return true
+  return false
+}
+
 /** May a user read the `env` of this version? The present owner, editor and run-as user inherit no rights from former owners. */
 export function mayReadVersion(record: TokenRecord, version: PreviousToken, viewer: TokenViewer): boolean {
   const { requester, entitlements, isPage = false } = viewer
