@@ -196,7 +196,14 @@ t.test('the descriptor cache', async t => {
       versions: createVersions(entitlements).versions,
       isOneUser: true,
       findOverrides: () => undefined,
-      findServiceDescription: () => undefined,
+      findServiceDescription: () => ({
+        cmd: 'serve',
+        cpus: 1,
+        mem: 1,
+        version: '1',
+        'run-as-user': 'alice',
+        'permitted-user': '*',
+      }),
     })
     const find = (name: string, requester = 'alice') =>
       cache
@@ -204,6 +211,27 @@ t.test('the descriptor cache', async t => {
         .resolveFor({ principal: requester })
     return { replica, cache, find }
   }
+
+  await t.test('a blank x-waiter-token selects the token of each host', async t => {
+    const { replica, cache } = setUp()
+    for (const host of ['one', 'two']) replica.learn(host, text(), 1)
+    for (const blank of ['', '\u00a0'])
+      for (const host of ['one', 'two']) {
+        const found = cache.select(headOf({ headers: { host } }), new Map([['token', blank]])).resolveFor(alice)
+        t.strictSame(found.ok && found.value.discovery.names, [host])
+      }
+  })
+
+  await t.test('x-waiter-forward-authorization holds for its own request only', async t => {
+    const { cache } = setUp()
+    const modes = ['true', undefined, 'false', 'true'].map(value => {
+      const headers = new Map([['token', '^SERVICE-ID#x']])
+      if (value !== undefined) headers.set('forward-authorization', value)
+      const found = cache.select(headOf({ headers: { host: 'localhost' } }), headers).resolveFor(alice)
+      return found.ok && found.value.authorizationMode
+    })
+    t.strictSame(modes, ['client', 'client-or-waiter', 'waiter', 'client'])
+  })
 
   await t.test('remembers a selection until any token changes', async t => {
     const { replica, find } = setUp()

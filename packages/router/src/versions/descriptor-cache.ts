@@ -74,10 +74,14 @@ export class DescriptorCache {
   select(head: RequestHead, headers: WaiterHeaders | undefined): Selection {
     const isCacheable =
       headers === undefined ||
-      (isCacheableSelection(headers, this.#options.config.unsupportedHeaders) && !headers.has('fallback-period-secs'))
+      (isCacheableSelection(headers, this.#options.config.unsupportedHeaders) &&
+        // These two describe no service, but they change the outcome.
+        !headers.has('fallback-period-secs') &&
+        !headers.has('forward-authorization'))
     if (!isCacheable) return this.#discover(head, headers, undefined)
     this.#forgetIfOutdated()
-    const token = headers?.get('token')
+    // A blank header names no token, so the host decides, as in `discoverService`.
+    const token = headers?.get('token')?.trim() || undefined
     const selections = token === undefined ? this.#byHost : this.#byToken
     // As it was written: another spelling may mean another token.
     const name = token ?? head.authority
