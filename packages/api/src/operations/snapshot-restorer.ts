@@ -13,13 +13,13 @@ import {
   type Write,
 } from '@waiter/store/port'
 
-/** A write that fails for now is tried again this often: control nodes elect a leader within a second or so. */
+/** Limits the attempts after a transient write failure. Control nodes elect a leader within about a second. */
 const ATTEMPTS_MAX = 5
 const RETRY_MS = 1_000
 
 /**
- * What cannot be one change anyway goes in pieces that delay no other write: control nodes work on one of them for some
- * milliseconds, and elect no other leader meanwhile.
+ * The batch size for a restore that cannot be atomic. A batch takes the control nodes a few milliseconds, so it neither
+ * delays other writes nor causes an election.
  */
 const PIECE_BYTES = 2 ** 20
 
@@ -28,7 +28,7 @@ export interface Restored {
   readonly written: number
   /** Entries that the snapshot does not have. */
   readonly removed: number
-  /** Each took effect as a whole. */
+  /** The number of batches, each of which was applied atomically. */
   readonly pieces: number
 }
 
@@ -39,21 +39,22 @@ export interface SnapshotRestorerOptions {
   readonly force: boolean
 }
 
-/** What the store has, without the value. */
+/** The metadata of an existing store entry, without its value. */
 interface Present {
   readonly version: Version
   readonly digest: string
 }
 
 /**
- * Puts a snapshot into a cluster that is empty; `force`: in place of what it has. All at once: whatever breaks off in
- * between, the cluster has what it had, or all of the snapshot. Where that is too much for the store
- * ({@link WRITES_BYTES_MAX} of changes), or it writes one key at a time, in small pieces: first what is new or different, then
- * what is to go. The last of them may be missing when it breaks off.
+ * Restores a snapshot into an empty cluster, or with `force` replaces the cluster's data. The restore is atomic: after
+ * an interruption, the cluster has either its old data or the whole snapshot.
+ *
+ * If the changes exceed {@link WRITES_BYTES_MAX}, or the store writes one key at a time, it uses small batches instead:
+ * new and changed entries first, then deletions. An interruption may then leave the last batches unapplied.
  */
 export class SnapshotRestorer {
   readonly #options: SnapshotRestorerOptions
-  /** Not written yet: everything, as long as that may become one change; then one piece. */
+  /** The pending writes: all of them while an atomic restore is still possible, otherwise one batch. */
   #waiting: Write[] = []
   #waitingBytes = 0
   #waitingBytesMax: number
@@ -139,7 +140,7 @@ export class SnapshotRestorer {
     }
   }
 
-  /** Whatever an attempt that failed has done after all, it did all of it: the first key tells. */
+  /** Writes one batch. A failed attempt applied either all of it or nothing, so the first key shows which. */
   async #write(piece: readonly Write[]): Promise<Outcome> {
     const { store } = this.#options
     const [first] = piece as readonly [Write, ...Write[]]
@@ -160,7 +161,7 @@ export class SnapshotRestorer {
   }
 }
 
-/** Two values with the same digest are one. */
+/** Hashes a value. Values with the same digest are treated as equal. */
 function digestOf(value: string): string {
   return hash('sha256', value, 'base64')
 }

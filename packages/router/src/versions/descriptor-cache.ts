@@ -17,7 +17,7 @@ import {
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
-/** Descriptors remembered; beyond that all are forgotten, which costs each its next request some 100 µs. */
+/** Limits the descriptor cache. It is cleared when full, which costs each entry's next request about 100 µs. */
 const ENTRIES_MAX = 20_000
 const NO_HEADERS: WaiterHeaders = new Map()
 const NO_HEAD: HeaderReader = { get: () => undefined }
@@ -37,13 +37,13 @@ export interface DescriptorCacheOptions {
 export interface Selected {
   readonly ok: true
   readonly value: Descriptor
-  /** The service that the tokens mean now, when an older version answers for it. */
+  /** The tokens' current service, if an older version serves in its place. */
   readonly fallbackFrom: ServiceId | undefined
-  /** What the answer must say so that the next request comes to the same version. */
+  /** Response headers that pin the client's next request to the same version. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
 }
 
-/** A request's outcome of finding its service. */
+/** The result of resolving a request to a service. */
 export type Resolution = Selected | { readonly ok: false; readonly error: DescriptorError }
 
 /** The requester, and whether they agreed that a service without a user runs as them. */
@@ -56,8 +56,8 @@ export interface Requester {
 }
 
 /**
- * Finds the service that a request names. What depends on a token alone is remembered until any token changes: on the
- * hot path this is one map look-up.
+ * Finds the service that a request names. Results that depend only on a token are cached until any token changes, so
+ * the hot path costs one map lookup.
  */
 export class DescriptorCache {
   readonly #options: DescriptorCacheOptions
@@ -70,7 +70,7 @@ export class DescriptorCache {
     this.#options = options
   }
 
-  /** What a request names, before authentication. */
+  /** Returns the selection that a request names. It runs before authentication. */
   select(head: RequestHead, headers: WaiterHeaders | undefined): Selection {
     const isCacheable =
       headers === undefined ||
@@ -83,12 +83,12 @@ export class DescriptorCache {
     // A blank header names no token, so the host decides, as in `discoverService`.
     const token = headers?.get('token')?.trim() || undefined
     const selections = token === undefined ? this.#byHost : this.#byToken
-    // As it was written: another spelling may mean another token.
+    // Use the name as written, because another spelling may mean another token.
     const name = token ?? head.authority
     return selections.get(name) ?? this.#discover(head, headers ?? NO_HEADERS, { selections, name })
   }
 
-  /** Something that descriptors depend on beside tokens has changed. */
+  /** Clears the cache after a change to an input of descriptors other than tokens. */
   forget(): void {
     this.#generation = -1
   }
@@ -127,7 +127,7 @@ export class DescriptorCache {
       isLatest: boolean,
     ): Choice =>
       this.#resolve(discovery, { ...input, requester: principal, hasConsent, isIdOnly }, { isRemembered, isLatest })
-    // Failures are not remembered: a client that tries names at random must not push out what others use.
+    // Failures are not cached, so that a client that tries random names cannot evict useful entries.
     const selection = new Selection(discoverService(input), resolve, () => {
       this.#entryCount += 1
       place?.selections.set(place.name, selection)
@@ -146,10 +146,10 @@ export class DescriptorCache {
   }
 }
 
-/** What a request names: tokens, headers or both; and the services that this means, one for each requester. */
+/** The tokens and headers that a request names, and the service that they resolve to for each requester. */
 export class Selection {
   readonly discovery: Result<Discovery, DescriptorError>
-  /** Nothing but the requester decides: no maintenance, no redirect, no token without authentication. */
+  /** True if the result depends only on the requester: no maintenance, redirect or disabled authentication applies. */
   readonly isPlain: boolean
   readonly #resolve: (discovery: Discovery, requester: Requester, isLatest: boolean) => Choice
   readonly #onSuccess: () => void
@@ -183,7 +183,7 @@ export class Selection {
     return choice.splitter === undefined ? choice.resolution : choice.splitter.pick(head)
   }
 
-  /** The service that the tokens mean now, whatever answers for it. */
+  /** Resolves the tokens' current service, ignoring fallback to older versions. */
   resolveLatestFor(requester: Requester): Resolution {
     return this.discovery.ok ? this.#resolve(this.discovery.value, requester, true).resolution : this.discovery
   }

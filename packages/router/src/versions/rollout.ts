@@ -13,29 +13,29 @@ import {
 
 const MS_PER_SECOND = 1_000
 
-/** What is known of services and withdrawals when a version is to be chosen. */
+/** The facts about services and withdrawals that the choice of a version depends on. */
 export interface VersionFacts {
   isHealthy(serviceId: ServiceId): boolean
-  /** It has no instance only because it has no requests. */
+  /** Checks whether a service has no instance only because it has no requests. */
   isScaledToZero(serviceId: ServiceId): boolean
   isWithdrawn(version: Descriptor): boolean
-  /** Is the newer one still being brought to the size that it needs to take over from the older one? */
+  /** Checks whether the newest version is still scaling up to take over from its predecessor. */
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean
 }
 
-/** The choice, with what follows from it. */
+/** The chosen version, and the roles of the other versions. */
 export interface RolloutState {
   readonly choice: VersionChoice
   readonly chosen: Descriptor
   /** The newest version that is not withdrawn. */
   readonly newest: Descriptor
-  /** The version from which `newest` is to take over, while that may be: a healthy one, else one that was scaled to zero. */
+  /** The version that `newest` may still take over from: a healthy one, else one that was scaled to zero. */
   readonly predecessor: Descriptor | undefined
   /** The version that gets the rest of a traffic split. */
   readonly partner: Descriptor | undefined
 }
 
-/** What a request's tokens say now, and what they said before: the versions among which one is chosen. */
+/** The current and former versions of a request's tokens, among which one is chosen to serve. */
 export class Rollout {
   /** Newest first. */
   readonly versions: readonly Descriptor[]
@@ -57,7 +57,7 @@ export class Rollout {
     this.#inherited = new Set(this.versions.filter(version => isOfFormerOwner(latest.discovery, version.discovery)))
   }
 
-  /** Undefined when the newest version serves, whatever happens. */
+  /** Returns undefined if the newest version serves unconditionally. */
   static of(latest: Descriptor, input: ResolveInput, facts: VersionFacts, nowMs: number): Rollout | undefined {
     const updatedMs = latestUpdateMs(latest)
     if (updatedMs === undefined) return undefined
@@ -73,11 +73,11 @@ export class Rollout {
     return former.length === 0 ? undefined : new Rollout(latest, former, history[0]?.supersededBy, untilMs)
   }
 
-  /** Chooses by what is known now. */
+  /** Chooses a version from the current facts. */
   choose(facts: VersionFacts, nowMs: number): RolloutState {
     const withdrawnIds = new Set<ServiceId>()
     const states = this.versions.map(version => {
-      // An older version that is the same service is as bad.
+      // An older version with the same service id counts as withdrawn too.
       const isWithdrawn = withdrawnIds.has(version.serviceId) || facts.isWithdrawn(version)
       if (isWithdrawn) withdrawnIds.add(version.serviceId)
       const isHealthy = facts.isHealthy(version.serviceId)
@@ -102,13 +102,13 @@ export class Rollout {
   }
 }
 
-/** The traffic split that a version asks for, if it is one. */
+/** Returns a version's traffic split, if it has one. */
 export function splitOf({ discovery }: Descriptor): Descriptor['discovery']['metadata']['traffic-split'] {
   const split = discovery.metadata['traffic-split']
   return split === undefined || split.percent >= 100 ? undefined : split
 }
 
-/** `x-waiter-fallback-period-secs` over the token's; nonsense does not count. */
+/** Returns the fallback period. A valid `x-waiter-fallback-period-secs` overrides the token's value. */
 function fallbackPeriodSecs(latest: Descriptor, { headers }: ResolveInput): number {
   const given = headers.get('fallback-period-secs')
   return given !== undefined && /^\d{1,6}$/.test(given) ? Number(given) : latest.fallbackPeriodSecs
