@@ -90,7 +90,7 @@ for (const [membership, want] of [
 }
 
 t.test('nohup is noticed, although Node forgets that it ignored SIGHUP', async t => {
-  const program = 'import("./packages/schedulers/src/process/starter.ts").then(m => console.log(m.isStartedByNohup()))'
+  const program = 'import("./packages/drivers/src/process/starter.ts").then(m => console.log(m.isStartedByNohup()))'
   const node = `${process.execPath} -e '${program}'`
   for (const [command, want] of [
     [node, 'false'],
@@ -112,7 +112,7 @@ t.test('nohup is noticed, although Node forgets that it ignored SIGHUP', async t
 
 t.test('Node raises its own limit, and that of its shell is found all the same', async t => {
   const program =
-    'import("./packages/schedulers/src/process/starter-limits.ts").then(m => console.log(m.findOpenFilesLimit()))'
+    'import("./packages/drivers/src/process/starter-limits.ts").then(m => console.log(m.findOpenFilesLimit()))'
   const input = `ulimit -S -n 777; ${process.execPath} -e '${program}'`
   t.equal(String(execFileSync('/bin/bash', ['-s'], { input })).trim(), '777')
 })
