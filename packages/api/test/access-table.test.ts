@@ -91,22 +91,28 @@ t.test('who may name a token in which way, and whose process gets its env', asyn
   }
   // The columns are alice, eve, root, carol and bob.
   for (const [token, alone, withParam, derived, withCommand] of [
-    ['private', '403 403 403 env 403', '403 403 403 403 403', 'env env env bare 403', 'env env env bare 403'],
-    ['public', 'env env env env env', 'env 403 env 403 403', 'env env env bare bare', 'env env env bare bare'],
-    ['for-carol', 'env env env env 403', 'env env env env 403', 'env env env env 403', 'env env env bare 403'],
+    ['private', '403 403 403 env 403', '403 403 403 403 403', 'env 403 403 bare 403', 'env 403 403 bare 403'],
+    ['public', 'env env env env env', 'env 403 env 403 403', 'env bare bare bare bare', 'env bare bare bare bare'],
+    ['for-carol', 'env 403 403 env 403', 'env 403 403 env 403', 'env 403 403 env 403', 'env 403 403 bare 403'],
     ['for-all', 'env env env env env', 'env env env env env', 'env env env env env', 'env env env bare bare'],
-    ['unshared', undefined, undefined, 'env env env 403 403', 'env env env 403 403'],
+    ['unshared', 'env 403 env 403 403', undefined, 'env 403 bare 403 403', 'env 403 bare 403 403'],
   ] as const) {
-    if (alone !== undefined) t.equal(await row(() => ({ token })), alone, `${token} alone`)
+    t.equal(await row(() => ({ token })), alone, `${token} alone`)
     if (withParam !== undefined)
       t.equal(await row(() => ({ token, 'param-colour': 'red' })), withParam, `${token} with a param`)
     t.equal(await row(() => ({ token, cmd: 'env' })), withCommand, `${token} with a command`)
     for (const [way, fieldsOf] of Object.entries(asAnotherUser))
       t.equal(await row(user => fieldsOf(token, user)), derived, `${token} with ${way}`)
   }
+  for (const editor of [{ editor: 'bob' }, {}]) {
+    const token = `frag-${Object.keys(editor).length}`
+    await write(withKeys, basic('bob'), token, { cmd: 'env' })
+    await write(withKeys, basic('bob'), token, { cmd: 'env', owner: 'alice', ...editor })
+    t.equal(await ask('bob', { token: `for-all,${token}` }), 'bare', 'a command that bob gave to alice is still his')
+  }
   const { text: id } = await withKeys.call({ path: '/service-id', headers: { ...basic('carol'), host: 'private' } })
   for (const [way, fieldsOf] of Object.entries(asAnotherUser))
-    t.equal(await row(user => fieldsOf(`^SERVICE-ID#${id}`, user)), 'env 403 env bare 403', `a service id with ${way}`)
+    t.equal(await row(user => fieldsOf(`^SERVICE-ID#${id}`, user)), 'env 403 403 bare 403', `a service id with ${way}`)
   t.equal(await outcomeOf(withKeys, '/', { ...basic('bob'), host: 'private', 'x-waiter-mem': '129' }), 403, 'by host')
   t.equal(await outcomeOf(withKeys, '/', { ...basic('bob'), host: 'for-carol' }), 403, 'before the consent page')
 })

@@ -34,8 +34,22 @@ t.test('U3 variables stay with the program that they are for', async t => {
   }
   t.same(envOf('bob', { token: 'hers', 'env-mine': 'x' }), { MINE: 'x' })
   t.same(envOf('alice', { token: 'hers', cmd: 'env' }), secret, 'the owner keeps them')
-  t.same(envOf('root', { token: 'hers', cmd: 'env' }), secret, 'so does an administrator')
   t.same(envOf('bob', { token: 'base,hers' }), { BASE: 'x', ...secret }, 'two tokens of one owner belong together')
+})
+
+t.test('U3 two tokens of one owner belong together only if their writers may read the env', async t => {
+  const all = record({ ...complete, env: secret, 'run-as-user': '*', editor: 'eve', 'last-update-user': 'ada' })
+  for (const [writers, env] of [
+    [{}, secret],
+    [{ editor: 'eve', 'last-update-user': 'eve' }, secret],
+    [{ 'last-update-user': 'root' }, secret],
+    [{ 'last-update-user': 'ada' }, secret],
+    [{ editor: 'bob' }, undefined],
+    [{ 'last-update-user': 'bob' }, undefined],
+  ] as const) {
+    const frag = of('alice', { cmd: 'env', ...writers })
+    t.strictSame(envOf('bob', { token: 'all,frag' }, { tokens: { all, frag } }), env, JSON.stringify(writers))
+  }
 })
 
 t.test('U4 what the owner permits is no override', async t => {
@@ -47,6 +61,12 @@ t.test('U5 the env of a token with a run-as-user goes only to processes of that 
   for (const headers of [{ token: 'hers', mem: '512' }, { token: 'hers,sizes' }])
     t.equal(envOf('bob', headers), undefined, JSON.stringify(headers))
   t.equal(envOf('root', { token: 'hers,sizes' }), undefined, 'an administrator does not hand it to bob by accident')
+  const resized = { token: 'hers', mem: '512' }
+  t.equal(envOf('root', resized), undefined, 'an administrator does not take it along')
+  const forOthers = createSimpleEntitlements(['root'], undefined, { administratorsActForOthers: true })
+  t.strictSame(envOf('root', resized, { entitlements: forOthers }), secret, 'the user of one-user does')
+  const robots = { hers: { ...hers, 'run-as-user': 'robot' } }
+  t.strictSame(envOf('alice', resized, { tokens: robots }), secret, 'so does the owner')
   const running = resolved({ tokens, with: { 'x-waiter-token': 'hers' } }).core
   const findServiceDescription = () => running
   for (const more of [{ cmd: 'env' }, { mem: '600' }])

@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import type { Entitlements } from './entitlements.ts'
-import { type DescriptionSource, mayReadSource } from './env-access.ts'
+import { actsAsOwner, type DescriptionSource } from './env-access.ts'
 
 const ADMINISTRATOR_ADVICE =
   'To name another user in x-waiter-run-as-user, set entitlement-config.simple.administrators-act-for-others.'
@@ -34,18 +34,20 @@ export function authorizeRequest(
 
 /**
  * Headers and other tokens can replace the users that a token names, so each token must also admit the requester by
- * itself. Users who may read all of a token could copy it, so they may build on it, too.
+ * itself. That holds for its editor and for administrators, too. Only its owner may always build on it.
  */
 function refuseSource(
   source: DescriptionSource,
   requester: string | undefined,
   entitlements: Entitlements,
 ): DescriptorError | undefined {
-  if (mayReadSource(requester, source, entitlements)) return undefined
+  if (actsAsOwner(requester, source, entitlements)) return undefined
   const user = requester === undefined ? undefined : entitlements.nameOf(requester)
   const { 'permitted-user': permittedUser, 'run-as-user': runAsUser = '*' } = source.description
-  if (permittedUser === undefined)
-    return runAsUser === '*' || runAsUser === user ? undefined : cannotRun(user, runAsUser)
+  if (permittedUser === undefined) {
+    const mayRun = runAsUser === '*' || (requester !== undefined && entitlements.mayRunAs(requester, runAsUser))
+    return mayRun ? undefined : cannotRun(user, runAsUser)
+  }
   return permittedUser === '*' || permittedUser === user ? undefined : notPermitted(user, permittedUser)
 }
 

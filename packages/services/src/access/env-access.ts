@@ -74,7 +74,7 @@ export function withholdSecrets(
   recipient: Recipient,
 ): Record<string, unknown> {
   const giving = sources
-    .filter(source => givesSecrets(source, isOverridden(source, sources, headers), recipient))
+    .filter(source => givesSecrets(source, isOverridden(source, sources, headers, recipient.entitlements), recipient))
     .map(({ description }) => description)
   const given = { ...merged }
   for (const name of ['env', ...POD_CREDENTIALS] as const) {
@@ -86,18 +86,30 @@ export function withholdSecrets(
   return given
 }
 
-/** Secrets are meant for the program and the account that their owner chose. A user who may read them may also take them along. */
+/** Secrets are meant for the program and the account that their owner chose. Only the owner may take them to another account. */
 function givesSecrets(source: DescriptionSource, isOverridden: boolean, recipient: Recipient): boolean {
   const { requester, runAsUser, entitlements } = recipient
   const named = source.description['run-as-user'] ?? '*'
   const isSameAccount = named === '*' || named === runAsUser
   if (requester === undefined || !mayReadSource(requester, source, entitlements))
     return isSameAccount && !isOverridden && envOwnersOf(source.description).length === 0
-  return isSameAccount || (typeof runAsUser === 'string' && entitlements.mayChooseUser(requester, runAsUser))
+  if (isSameAccount) return true
+  const isOwnAccount = typeof runAsUser === 'string' && entitlements.mayChooseUser(requester, runAsUser)
+  return isOwnAccount && actsAsOwner(requester, source, entitlements)
+}
+
+/** Does a user own this source? An administrator who acts for others, as the user of `one-user` does, counts as its owner. */
+export function actsAsOwner(
+  subject: string | undefined,
+  source: DescriptionSource,
+  entitlements: Entitlements,
+): boolean {
+  const owner = ownerOf(source)
+  return subject !== undefined && owner !== undefined && entitlements.mayChooseUser(subject, owner)
 }
 
 /** May a user read the values of a source's variables? */
-export function mayReadSource(
+function mayReadSource(
   subject: string | undefined,
   { description, owner }: DescriptionSource,
   entitlements: Entitlements,
@@ -107,12 +119,32 @@ export function mayReadSource(
     : mayReadTokenEnv(subject, { ...description, owner }, entitlements)
 }
 
-function isOverridden(source: DescriptionSource, sources: readonly DescriptionSource[], headers: SourceHeaders) {
+function isOverridden(
+  source: DescriptionSource,
+  sources: readonly DescriptionSource[],
+  headers: SourceHeaders,
+  entitlements: Entitlements,
+): boolean {
   if (decides(headers.parameters)) return true
   // Parameters that the owner allows are part of the owner's program.
   const allowed = source.description['allowed-params'] ?? []
   if (Object.keys(headers.params).some(name => !allowed.includes(name))) return true
-  return sources.some(other => authorOf(other) !== authorOf(source) && decides(other.description as JsonObject))
+  return sources.some(other => decides(other.description as JsonObject) && !hasSameAuthor(source, other, entitlements))
+}
+
+/**
+ * Was `other` written only by users who know the secrets of `source`? An equal `owner` does not prove that, because a
+ * user can write a token and give it to anybody. A service id does not say who wrote its description.
+ */
+function hasSameAuthor(source: DescriptionSource, other: DescriptionSource, entitlements: Entitlements): boolean {
+  if (other === source) return true
+  if (other.owner === undefined || other.owner !== ownerOf(source)) return false
+  return [other.description.editor, other.description['last-update-user']].every(
+    writer =>
+      writer === undefined ||
+      writer === source.description['last-update-user'] ||
+      mayReadSource(writer, source, entitlements),
+  )
 }
 
 function decides(description: JsonObject): boolean {
@@ -123,7 +155,7 @@ function decides(description: JsonObject): boolean {
   })
 }
 
-function authorOf({ description, owner }: DescriptionSource): string | undefined {
+function ownerOf({ description, owner }: DescriptionSource): string | undefined {
   return owner ?? description['run-as-user']
 }
 
