@@ -6,8 +6,8 @@ export interface AdoptedClient {
    */
   readonly protocol: 'plain' | 'http/1.1' | 'h2'
   /**
-   * The socket is paused, of the kernel's own TCP (no TLS in between), and may read into the engine's shared memory. Of
-   * any other socket the engine listens to `'data'`.
+   * Whether the socket is a paused plain TCP socket that may read into the engine's shared buffer. For other sockets
+   * the engine listens to `'data'`.
    */
   readonly readsStatically: boolean
 }

@@ -28,8 +28,8 @@ import { UpstreamPool } from './upstream/upstream-pool.ts'
 const LISTEN_BACKLOG = 4096
 
 /**
- * Listening sockets of a shared port. libuv accepts one connection a turn and socket: a busy process, whose turns take
- * milliseconds, would let new clients wait for seconds while old ones are served.
+ * The number of listening sockets on a shared port. libuv accepts one connection per socket and event loop turn. With
+ * one socket, a busy process whose turns take milliseconds would keep new clients waiting for seconds.
  */
 const ACCEPTORS = 8
 const LINGER_CHECK_MS = 100
@@ -90,7 +90,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     return { port }
   }
 
-  /** Makes listening sockets of one port; those for TLS share certificates and limits. */
+  /** Returns a factory for the listening sockets of one port. TLS sockets share certificates and limits. */
   #acceptorsOf(tls: TlsTerms | undefined): () => Server {
     if (tls === undefined) return () => this.#createPlainServer()
     const listener = this.#createTlsListener(tls)
@@ -150,7 +150,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     if (this.#connections.size > 0) {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#onEmpty = resolve
-      // The caller's deadline: a plain timer, since there is one per server and it must be exact.
+      // The deadline uses a plain timer, because it must be exact and there is only one per server.
       const deadline = setTimeout(() => {
         for (const connection of [...this.#connections]) connection.destroy()
       }, deadlineMs)
@@ -264,7 +264,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     return listener
   }
 
-  /** The one way in for accepted connections, whichever listener they come from. */
+  /** Takes over an accepted connection. All listeners use this entry point. */
   adoptClient(socket: Socket, { protocol, readsStatically }: AdoptedClient): void {
     if (this.context.isDraining || !this.context.clientRoom.admits()) {
       this.context.droppedConnectionsTotal += 1

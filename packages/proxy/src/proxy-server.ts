@@ -7,7 +7,7 @@ import type { UpstreamTls } from './sockets/upstream-socket.ts'
 import type { Clock } from './time/clock.ts'
 import type { Certificates, TlsTerms } from './tls/tls-listener.ts'
 
-/** The page for an answer that the engine gives alone (malformed request, limits). Keep it small. */
+/** Renders the page for an error that the engine reports itself (malformed request, limits). Keep the page small. */
 export type RenderError = (
   status: number,
   message: string,
@@ -33,7 +33,7 @@ export interface ProxyServerOptions {
   /** Called for every refusal that has no exchange, so that it can be logged. */
   readonly onRefusal?: (refusal: Refusal) => void
   readonly clock?: Clock
-  /** How TLS toward backends is done. */
+  /** The TLS settings for connections to backends. */
   readonly upstreamTls?: UpstreamTls
   /** Overrides what HTTP/2 connections, of clients and to backends, take from `limits` and their own defaults. */
   readonly http2Limits?: Partial<Http2Limits>
@@ -68,7 +68,7 @@ export interface ListenOptions {
    * Linux). The caller makes sure that no other program listens there.
    */
   readonly reusePort?: boolean
-  /** Over TLS only, with these certificates. */
+  /** If set, the port accepts only TLS, with these settings. */
   readonly tls?: TlsTerms
 }
 
@@ -85,9 +85,11 @@ export interface ProxyServer {
    * request may be on its way. Responses say `connection: close`. Resolves when all clients have left, or after `lingerMs`.
    */
   stopAccepting(lingerMs: number): Promise<void>
-  /** Stops accepting, closes resting connections, and answers what is in flight with `connection: close`. */
+  /** Stops accepting, closes idle connections, and answers requests in flight with `connection: close`. */
   drain(): void
-  /** Drains, waits at most `deadlineMs`, then cuts what is left. Resolves when every socket is closed. */
+  /**
+   * Drains, waits at most `deadlineMs`, then destroys the remaining connections. Resolves when every socket is closed.
+   */
   close(deadlineMs: number): Promise<void>
   /** Drops pooled connections to a retired instance and keeps those in use out of the pool. */
   closeUpstream(host: string, port: number): void

@@ -4,7 +4,7 @@ import { type TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
 /** The request body that a watch measures. */
 export interface WatchedBody {
   readonly requestBytes: number
-  /** The backend does not take the body at present. */
+  /** Whether the body is paused because the backend is not reading it. */
   readonly isHeld: boolean
   readonly awaitsContinue: boolean
   onTooSlow(): void

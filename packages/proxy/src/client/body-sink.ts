@@ -12,8 +12,8 @@ export interface BodySink {
 }
 
 /**
- * Receives the start of a request body before the body is read.
+ * Receives the first octet of a request body without consuming it.
  *
- * @param octet the first one; undefined: the body is empty, or its client is silent for too long
+ * @param octet undefined if the body is empty or the client timed out
  */
 export type BodyPeek = (octet: number | undefined) => void

@@ -13,10 +13,10 @@ import type { ExchangeSide } from './exchange-side.ts'
 import { type ChunkWriter, CONTINUE, HalfCloseProbe } from './half-close-probe.ts'
 import { RequestBody } from './request-body.ts'
 
-/** With 2 s for each, as long as nginx waits for the rest of a request that it has answered. */
+/** At 2 s per round, this matches how long nginx waits for the rest of a request that it has already answered. */
 const LINGER_ROUNDS_MAX = 15
 
-/** Clients that only finish sending do so with their request. */
+/** A client that half-closes only to finish sending does so within this time of its request. */
 const FINISHING_MS_MAX = 1_000
 
 /** One client's HTTP/1.1 connection: scans heads, carries one exchange at a time, answers pipelined requests in order. */
@@ -33,7 +33,7 @@ export class ClientConnection implements SocketListener {
   #isPumping = false
   #isTunnel = false
   #isLingering = false
-  /** How often its time was extended, and whether input came since. */
+  /** How often the linger timeout was extended, and whether input has arrived since. */
   #lingerRounds = 0
   #hasSwallowed = false
   #isClosed = false
@@ -47,10 +47,10 @@ export class ClientConnection implements SocketListener {
   hasResponseStarted = false
   /** The connection may carry another request after this one. */
   keepAlive = false
-  /** Set when the present response comes in chunks. */
+  /** Set if the current response is chunked. */
   chunks: ChunkWriter | null = null
 
-  /** @param socket with half-open allowed; paused when it reads statically */
+  /** @param socket must allow half-open connections, and must be paused if `readsStatically` is true */
   constructor(owner: ConnectionOwner, socket: Socket, readsStatically: boolean) {
     this.#owner = owner
     this.context = owner.context
@@ -76,7 +76,7 @@ export class ClientConnection implements SocketListener {
     return this.#socket.isSecure
   }
 
-  /** The scanner of the present head; borrowed, since a resting connection needs none. */
+  /** The scanner of the current head. It is borrowed from a pool, because an idle connection needs none. */
   get scanner(): HeadScanner {
     this.#scanner ??= this.context.takeScanner()
     return this.#scanner
@@ -107,17 +107,17 @@ export class ClientConnection implements SocketListener {
   }
 
   writeText(text: string): void {
-    // Before the response there are interim ones: signs of life from the backend.
+    // Interim responses show that the backend is alive, so they restart the idle timeout.
     if (!this.hasResponseStarted) this.body.noteLife()
     this.#socket.writeText(this.#probe === null ? text : this.#withoutLetters(text))
   }
 
-  /** `bytes` must stay untouched until sent. */
+  /** Writes without a copy. The caller must not modify `bytes` until they are sent. */
   writeBytes(bytes: Uint8Array): void {
     this.#socket.writeBytes(bytes)
   }
 
-  /** One system call for text, if there is any, and bytes; see `ClientSocket.writePair`. */
+  /** Writes optional text and bytes in one system call. See `ClientSocket.writePair`. */
   writePair(text: string, bytes: Uint8Array, onSent?: (error?: Error | null) => void): void {
     this.#socket.writePair(this.#probe === null ? text : this.#withoutLetters(text), bytes, onSent)
   }
@@ -130,12 +130,12 @@ export class ClientConnection implements SocketListener {
     return text.slice(letters)
   }
 
-  /** One chunk of a chunked answer. */
+  /** Writes one chunk of a chunked response. */
   writeChunk(bytes: Uint8Array): void {
     this.#socket.writeChunk(bytes)
   }
 
-  /** Tells a waiting client to send its body, once. */
+  /** Sends `100 Continue` to a client that waits for it, at most once. */
   sendContinue(): void {
     if (!this.body.awaitsContinue || this.hasResponseStarted) return
     this.body.hasSentContinue = true
@@ -158,7 +158,7 @@ export class ClientConnection implements SocketListener {
     this.body.detach()
   }
 
-  /** Tells how the body begins; it stays unread. */
+  /** Reports the first octet of the body without consuming it. */
   peekBody(peek: BodyPeek): void {
     this.#peek = peek
     this.sendContinue()
@@ -179,7 +179,7 @@ export class ClientConnection implements SocketListener {
     this.#updateFlow()
   }
 
-  /** Everything from now on is opaque and goes to the side, beginning with what has already arrived. */
+  /** Switches to tunnel mode. All buffered and future input goes to the exchange unparsed. */
   enterTunnel(): void {
     this.#isTunnel = true
     this.hasResponseStarted = true
@@ -201,7 +201,7 @@ export class ClientConnection implements SocketListener {
     return this.keepAlive
   }
 
-  /** The response is written: go on with the next request, discard the rest of this one first, or close. */
+  /** Continues after a response: reads the next request, first discards the rest of this one, or closes. */
   finishExchange(): void {
     if (this.#side === null) return
     this.#side = null
@@ -224,7 +224,7 @@ export class ClientConnection implements SocketListener {
     else this.#updateFlow()
   }
 
-  /** Answers by ourselves and closes. For requests that break the rules. */
+  /** Sends an error response for an invalid request, and closes the connection. */
   refuse(status: number, message: string, head: H1RequestHead | null): void {
     this.context.refusedTotal += 1
     this.keepAlive = false
@@ -239,7 +239,7 @@ export class ClientConnection implements SocketListener {
     this.#linger()
   }
 
-  /** Breaks off so that the client can see it: a clean end would make half a response look whole. */
+  /** Aborts the response visibly. A clean close could make a truncated response look complete. */
   breakOff(isCloseDelimited: boolean): void {
     this.#leaveExchange()
     if (isCloseDelimited) this.#socket.reset()
@@ -248,7 +248,7 @@ export class ClientConnection implements SocketListener {
     else this.#linger()
   }
 
-  /** Cuts the connection at once. */
+  /** Closes the connection immediately. */
   destroy(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -290,7 +290,7 @@ export class ClientConnection implements SocketListener {
     this.destroy()
   }
 
-  /** Ends a resting connection, marks a busy one to close after its answer. */
+  /** Closes an idle connection, or marks a busy one to close after its response. */
   drain(): void {
     if (this.#isTunnel) this.#side?.onTunnelDrain()
     if (!this.isIdle) return
@@ -319,7 +319,7 @@ export class ClientConnection implements SocketListener {
     }
   }
 
-  /** Uses some input; false when there is nothing to do with it now. */
+  /** Processes some input. Returns false if no progress is possible now. */
   #step(): boolean {
     if (!this.#isReading() || this.#input.length === 0) return false
     if (this.#isTunnel) {
@@ -368,7 +368,7 @@ export class ClientConnection implements SocketListener {
     const wasInside = this.scanner.isInside
     const result = this.scanner.scan(input.bytes, input.start, input.end)
     if (result === Scan.MORE) {
-      // Once per head: a client that drips bytes does not get more time.
+      // The timeout starts once per head, so a client that sends single bytes gets no extra time.
       if (!wasInside && this.scanner.isInside) this.#timer.arm(this.context.limits.headTimeoutMs)
       return false
     }
@@ -399,7 +399,7 @@ export class ClientConnection implements SocketListener {
       if (!wasInside) this.#timer.arm(this.context.limits.headTimeoutMs)
       return
     }
-    // The other engine takes the bytes and the socket; of this connection nothing is left.
+    // The HTTP/2 connection takes over the socket and the buffered input, so this connection ends.
     this.#isClosed = true
     this.#timer.release()
     this.#returnScanner()
@@ -435,7 +435,7 @@ export class ClientConnection implements SocketListener {
 
   onEndOfInput(): void {
     this.#hasHalfClosed = true
-    // From now on it is only to see whether all has been read.
+    // From now on the timer only checks whether all input has been read.
     this.body.patienceMs = this.context.limits.halfCloseProbeMs
     if (this.#isTunnel) {
       this.#side?.onTunnelEnd()
@@ -451,7 +451,7 @@ export class ClientConnection implements SocketListener {
   /** The input has ended while a request is in progress. */
   #onNothingMore(): void {
     const { wheel, limits } = this.context
-    // Nothing can be put into a body with a length, or that ends with the connection.
+    // A probe cannot be inserted into a body that has a fixed length or is delimited by the close.
     const isAskable = !this.hasResponseStarted || this.chunks !== null || this.#input.length > 0
     const hasLeft = !isAskable && wheel.msSince(this.#begunAtTick) > FINISHING_MS_MAX
     if (hasLeft || this.body.isCutShort(this.#input.length)) {
@@ -472,7 +472,7 @@ export class ClientConnection implements SocketListener {
 
   #onTimer(): void {
     const pending = this.#socket.writableLength
-    // A client that still takes the bytes of its last answer is slow, not idle.
+    // A client that is still reading its last response is slow, not idle.
     const isTaking = this.#side === null && pending > 0 && pending !== this.#lastWritableLength
     this.#lastWritableLength = pending
     if (this.#isLingering) {
@@ -507,13 +507,13 @@ export class ClientConnection implements SocketListener {
       else this.#sendProbe()
       return
     }
-    // Once the response has begun, its own limits watch both directions.
+    // Once the response has begun, the stream idle timeout covers both directions.
     if (sink === null || body.isComplete || this.hasResponseStarted) return
     if (body.isHeld || body.awaitsContinue) body.noteLife()
     else sink.onRequestStalled()
   }
 
-  /** Ends our side and swallows input for a while: closing with unread input would reset our last answer away. */
+  /** Sends FIN and discards input for a while. Closing with unread input would send RST and lose the last response. */
   #linger(): void {
     if (this.#isClosed || this.#isLingering) return
     this.#isLingering = true

@@ -4,16 +4,16 @@ import type { ClientSocket } from '../sockets/client-socket.ts'
 import type { ClientConnection } from './client-connection.ts'
 import type { ExchangeSide } from './exchange-side.ts'
 
-/** A client's connection, whatever it speaks, as the server keeps it. */
+/** The server's view of a client connection of any protocol. */
 export interface ClientPeer {
   /** Bytes held in user space. */
   readonly bufferedBytes: number
   /** No request is in progress on this connection. */
   readonly isIdle: boolean
-  /** The request that has been in progress longest, only for comparing by identity. Null: there is none. */
+  /** The oldest request in progress, or null if there is none. It is only compared by identity. */
   readonly oldestRequest: object | null
   readonly socket: ClientSocket
-  /** Ends a resting connection, lets a busy one finish. */
+  /** Closes an idle connection, or lets a busy one finish first. */
   drain(): void
   destroy(): void
 }
@@ -23,7 +23,7 @@ export interface ConnectionOwner {
   readonly context: EngineContext
   createExchange(connection: ClientConnection, head: H1RequestHead): ExchangeSide
   startExchange(side: ExchangeSide): void
-  /** The client speaks HTTP/2: its socket goes to another connection, which takes the bytes that have come. */
+  /** Hands the socket and the bytes received so far to a new HTTP/2 connection. */
   becomeHttp2(
     connection: ClientConnection,
     socket: ClientSocket,

@@ -1,6 +1,6 @@
 /** Callbacks from a connection to its current exchange. */
 export interface ExchangeSide {
-  /** The client vanished. Called at most once, and nothing after it. */
+  /** Called at most once, when the client has disconnected. No other callback follows. */
   onGone(): void
   onDrain(): void
   /** Bytes of an upgraded connection; valid only during the call. */

@@ -1,22 +1,24 @@
 /** Every client must skip this interim response (RFC 9110 §15.2). */
 export const CONTINUE = 'HTTP/1.1 100 Continue\r\n\r\n'
 
-/** How every response begins. */
+/** The prefix of every response. */
 const RESPONSE_START = 'HTTP/1.1 '
 const INTERVAL_MS_MAX = 8_000
-/** The first one makes a closed peer send RST, the second one meets it. A chunk size has few digits in all. */
+/** The first zero makes a closed peer send RST, and the second write detects it. A chunk size allows few digits. */
 const ZEROS_MAX = 2
 
 /** Writes the chunks of a response. */
 export interface ChunkWriter {
-  /** All that was written ends with a whole chunk, so that a chunk size comes next. */
+  /** Whether the output ends with a complete chunk, so that a chunk size comes next. */
   readonly isBetweenChunks: boolean
 }
 
 /**
- * FIN means "gone" from most clients and "finished sending" from a few. Only bytes tell them apart: a closed peer answers
- * them with RST. This finds bytes that change nothing for a client that still reads: 100 (Continue) before the response;
- * for HTTP/1.0, which knows no 1xx, the response's first letters, one by one; amid chunks a zero before the next size.
+ * Detects whether a client that sent FIN has disconnected or has only finished sending. A closed peer answers any data
+ * with RST, so this class picks bytes that are harmless to a client that still reads:
+ * - before the response, `100 Continue`;
+ * - for HTTP/1.0, which has no 1xx, the first letters of the status line, one at a time;
+ * - between chunks, a leading zero of the next chunk size.
  */
 export class HalfCloseProbe {
   #intervalMs: number
@@ -27,12 +29,12 @@ export class HalfCloseProbe {
     this.#intervalMs = firstMs
   }
 
-  /** So many letters of the response's beginning have been sent. */
+  /** The number of letters of the status line that have been sent as probes. */
   get letters(): number {
     return this.#letters
   }
 
-  /** Doubles from one to the next: a client that still waits needs no reminder. */
+  /** Returns the delay before the next probe. It doubles each time, because the client is evidently still waiting. */
   nextDelayMs(): number {
     const delayMs = this.#intervalMs
     this.#intervalMs = Math.min(delayMs * 2, INTERVAL_MS_MAX)

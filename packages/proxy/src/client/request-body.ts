@@ -20,16 +20,16 @@ export class RequestBody implements WatchedBody {
   #discardedBytes = -1
   /** The request has been read to its end. */
   isComplete = true
-  /** Some of the body has been handed out. */
+  /** Whether part of the body has been passed to a consumer. */
   hasBeenTaken = false
   expectsContinue = false
   hasSentContinue = false
-  /** Bytes of the present request, head included. */
+  /** The size of the current request in bytes, including its head. */
   requestBytes = 0
-  /** How long to wait for more of a body. */
+  /** The idle timeout of the body. */
   patienceMs: number
 
-  /** @param timer what the connection watches for silence with: begins anew with each read, stops when the body is whole */
+  /** @param timer the connection's idle timer; it restarts with each read and stops when the body is complete */
   constructor(limits: ProxyLimits, wheel: TimerWheel, timer: WheelTimer) {
     this.#limits = limits
     this.patienceMs = limits.bodyIdleTimeoutMs
@@ -48,7 +48,7 @@ export class RequestBody implements WatchedBody {
     return this.#isHeld
   }
 
-  /** Swallowing what is left of a request that has been answered. */
+  /** Whether the rest of an already answered request is being discarded. */
   get isDiscarding(): boolean {
     return this.#discardedBytes >= 0
   }
@@ -58,7 +58,7 @@ export class RequestBody implements WatchedBody {
     return this.expectsContinue && !this.hasSentContinue && !this.hasBeenTaken
   }
 
-  /** A request's head has been read; `headBytes` long. */
+  /** Starts the body of a request whose head was `headBytes` long. */
   begin(head: H1RequestHead, headBytes: number): void {
     const { bodyKind } = head
     this.decoder.reset(
@@ -94,7 +94,7 @@ export class RequestBody implements WatchedBody {
     this.#isHeld = true
   }
 
-  /** @returns false when it was not held */
+  /** @returns false if the body was not paused */
   release(): boolean {
     const wasHeld = this.#isHeld
     this.#isHeld = false
@@ -168,7 +168,7 @@ export class RequestBody implements WatchedBody {
     return decoder.error !== '' || this.#discardedBytes > this.#limits.discardBytesMax ? 'too-much' : 'more'
   }
 
-  /** The connection can be saved behind an answer that begins now, whatever is left of this body. */
+  /** Whether the rest of this body could be discarded, so that a response that starts now may keep the connection. */
   canBeSkipped(): boolean {
     if (this.isComplete) return true
     // The client may or may not send the announced body, so it could be confused with the next request.
@@ -182,7 +182,7 @@ export class RequestBody implements WatchedBody {
     return this.#sink !== null && unreadBytes === 0
   }
 
-  /** One of the two ends has said something: the time for silence begins anew. */
+  /** Restarts the idle timeout after activity of the client or the backend. */
   noteLife(): void {
     if (this.#sink !== null && !this.isComplete) this.#timer.arm(this.patienceMs)
   }

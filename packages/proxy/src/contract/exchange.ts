@@ -8,7 +8,7 @@ export interface RequestHead {
   readonly target: string
   /** Begins with `/` (or is `*`); never decoded or normalised. */
   readonly path: string
-  /** Behind the first `?`, or null when there is none. */
+  /** The text after the first `?`, or null if there is none. */
   readonly query: string | null
   readonly httpVersion: '1.0' | '1.1' | '2.0'
   /** Lower-case host without port (an IPv6 literal keeps its brackets); empty for HTTP/1.0 without Host. */
@@ -16,28 +16,28 @@ export interface RequestHead {
   /** The Host field as sent. */
   readonly authority: string
   readonly bodyKind: 'none' | 'length' | 'chunked'
-  /** Octets announced; 0 without a body, -1 when chunked. */
+  /** The declared body length in octets: 0 without a body, -1 for a chunked body. */
   readonly contentLength: number
   /** Asks for a protocol upgrade that may be tunnelled (never h2c): Upgrade, or an extended CONNECT of HTTP/2. */
   readonly isUpgrade: boolean
   readonly expectsContinue: boolean
-  /** Fields of the head, repeated ones counted one by one. */
+  /** The number of header fields. Each occurrence of a repeated field counts. */
   readonly fieldCount: number
   /** Value of a field by lower-case name; repeated fields are joined with `, ` (cookies with `; `). */
   get(lowerName: string): string | undefined
   has(lowerName: string): boolean
   /**
-   * Every field in order, names as sent.
+   * Calls back for each field in order, with its name as sent.
    *
-   * @param lowerPrefix the caller wants only fields whose names begin so: others may be left out, which saves their strings
+   * @param lowerPrefix a hint that only names with this prefix are needed; others may be skipped to save allocations
    */
   forEach(callback: (name: string, value: string) => void, lowerPrefix?: string): void
 }
 
-/** What an owner may look at when the backend's response head arrives; valid only during `onResponseHead`. */
+/** Looks up a field of the backend's response head. It is valid only during `onResponseHead`. */
 export type HeaderGetter = (lowerName: string) => string | undefined
 
-/** What a backend speaks: HTTP/1.1 or HTTP/2, and whether in TLS. HTTP/2 without TLS by prior knowledge. */
+/** The protocol of a backend: HTTP/1.1 or HTTP/2, with or without TLS. `h2c` uses prior knowledge. */
 export type BackendProtocol = 'http' | 'https' | 'h2' | 'h2c'
 
 /** Where and how one request is forwarded. */
@@ -47,25 +47,25 @@ export interface ForwardTarget {
   /** IPv4, IPv6 (without brackets) or a name. */
   readonly host: string
   readonly port: number
-  /** Path and query to ask for instead of the client's; visible ASCII without blanks. */
+  /** The path and query that replace the client's. Only visible ASCII without spaces is allowed. */
   readonly requestTarget?: string | undefined
   /** Lines made by `renderHeader`, appended to the request's head. */
   readonly extraRequestHead: string
-  /** A request field over HTTP/2 (lower-case name) that gets another value than the client's; absent: none does. */
+  /** Replaces the value of one field (lower-case name) of a request that arrived over HTTP/2. */
   readonly changedRequestField?: { readonly name: string; readonly value: string } | undefined
   /** Lines made by `renderHeader`, appended to the response's head. */
   readonly extraResponseHead: string
   readonly connectTimeoutMs: number
   /** From the last request byte sent to the response head. For this and the idle time-outs, `Infinity` means no limit. */
   readonly responseTimeoutMs: number
-  /** Longest silence while bodies stream, in either direction. */
+  /** The idle timeout while a body streams in either direction. */
   readonly streamIdleTimeoutMs: number
   /**
-   * The same for responses that wait for events: `text/event-stream`, gRPC, lines of JSON and the like. `streamIdleTimeoutMs`
-   * when absent, or when that is longer.
+   * The idle timeout of event streams, such as `text/event-stream`, gRPC and JSON lines. `streamIdleTimeoutMs` applies
+   * if this is absent or shorter.
    */
   readonly eventStreamIdleTimeoutMs?: number
-  /** Longest silence of an upgraded connection; `streamIdleTimeoutMs` when absent. */
+  /** The idle timeout of an upgraded connection. Defaults to `streamIdleTimeoutMs`. */
   readonly tunnelIdleTimeoutMs?: number
   /**
    * The longest wait for `onBackendFree`. If it is set, the engine also waits after its own time-outs, and for HTTP/2
@@ -73,24 +73,27 @@ export interface ForwardTarget {
    * `responseTimeoutMs`.
    */
   readonly abandonedTimeoutMs?: number
-  /** An earlier `forward()` may have reached a backend, and a request is repeated once: the engine does not do it again. */
+  /**
+   * Set if an earlier `forward()` may have reached a backend. A request is retried only once, so the engine will not
+   * retry it again.
+   */
   readonly isRepeated?: boolean
   /** Called when a connection to the backend is ready, before the head is sent. */
   onConnected?(): void
-  /** Called every ten seconds or so while bytes of a body pass to the backend or come from it: it has not hung. */
+  /** Called about every ten seconds while body bytes flow to or from the backend, to show that it is not stuck. */
   onProgress?(): void
   /** Called at most once a second or so while bytes pass through an upgraded connection. */
   onTunnelTraffic?(): void
   /** Called with the final status (not 1xx, but 101) before the head goes to the client. */
   onResponseHead?(status: number, get: HeaderGetter, fieldCount: number): void
   /**
-   * Lines to append that depend on the response; called right after `onResponseHead`. Wins over nothing:
-   * they are added to `extraResponseHead`.
+   * Returns header lines that depend on the response. Called right after `onResponseHead`. The lines are added to
+   * `extraResponseHead` and replace nothing.
    */
   readonly lateResponseHead?: (() => string) | undefined
   /**
-   * A line made by `renderHeader` that goes to the client instead of the response's `location`; looked at after
-   * `onResponseHead`, which may have set it. Absent: nothing is replaced.
+   * A line from `renderHeader` that replaces the response's `location`. The engine reads it after `onResponseHead`,
+   * which may set it.
    */
   readonly replacedLocation?: string | undefined
   /** Called with the response's trailers, if it has any and both protocols carry them, before they go to the client. */
@@ -98,17 +101,17 @@ export interface ForwardTarget {
   /** Called exactly once per `forward()`. */
   onOutcome(outcome: Outcome): void
   /**
-   * Called after an outcome with `isBackendBusy`, when the backend has answered all the same, or has closed its side of the
-   * connection; at the latest after `abandonedTimeoutMs`. Without this method the connection is cut at once, and nobody learns how
-   * long the backend works on.
+   * Called after an outcome with `isBackendBusy`, once the backend has responded or closed its side of the connection,
+   * and at the latest after `abandonedTimeoutMs`. Without this method the connection is closed immediately, and the
+   * owner cannot know how long the backend stays busy.
    */
   onBackendFree?(): void
 }
 
-/** An answer of our own. */
+/** A response that the proxy generates itself. */
 export interface OwnResponse {
   readonly status: number
-  /** Framing, `connection` and `date` belong to the engine and are refused here. */
+  /** The engine sets the framing fields, `connection` and `date` itself, and rejects them here. */
   readonly headers: readonly (readonly [name: string, value: string])[]
   /** Strings are sent as UTF-8. Not sent for HEAD, 204 and 304. */
   readonly body?: string | Uint8Array
@@ -116,25 +119,25 @@ export interface OwnResponse {
 
 /** The writing end of `respondStream`. */
 export interface StreamWriter {
-  /** Sends one piece. False: wait for `onDrain`. Ignored once closed. */
+  /** Sends one piece. If it returns false, wait for `onDrain`. Does nothing once the response is closed. */
   write(piece: string | Uint8Array): boolean
   /** Ends the response cleanly. */
   end(): void
   /** Called when a `write` that returned false has been flushed. */
   onDrain: (() => void) | null
-  /** Called once if the client left, stalled or was cut before `end()`. */
+  /** Called once if the client disconnects, stalls or is disconnected before `end()`. */
   onClosed: (() => void) | null
 }
 
 /**
- * One request and its answer: a client side and, once forwarded, an upstream side.
+ * One request and its response: a client side and, once forwarded, an upstream side.
  *
  * The owner must call `forward` or `respond`/`respondStream` (perhaps after `readBody`) exactly once, and again after
  * each outcome that says so (see `Outcome`). Calls on an exchange that is already over are ignored.
  */
 export interface Exchange {
   readonly head: RequestHead
-  /** The peer's address as the socket tells it. */
+  /** The remote address of the socket. */
   readonly remoteAddress: string
   readonly localPort: number
   /** The client's connection to this engine is encrypted. */
@@ -148,7 +151,7 @@ export interface Exchange {
   /** Starts synchronously: with a pooled connection the head is written in this turn of the event loop. */
   forward(target: ForwardTarget): void
   respond(response: OwnResponse): void
-  /** Streams an answer (chunked; until close for HTTP/1.0). */
+  /** Starts a streamed response. It is chunked, or delimited by the close for HTTP/1.0. */
   respondStream(response: Omit<OwnResponse, 'body'>): StreamWriter
   /**
    * Reads the whole request body.
@@ -158,17 +161,18 @@ export interface Exchange {
    */
   readBody(limitBytes: number): Promise<Uint8Array>
   /**
-   * Hands the request body on in pieces, as fast as they are taken: memory holds one read of the socket. Resolves when the last
-   * one is taken.
+   * Passes the request body to `take` in pieces, with back-pressure, and buffers at most one socket read. Resolves when
+   * the last piece has been consumed.
    *
-   * @throws {WaiterError} as `readBody`; and whatever `take` is rejected with: the owner answers then, and no piece follows
+   * @throws {WaiterError} the errors of `readBody`, or the rejection of `take`; then no more pieces follow, and the
+   *   owner must respond
    */
   readBodyInPieces(limitBytes: number, take: TakePiece): Promise<void>
   /** The request's trailers that the header policy allows. Call it after the body has been read, and before responding. */
   requestTrailers?(): readonly { readonly name: string; readonly value: string }[]
   /**
-   * Tells the first octet of the request body once it has come, and leaves it where it is: `forward` or `readBody` may
-   * follow. Undefined: the body is empty, or the client is silent for so long that the reader of the body will refuse it.
+   * Reports the first octet of the request body without consuming it, so `forward` or `readBody` may follow. The octet
+   * is undefined if the body is empty, or if the client has timed out, in which case reading the body will fail.
    */
   peekBody(callback: (octet: number | undefined) => void): void
   /**
@@ -176,8 +180,8 @@ export interface Exchange {
    * in progress its `onOutcome` is called first (`client-gone`).
    */
   onClientGone: (() => void) | null
-  /** Cuts the client's connection (over HTTP/2: its stream) without an answer. */
+  /** Closes the client's connection (over HTTP/2, its stream) without a response. */
   abort(): void
-  /** Says goodbye to both ends of a WebSocket (1001); nothing for other tunnels, and without one. */
+  /** Closes both ends of a WebSocket with code 1001. Does nothing if the exchange is not a WebSocket. */
   closeTunnel(): void
 }

@@ -9,7 +9,7 @@ export function isValidHeaderName(name: string): boolean {
   return NAME_PATTERN.test(name)
 }
 
-/** True for a value that can stand in a head as it is: Latin-1, no CTL but tab, no blank at either end. */
+/** True for a value that is safe in a head: Latin-1, no control character except tab, and no outer whitespace. */
 export function isValidHeaderValue(value: string): boolean {
   return VALUE_PATTERN.test(value)
 }

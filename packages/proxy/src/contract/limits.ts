@@ -1,27 +1,28 @@
-/**
- * Every bound the engine keeps, with its unit in its name. All may be overridden by `createProxyServer({ limits })`.
- */
+/** The limits of the engine. Each name includes its unit, and `createProxyServer({ limits })` can override each one. */
 export interface ProxyLimits {
-  /** Request line, fields and the blank line together; beyond it 431. Also bounds a response's head. */
+  /** The size of the request line, fields and blank line. Larger requests get 431. Also limits response heads. */
   readonly headBytesMax: number
-  /** Fields in the head of a request; beyond it 431. All cookies of an HTTP/2 request count as one. */
+  /** The number of fields in a request head. More get 431. All cookies of an HTTP/2 request count as one. */
   readonly headFieldsMax: number
   /** Fields in the head of a response. */
   readonly responseFieldsMax: number
-  /** Request target; beyond it 414. */
+  /** The length of the request target. Longer ones get 414. */
   readonly targetBytesMax: number
   /** Trailer section of a chunked message. */
   readonly trailerBytesMax: number
-  /** From the first byte of a head to its end; beyond it 408. Defeats slow-header attacks. */
+  /** The time from the first byte of a head to its end. Slower requests get 408, which defeats slow-header attacks. */
   readonly headTimeoutMs: number
-  /** How long a client connection may rest between requests. */
+  /** How long a client connection may be idle between requests. */
   readonly clientIdleTimeoutMs: number
   /**
-   * Longest silence within a request whose response has not begun: nothing comes from the client, and nothing from the
-   * backend. Beyond it 408. Time in which the backend does not take the body does not count.
+   * How long both client and backend may be idle during a request whose response has not begun. After that the client
+   * gets 408. Time in which the backend does not read the body does not count.
    */
   readonly bodyIdleTimeoutMs: number
-  /** The same for gRPC, whose streams may wait for an event for as long as another request for its response. */
+  /**
+   * Replaces `bodyIdleTimeoutMs` for gRPC, whose streams may wait for an event as long as other requests wait for a
+   * response.
+   */
   readonly grpcBodyIdleTimeoutMs: number
   /**
    * The lowest rate of a request body, measured over `bodyRateWindowMs`; below it 408. It is enforced only if the owner sets
@@ -33,56 +34,60 @@ export interface ProxyLimits {
    * Bytes kept for a request that is not being read yet (queued body, pipelined requests) before the socket is paused.
    */
   readonly clientInputBytesMax: number
-  /** An unread request body up to this size is read and dropped to save the connection; beyond it we close. */
+  /** An unread request body up to this size is discarded to keep the connection. A larger one closes the connection. */
   readonly discardBytesMax: number
   /**
-   * How long a closed connection still swallows input, so that the client can read our last answer; up to 15 times that while it
-   * keeps sending.
+   * How long a closing connection discards input so that the client can read the last response. The time is extended up
+   * to 15 times while the client keeps sending.
    */
   readonly lingerTimeoutMs: number
   /** Unsent bytes toward one socket above which the other side is paused. */
   readonly writeBufferBytesMax: number
   /** Unsent bytes of a `respondStream` writer above which the client counts as stalled and is cut. */
   readonly streamBufferBytesMax: number
-  /** From the connection to the end of a TLS handshake. */
+  /** The time allowed from accepting a connection to the end of its TLS handshake. */
   readonly handshakeTimeoutMs: number
-  /** TLS handshakes at once; with more, the oldest unfinished one is dropped. */
+  /** The number of concurrent TLS handshakes. Above it, the oldest unfinished one is dropped. */
   readonly handshakesMax: number
-  /** Client connections at once; more are dropped at accept. */
+  /** The number of concurrent client connections. Further ones are dropped when they are accepted. */
   readonly clientConnectionsMax: number
   /** Idle upstream connections kept per host and port. */
   readonly upstreamIdlePerTargetMax: number
-  /** How long one may rest; below the 5 s after which a stock Node backend closes, so that we rarely meet a stale one. */
+  /** The idle timeout of upstream connections. It is below Node's default of 5 s, so stale connections are rare. */
   readonly upstreamIdleTimeoutMs: number
-  /** Requests at once on one HTTP/2 connection to a backend, however many it allows; the next ones open another. */
+  /**
+   * Concurrent requests on one HTTP/2 connection, even if the backend allows more. Further ones open a new connection.
+   */
   readonly upstreamStreamsPerConnectionMax: number
   /** HTTP/2 connections to one backend; beyond it requests wait, at most their connect time-out. */
   readonly upstreamHttp2PerTargetMax: number
-  /** How long one of them may rest. */
+  /** The idle timeout of HTTP/2 connections to backends. */
   readonly upstreamHttp2IdleTimeoutMs: number
   /** Unsent bytes of one request or response with HTTP/2 on either side, above which its source is paused. */
   readonly relayBufferBytesMax: number
   /** A WebSocket older than this is closed with a close frame. */
   readonly webSocketAgeMsMax: number
-  /** How long its ends may take to answer our close frame. */
+  /** How long the ends of a WebSocket may take to answer our close frame. */
   readonly webSocketCloseTimeoutMs: number
-  /** 1xx responses relayed for one request; more is a broken backend. */
+  /** The number of 1xx responses relayed for one request. A backend that sends more is treated as broken. */
   readonly interimResponsesMax: number
-  /** Time between probes of a client that half-closed: tells "finished sending" from "gone". */
+  /** The interval of the probes that detect whether a half-closed client is still connected. */
   readonly halfCloseProbeMs: number
   /** TCP keep-alive probes a client after this silence, in whole seconds. Eight unanswered probes, 5 s apart, cut it. */
   readonly clientKeepAliveMs: number
-  /** Time between checks for clients that acknowledge no data. Such a client is cut after two to three of these. */
+  /**
+   * Time between checks for clients that acknowledge no data. Such a client is disconnected after two to three checks.
+   */
   readonly clientAckCheckMs: number
 }
 
 const KIB = 1024
 
-/** Defaults, each generous for honest peers and finite for the others. */
+/** The defaults are generous for well-behaved peers, but still bound abusive ones. */
 export const DEFAULT_LIMITS: ProxyLimits = {
   headBytesMax: 64 * KIB,
   headFieldsMax: 100,
-  // nginx has no such limit. The octets are bounded anyway; this bounds what looking up a field costs.
+  // nginx has no such limit. The size of a head is limited anyway; this limits the cost of a field lookup.
   responseFieldsMax: 1_000,
   targetBytesMax: 8 * KIB,
   trailerBytesMax: 8 * KIB,
@@ -117,8 +122,8 @@ export const DEFAULT_LIMITS: ProxyLimits = {
 }
 
 /**
- * Fills in the defaults. The minimum rate of request bodies becomes 0 unless the owner has chosen it or its window. Values
- * that merely come with a copy of `DEFAULT_LIMITS` are no choice.
+ * Fills in the defaults. The minimum rate of request bodies becomes 0 unless the owner has chosen it or its window.
+ * Values that merely come with a copy of `DEFAULT_LIMITS` do not count as chosen.
  */
 export function resolveLimits(given: Partial<ProxyLimits> = {}): ProxyLimits {
   const isCopy = Object.keys(DEFAULT_LIMITS).every(name => name in given)

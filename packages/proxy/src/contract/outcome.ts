@@ -1,11 +1,11 @@
-/** Where a request stood when its client vanished or stalled. */
+/** The phase of a request in which its client disconnected or stalled. */
 export type ClientPhase = 'request-body' | 'waiting' | 'response' | 'tunnel'
 
 /**
- * Why nothing of a request reached a backend. `stale`: the pooled connection was dead and the method is not idempotent,
- * or the backend gave it up (HTTP/2: GOAWAY) before it looked at the request; the instance itself is probably well, so
- * forwarding to it again is right. `unprocessed`: the backend refused the request unseen (HTTP/2: REFUSED_STREAM), since
- * it has too much to do.
+ * Why no part of a request reached a backend.
+ * - `stale`: the pooled connection was dead and the method is not idempotent, or the backend sent GOAWAY before it
+ *   processed the request. The instance is probably healthy, so it can be retried.
+ * - `unprocessed`: the backend is overloaded and rejected the request without processing it (HTTP/2 REFUSED_STREAM).
  */
 export type NotSentReason = 'refused' | 'connect-timeout' | 'connect-error' | 'stale' | 'unprocessed'
 
@@ -13,14 +13,14 @@ export type NotSentReason = 'refused' | 'connect-timeout' | 'connect-error' | 's
 export type FailureReason =
   | 'closed' // the backend closed before a whole response head
   | 'reset' // the connection broke with an error
-  | 'gone-away' // HTTP/2: dropped before it was processed (GOAWAY), and more of its body was sent than is kept
+  | 'gone-away' // HTTP/2: dropped unprocessed (GOAWAY), but too much of the body was sent to retry it
   | 'malformed-response' // the head breaks a rule of the README's list
   | 'unexpected-upgrade' // 101 without an upgrade request
   | 'request-stalled' // the backend stopped reading the request body (streamIdleTimeoutMs)
 
 /** The response is no longer needed, but the backend may still be working on it. */
 interface Abandoned {
-  /** It does: `onBackendFree` follows, once. Only for targets that have it. */
+  /** The backend is still busy, and `onBackendFree` will be called once. Set only for targets with that method. */
   readonly isBackendBusy?: true
 }
 
@@ -43,7 +43,7 @@ export type Outcome =
       /** The cause of a tunnel's end. Absent for ordinary responses. */
       readonly tunnelEnd?: 'client' | 'upstream' | 'idle' | 'drain' | 'age'
     }
-  /** No byte reached a backend: safe to forward anew, whatever the method. `code` is the system's, e.g. ECONNREFUSED. */
+  /** No byte reached a backend, so any method is safe to retry. `code` is the system error, such as ECONNREFUSED. */
   | { readonly kind: 'not-sent'; readonly reason: NotSentReason; readonly code: string }
   /**
    * `retryable`: `forward()` may be called once more, with `isRepeated`. The method is idempotent, the body is untouched, not a
@@ -57,10 +57,10 @@ export type Outcome =
     } & Abandoned)
   /** No response head within `responseTimeoutMs` of the last request byte sent. */
   | ({ readonly kind: 'response-timeout' } & Abandoned)
-  /** The response broke off. The engine has already broken the client's connection visibly (no clean end). */
+  /** The response failed midway. The engine has already aborted it in a way that the client can detect. */
   | ({ readonly kind: 'failed-mid-response'; readonly status: number; readonly detail: string } & Abandoned)
   | ({ readonly kind: 'client-gone'; readonly phase: ClientPhase } & Abandoned)
-  /** The client neither sends nor accepts bytes; answered 408 if no response had begun, and cut. */
+  /** The client neither sends nor reads. It got 408 if no response had begun, and was disconnected. */
   | ({ readonly kind: 'client-stalled'; readonly phase: ClientPhase } & Abandoned)
   /** The request body broke the framing rules; answered 400 if no response had begun, and closed. */
   | ({ readonly kind: 'client-malformed'; readonly detail: string } & Abandoned)

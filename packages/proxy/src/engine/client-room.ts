@@ -3,14 +3,16 @@ import type { Logger } from '@waiter/base'
 import type { ClientPeer } from '../client/connection-owner.ts'
 import type { Clock } from '../time/clock.ts'
 
-/** Closed at a time: so many that room is not needed again at once. */
+/** Idle connections are closed in batches of this size, so that the limit is not reached again immediately. */
 const CLOSED_AT_ONCE = 64
-/** When no client rests, the next look is so much later: a look at thousands takes a part of a millisecond. */
+/**
+ * The pause after a scan that found no idle client. Scanning thousands of clients takes a fraction of a millisecond.
+ */
 const LOOK_PAUSE_MS = 100
 const LOG_PAUSE_MS = 60_000
-/** The other files are for connections to backends. */
+/** The share of file descriptors that clients may use. The rest is for connections to backends. */
 export const CLIENTS_PART = 0.75
-/** Codes of errors that say: this process, or the machine, has no file descriptor left. */
+/** The error codes for a process or machine that has run out of file descriptors. */
 const OUT_OF_FILES: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE'])
 
 export interface ClientRoomOptions {
@@ -22,7 +24,7 @@ export interface ClientRoomOptions {
   readonly openFilesMax?: number
 }
 
-/** Makes room for new connections by closing those of clients that rest: a client opens another when it needs one. */
+/** Makes room for new connections by closing idle ones. Their clients reconnect when they need to. */
 export class ClientRoom {
   readonly #options: ClientRoomOptions
   readonly #clientsMax: number
@@ -42,7 +44,7 @@ export class ClientRoom {
     return !isFull()
   }
 
-  /** Looks at the error of a socket that could not be opened. */
+  /** Closes idle clients if a socket could not be opened for lack of file descriptors. */
   noteError(code: string): void {
     if (OUT_OF_FILES.has(code)) this.#make('files')
   }
@@ -63,8 +65,8 @@ export class ClientRoom {
     log.warn(
       { clients: clients.size, clientsMax: this.#clientsMax, closed: resting.length },
       lack === 'files'
-        ? 'no file descriptor is left: idle clients are disconnected. Let this process open more files (ulimit -n)'
-        : 'as many clients as allowed: idle ones are disconnected. The limit grows with that of open files (ulimit -n)',
+        ? 'out of file descriptors; closing idle connections. Raise the open file limit (ulimit -n)'
+        : 'client connection limit reached; closing idle connections. Raise the open file limit (ulimit -n)',
     )
   }
 }

@@ -14,19 +14,19 @@ import type { Http2UpstreamPool } from '../upstream/http2-pool.ts'
 import type { UpstreamPool } from '../upstream/upstream-pool.ts'
 import type { ClientRoom } from './client-room.ts'
 
-/** Bytes one read may bring. */
+/** The maximum size of one read. */
 const READ_BUFFER_BYTES = 64 * 1024
 const DATE_REFRESH_MS = 500
 /** Scanners kept for the next head; about 2 KiB each. */
 const SPARE_SCANNERS_MAX = 1024
 
-/** `:method`, `:scheme`, `:authority`, `:path`. */
+/** The number of pseudo-header fields in a request: `:method`, `:scheme`, `:authority` and `:path`. */
 const PSEUDO_FIELDS_MAX = 4
 
 /** The state that all connections of one server share. Mutable on purpose: counters and the drain flag live here. */
 export class EngineContext {
   readonly limits: ProxyLimits
-  /** The same for heads of responses. */
+  /** The limits for response heads. */
   readonly responseHeadLimits: HeadLimits
   readonly policy: CompiledPolicy
   readonly clock: Clock
@@ -36,7 +36,7 @@ export class EngineContext {
   readonly onExchange: (exchange: Exchange) => void
   readonly onRefusal: ((refusal: Refusal) => void) | undefined
   pool!: UpstreamPool
-  /** The same over TLS. */
+  /** The pool of TLS connections to backends. */
   securePool!: UpstreamPool
   http2Pool!: Http2UpstreamPool
   clientRoom!: ClientRoom
@@ -48,11 +48,11 @@ export class EngineContext {
   readonly http2UpstreamLimits: Http2Limits
   /** All sockets read into this; code that keeps bytes past the read callback copies them. */
   readonly readBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES)
-  /** For the connections that stream long bodies. */
+  /** Buffers for connections that stream long bodies. */
   readonly bulkBuffers: BulkBuffers = new BulkBuffers()
-  /** Whether client sockets can do so too: see `supportsStaticReads`. */
+  /** Whether client sockets can read into `readBuffer` too. See `supportsStaticReads`. */
   hasStaticReads = false
-  /** How plain sockets are written to past Node's streams: see `findDirectWrites`. */
+  /** Set if writes to plain sockets can bypass Node's streams. See `findDirectWrites`. */
   directWrites: WriteRequestConstructor | null = null
   isDraining = false
   /** Every HTTP/1 response ends its connection. */
@@ -104,12 +104,12 @@ export class EngineContext {
     return spare
   }
 
-  /** Heads made with it stay valid: they notice its next reset. */
+  /** Returns a scanner to the pool. Heads that it scanned stay valid, because they detect its next reset. */
   returnScanner(scanner: HeadScanner): void {
     if (this.#spareScanners.length < SPARE_SCANNERS_MAX) this.#spareScanners.push(scanner)
   }
 
-  /** The Date field of our own answers, made at most twice a second. */
+  /** Returns the Date value for the proxy's own responses. It is recomputed at most twice a second. */
   httpDate(): string {
     const nowMs = this.clock.nowMs()
     if (nowMs - this.#dateAtMs >= DATE_REFRESH_MS) {
@@ -120,7 +120,7 @@ export class EngineContext {
   }
 }
 
-/** Bounds of clients' connections: the same as over HTTP/1.1 where there is such a thing. */
+/** Derives the HTTP/2 limits of client connections from their HTTP/1.1 equivalents. */
 function clientLimits(limits: ProxyLimits): Http2Limits {
   return {
     ...DEFAULT_HTTP2_LIMITS,
@@ -134,7 +134,10 @@ function clientLimits(limits: ProxyLimits): Http2Limits {
   }
 }
 
-/** Bounds of connections to backends. Slow clients of one must not stop the others: each stream may fill its window. */
+/**
+ * Derives the HTTP/2 limits of upstream connections. Each stream may fill its window, so that a slow client cannot
+ * block the others.
+ */
 function upstreamLimits(limits: ProxyLimits): Http2Limits {
   return {
     ...clientLimits(limits),

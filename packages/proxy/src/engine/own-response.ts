@@ -12,7 +12,7 @@ export function isEngineField(lowerName: string): boolean {
   return ENGINE_FIELDS.has(lowerName)
 }
 
-/** The head of an answer of our own, final blank line included. */
+/** The head of a response that the proxy generates, including the final blank line. */
 export interface OwnHead {
   readonly status: number
   readonly headers: readonly (readonly [name: string, value: string])[]
@@ -23,7 +23,7 @@ export interface OwnHead {
 }
 
 /**
- * Renders a head of our own.
+ * Renders the head of a response that the proxy generates.
  *
  * @throws {WaiterError} WTR_BAD_HEADER on a field that could break out of its line or that belongs to the engine
  */
@@ -42,7 +42,7 @@ export function renderOwnHead(context: EngineContext, head: OwnHead): string {
   return `${text}${head.framing}${head.connection}\r\n`
 }
 
-/** Head and body of an answer that the engine gives alone, before it closes. */
+/** Renders the error response that the engine sends before it closes the connection. */
 export function renderRefusal(
   context: EngineContext,
   { status, message, head }: { status: number; message: string; head: RequestHead | null },

@@ -3,9 +3,9 @@ import { readTcpTable, type Unacknowledged, type UnacknowledgedSockets } from '.
 import { WheelTimer } from '../time/timer-wheel.ts'
 import type { EngineContext } from './engine-context.ts'
 
-/** A client is cut when this many checks in a row find no progress. */
+/** A client is disconnected when this many checks in a row find no progress. */
 const CHECKS_MIN = 3
-/** The kernel must also have tried this often, so that a lost packet or two never cut a client. */
+/** The kernel must also have retransmitted this often, so that a few lost packets never disconnect a client. */
 const ATTEMPTS_MIN = 3
 
 /** The part of a client's connection that the check needs. */
@@ -21,7 +21,7 @@ interface Suspect extends Unacknowledged {
 type Context = Pick<EngineContext, 'wheel' | 'log' | 'limits'>
 
 /**
- * Cuts clients that have lost their network while data is on its way to them.
+ * Disconnects clients that have lost their network while data is on its way to them.
  *
  * TCP keep-alive probes only a connection without such data. With a heartbeat, Linux retransmits for 15 minutes, and
  * Node cannot set `TCP_USER_TIMEOUT`. So this class looks at the kernel's retransmission counters. It reads them only
@@ -48,7 +48,7 @@ export class VanishedClients {
     })
   }
 
-  /** Starts the periodic check, unless it runs. */
+  /** Starts the periodic check unless it is already running. */
   start(): void {
     if (!this.#timer.isArmed) this.#timer.arm(this.#context.limits.clientAckCheckMs)
   }
@@ -107,7 +107,7 @@ export class VanishedClients {
         this.#suspects.set(client, { ...row, checks })
         continue
       }
-      this.#context.log.debug({ client: socket.remoteAddress, ...row }, 'cut a client that acknowledges no data')
+      this.#context.log.debug({ client: socket.remoteAddress, ...row }, 'closed a client that stopped sending ACKs')
       socket.cutVanished()
     }
   }

@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { BodySink } from '../client/body-sink.ts'
 
-/** Takes a body piece by piece. No other one comes before its promise is kept. */
+/** Consumes one piece of a body. The next piece is not delivered until the promise resolves. */
 export type TakePiece = (piece: Uint8Array) => Promise<void>
 
 /** Controls the flow of the body on the client's side. */
@@ -10,10 +10,10 @@ export interface BodyFlow {
   releaseBody(): void
 }
 
-/** Gathers a request body for an answer of our own, or hands it on piece by piece. */
+/** Buffers a request body that the proxy handles itself, or passes it on in pieces. */
 export class BodyReader implements BodySink {
   readonly wantsPayload = true
-  /** The whole body; empty when it was handed on. */
+  /** Resolves with the whole body, or with an empty one if the pieces were passed on. */
   readonly promise: Promise<Uint8Array>
   readonly #limitBytes: number
   readonly #resolve: (body: Uint8Array) => void
@@ -63,7 +63,7 @@ export class BodyReader implements BodySink {
     this.#resolve(Buffer.concat(this.#pieces))
   }
 
-  /** Never more than one read of the socket waits here: the client is held meanwhile. */
+  /** Passes on the buffered pieces. The client is paused meanwhile, so at most one socket read is buffered. */
   async #handOnPieces({ take, flow }: { readonly take: TakePiece; readonly flow: BodyFlow }): Promise<void> {
     this.#isTaking = true
     flow.holdBody()

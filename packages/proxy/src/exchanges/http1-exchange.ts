@@ -15,7 +15,7 @@ import { BodyReader, type TakePiece } from './body-reader.ts'
 import { type PieceSink, PieceWriter } from './piece-writer.ts'
 
 const NO_BODY = Buffer.alloc(0)
-/** Up to here an answer goes out as one string. */
+/** A response with a body up to this size is written as one string. */
 const TEXT_BODY_BYTES_MAX = 8 * 1024
 
 /** Our own pieces are written as whole chunks. */
@@ -213,7 +213,7 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     this.#relay?.drainTunnel()
   }
 
-  /** Makes the answer ours; false when it is too late for one. */
+  /** Reserves the exchange for a response of the proxy. Returns false if it is too late for one. */
   #claim(): boolean {
     if (this.isFinished || this.#stream !== null) return false
     if (this.#relay !== null) {

@@ -9,7 +9,7 @@ export interface FreshExchange extends Exchange {
 
 /**
  * RFC 9110 §7.6.2: a proxy counts `Max-Forwards` down, and at 0 answers instead of the backend. TRACE is then refused,
- * since its answer would show what other proxies have added.
+ * since its response would show what other proxies have added.
  *
  * @returns false when the exchange has been answered
  */

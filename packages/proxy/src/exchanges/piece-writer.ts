@@ -1,10 +1,10 @@
 import type { StreamWriter } from '../contract/exchange.ts'
 
-/** Where the pieces of a streamed answer go: a connection or a stream. */
+/** The destination of a streamed response: a connection or an HTTP/2 stream. */
 export interface PieceSink {
-  /** Octets that the client has not taken yet. */
+  /** The number of octets that have not been sent to the client yet. */
   readonly writableLength: number
-  /** @returns true when everything was taken */
+  /** @returns true if nothing remains buffered */
   writePiece(bytes: Buffer): boolean
   endPieces(): void
 }
@@ -12,16 +12,16 @@ export interface PieceSink {
 /** The options of a piece writer. */
 export interface PieceWriterOptions {
   readonly sink: PieceSink
-  /** HEAD, 204, 304: nothing is sent. */
+  /** True for HEAD, 204 and 304, whose responses have no body. */
   readonly isBodyless: boolean
   readonly bufferBytesMax: number
   /** The response ended cleanly. */
   readonly onEnd: () => void
-  /** The client does not take our bytes. */
+  /** Called if the client stops reading. */
   readonly onStalled: () => void
 }
 
-/** The engine's `StreamWriter`, whatever the client speaks. */
+/** Implements `StreamWriter` for all client protocols. */
 export class PieceWriter implements StreamWriter {
   onDrain: (() => void) | null = null
   onClosed: (() => void) | null = null
@@ -40,7 +40,7 @@ export class PieceWriter implements StreamWriter {
     if (bytes.length === 0 || isBodyless) return true
     const isTaken = sink.writePiece(bytes)
     if (sink.writableLength > bufferBytesMax) {
-      // The owner ignores `false` or the client is dead: either way memory must not grow.
+      // Either the owner ignores back-pressure or the client is dead. The buffer must not grow further.
       onStalled()
       this.gone()
       return false
@@ -56,7 +56,7 @@ export class PieceWriter implements StreamWriter {
     this.#options.onEnd()
   }
 
-  /** Everything was taken. */
+  /** Called when all buffered data has been sent. */
   drained(): void {
     if (!this.#needsDrain || this.#isOver) return
     this.#needsDrain = false

@@ -3,7 +3,7 @@ import { type FieldTable, FieldTable as Table } from './field-table.ts'
 import { HeadRepair } from './head-repair.ts'
 import { type HeadLimits, HeadScanner, Scan } from './head-scanner.ts'
 
-/** How the end of a body is known. */
+/** How the end of a body is delimited. */
 export const Framing = { NONE: 0, LENGTH: 1, CHUNKED: 2, UNTIL_CLOSE: 3 } as const
 
 const SIZE_FIRST = 0
@@ -14,7 +14,7 @@ const DATA = 4
 const DATA_CR = 5
 const DATA_LF = 6
 const TRAILERS = 7
-/** Blanks behind the size; responses only. */
+/** Whitespace after the chunk size, which only responses may have. */
 const BLANKS = 8
 
 const CR = 0x0d
@@ -25,7 +25,7 @@ const SEMICOLON = 0x3b
 const CHUNK_SIZE_DIGITS_MAX = 8
 /** The digits of a chunk size in a response, including leading zeros. */
 const RESPONSE_SIZE_DIGITS_MAX = 64
-/** One more digit would still be counted exactly. */
+/** Up to this size, one more hex digit still gives an exact number. */
 const RESPONSE_CHUNK_BYTES_MAX = 2 ** 48
 /**
  * The extension bytes of one whole body. Extensions are unused in practice, and unlimited ones can exhaust a proxy's
@@ -43,9 +43,9 @@ const NOBODY: RangeSink = () => undefined
 
 /** The options of a decoder, apart from its limits. */
 export interface BodyDecoderOptions {
-  /** Takes the raw ranges before the last one, when something between them stays here. */
+  /** Receives the earlier raw ranges of a call if bytes between the ranges are dropped. */
   readonly relay?: RangeSink
-  /** Codes of the trailers; for responses only, which are forgiven more. */
+  /** The field codes for trailers. It is set only for responses, which are parsed more leniently. */
   readonly responseTable?: FieldTable
 }
 
@@ -120,17 +120,17 @@ export class BodyDecoder {
     this.isComplete = framing === Framing.NONE || (framing === Framing.LENGTH && length === 0)
   }
 
-  /** The connection ended. True if that is a proper end of this body. */
+  /** Handles the end of the connection. Returns true if that is a valid end of this body. */
   endOfInput(): boolean {
     if (this.#framing === Framing.UNTIL_CLOSE) this.isComplete = true
     return this.isComplete
   }
 
   /**
-   * Consumes what belongs to the body.
+   * Consumes the bytes that belong to the body.
    *
    * @param onPayload called for each payload range; null for raw relaying
-   * @returns the offset behind the last byte consumed
+   * @returns the offset after the last byte consumed
    */
   decode(bytes: Buffer, start: number, end: number, onPayload: RangeSink | null): number {
     this.rawStart = start
@@ -178,7 +178,7 @@ export class BodyDecoder {
         pos += 1
       }
     }
-    // The byte that breaks the framing stays here: the other side sees a message cut short, never a malformed one.
+    // The invalid byte is not relayed, so the receiver sees a truncated message and never a malformed one.
     this.rawEnd = this.error === '' ? pos : pos - 1
     if (this.#isOmitting()) this.rawStart = this.rawEnd
     return pos
@@ -273,7 +273,7 @@ export class BodyDecoder {
     }
   }
 
-  /** Behind a size, blanks or an extension: the line's end, which a response may write without a CR. */
+  /** Handles the end of a chunk-size line. A response may omit the CR. */
   #endSizeLine(bytes: Buffer, pos: number): void {
     const byte = bytes[pos]!
     if (byte === CR) {
@@ -317,7 +317,7 @@ export class BodyDecoder {
     return pos + length - before
   }
 
-  /** Returns how long the trailers are, or 0 unless they are whole and good. */
+  /** Returns the length of the trailers, or 0 if they are incomplete or invalid. */
   #scanTrailers(scanner: HeadScanner, repair: HeadRepair | null): number {
     if (repair !== null) {
       const result = repair.read(this.#trailerBytes, 0, this.#trailerBytes.length)

@@ -7,7 +7,7 @@ export interface CompiledPolicy {
   readonly requestTable: FieldTable
   readonly responseTable: FieldTable
   readonly rewriters: readonly ((value: string) => string | null)[]
-  /** Is this cookie of a backend one that it may not set? */
+  /** Tests whether a backend is forbidden to set a cookie. */
   readonly isDroppedCookie: CookieTest
 }
 

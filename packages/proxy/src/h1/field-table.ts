@@ -25,14 +25,14 @@ interface Entry {
   readonly code: number
 }
 
-/** Names looked up as strings that are remembered; HTTP/2 peers may make up any number of them. */
+/** The size limit of the cache of names, because HTTP/2 peers can invent any number of them. */
 const KNOWN_NAMES_MAX = 1024
 
 /**
- * Maps a field name in the raw bytes to its code without making a string.
+ * Maps a field name in the raw bytes to its code without allocating a string.
  *
- * A name that differs from a listed one by underscores for hyphens is dropped: CGI, WSGI and their like see no
- * difference, so that `X_Waiter_Auth_Principal` would pass for what only we may say.
+ * A name that differs from a listed one only by underscores instead of hyphens is dropped. CGI and WSGI treat both
+ * alike, so a client could otherwise forge a trusted field as `X_Waiter_Auth_Principal`.
  */
 export class FieldTable {
   readonly #byLength: (Entry[] | undefined)[] = []
@@ -60,7 +60,7 @@ export class FieldTable {
     }
   }
 
-  /** The same for a name that is already a string, in lower case and Latin-1. */
+  /** Returns the code of a name that is already a lower-case Latin-1 string. */
   codeOfName(name: string): number {
     const known = this.#codeByName.get(name)
     if (known !== undefined) return known
@@ -92,7 +92,7 @@ export class FieldTable {
   }
 }
 
-/** Compares with underscores taken for hyphens. */
+/** Compares a name with the bytes, treating underscores as hyphens. */
 function matches(lower: Uint8Array, bytes: Uint8Array, start: number): boolean {
   for (let i = 0; i < lower.length; i++) if (FOLDED_NAME[bytes[start + i]!] !== lower[i]) return false
   return true

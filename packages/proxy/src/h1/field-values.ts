@@ -28,8 +28,8 @@ export function equalsLower(text: string, start: number, end: number, lowerWord:
 }
 
 /**
- * The value without spaces and tabs around it. Not `trim`, which takes Latin-1's no-break space for a blank: others do
- * not. Not a pattern either: `[ \t]+$` takes quadratic time for many blanks within a value.
+ * Removes spaces and tabs around a value. `trim` would also remove the Latin-1 no-break space, which other parsers
+ * keep. The pattern `[ \t]+$` would take quadratic time on a value with many inner spaces.
  */
 export function trimBlanks(value: string): string {
   let start = 0
@@ -56,7 +56,7 @@ export function listMembers(value: string): string[] {
 /** The value of Expect. An `unknown` expectation cannot be met. */
 export type Expectation = 'nothing' | 'continue' | 'unknown'
 
-/** An empty list asks for nothing. */
+/** Parses an Expect value. An empty list means no expectation. */
 export function readExpectation(value: string): Expectation {
   const members = listMembers(value)
   if (members.length === 0) return 'nothing'

@@ -1,7 +1,7 @@
 import { equalsLower, listMembers } from './field-values.ts'
 import type { HeadScanner } from './head-scanner.ts'
 
-/** Joined value of a field in a scanned head, or undefined. Cookies are joined as RFC 6265 wants them. */
+/** Returns the joined values of a field in a scanned head, or undefined. Cookies are joined according to RFC 6265. */
 export function findField(text: string, scanner: HeadScanner, lowerName: string): string | undefined {
   // Most fields that are asked for are absent.
   return (scanner.nameLengths & (1 << lowerName.length)) === 0 ? undefined : joinFields(text, scanner, lowerName)
@@ -47,7 +47,7 @@ export function readConnectionOptions(text: string, start: number, end: number, 
   }
 }
 
-/** Marks fields that Connection nominates with `code`; the engine's own framing fields cannot be nominated away. */
+/** Marks fields that Connection nominates with `code`; the engine's own framing fields are exempt. */
 export function markNominated(
   text: string,
   scanner: HeadScanner,

@@ -23,7 +23,7 @@ export class HeadRepair {
   #emptyLines = 0
   #statusLine = ''
   #fields: [name: string, value: string][] = []
-  /** Octets read: whole lines only, and all of the head once it is done. */
+  /** The number of octets consumed. It counts complete lines only, and covers the whole head at the end. */
   length = 0
   /** The rule that the head breaks. */
   error = ''
@@ -35,7 +35,7 @@ export class HeadRepair {
     this.#bytesMax = bytesMax
   }
 
-  /** Called with the same first byte (`base`) and a growing end. */
+  /** Reads more of the head. Call it repeatedly with the same `base` and a growing `end`. */
   read(bytes: Buffer, base: number, end: number): number {
     for (;;) {
       const from = base + this.length
@@ -51,7 +51,7 @@ export class HeadRepair {
     }
   }
 
-  /** The head as the strict scanner wants it. Only after `read` has said that it is done. */
+  /** Renders the head in a form that the strict scanner accepts. Call it only after `read` has finished. */
   render(): Buffer {
     let text = this.#statusLine
     for (const [name, value] of this.#fields) text += `${name}: ${value}\r\n`
@@ -114,7 +114,7 @@ export class HeadRepair {
     )
     for (const value of values) if (!/^\d{1,15}$/.test(value)) return this.#bad('a Content-Length that is no number')
     if (values.size > 1) return this.#bad('two different Content-Length fields')
-    // RFC 9112 §6.3: the coding overrides the length, which must not travel on beside it.
+    // RFC 9112 §6.3: Transfer-Encoding overrides Content-Length, which must not be forwarded with it.
     if (members.length > 0) this.#fields.push(['Transfer-Encoding', 'chunked'])
     else for (const value of values) this.#fields.push(['Content-Length', value])
     return Scan.DONE

@@ -35,13 +35,15 @@ const HTAB = 0x09
 const COLON = 0x3a
 const DEL = 0x7f
 const METHOD_BYTES_MAX = 32
-/** Empty lines before a request that are skipped (RFC 9112 §2.2 asks for one): some clients end their bodies so. */
+/**
+ * The number of empty lines skipped before a request (RFC 9112 §2.2 asks for one). Some clients send them after a body.
+ */
 const EMPTY_LINES_MAX = 8
-/** Room for so many fields at first: hardly a head has more. */
+/** The initial capacity for fields. Few heads have more. */
 const FIELDS_USUALLY_MAX = 40
 const REQUEST_VERSION = [...'HTTP/1.x\r\n'].map(char => char.charCodeAt(0))
 const RESPONSE_VERSION = [...'HTTP/1.x '].map(char => char.charCodeAt(0))
-/** Place of the minor version digit in both. */
+/** The offset of the minor version digit in `HTTP/1.x`. */
 const MINOR_AT = 7
 
 /**
@@ -49,7 +51,7 @@ const MINOR_AT = 7
  * segmentation of the same bytes gives the same result in linear time.
  *
  * `scan` is called with the same first byte (`base`) and a growing end. All results are offsets from `base`; they are
- * overwritten by the next head, `generation` tells when.
+ * overwritten by the next head, which changes `generation`.
  */
 export class HeadScanner {
   readonly #startLine: StartLine
@@ -58,20 +60,20 @@ export class HeadScanner {
   #phase: number = START
   #pos = 0
   #mark = 0
-  /** name start, name end, value start, value end for each field. Replaced by a longer one when a head needs it. */
+  /** Four offsets per field: name start, name end, value start and value end. The array grows on demand. */
   fields: Int32Array
   /** `FieldCode` of each field. */
   codes: Uint8Array
   fieldCount = 0
   /** Bit N is set when a field name has a length of N modulo 32. */
   nameLengths = 0
-  /** Offset behind the blank line. */
+  /** The offset after the blank line. */
   headEnd = 0
-  /** Offset of the first byte of the start line, behind empty lines. */
+  /** The offset of the start line, after any empty lines. */
   startOffset = 0
   /** The target holds non-ASCII octets. */
   isTargetRaw = false
-  /** A value has a tab before or behind it. To nginx that is a part of the value. */
+  /** Whether a value has a leading or trailing tab, which nginx treats as part of the value. */
   hasOuterTabs = false
   methodEnd = 0
   targetEnd = 0
@@ -124,7 +126,7 @@ export class HeadScanner {
     return Scan.MORE
   }
 
-  /** One phase, from at least one available byte. A flat dispatch over the grammar. */
+  /** Runs one phase of the grammar. At least one byte must be available. */
   #step(bytes: Uint8Array, base: number, limit: number): number {
     switch (this.#phase) {
       case NAME:
@@ -168,7 +170,7 @@ export class HeadScanner {
     return Scan.BAD
   }
 
-  /** Steps over the present byte into a phase whose token begins behind it. */
+  /** Skips the current byte and enters a phase whose token starts at the next one. */
   #go(phase: number): number {
     this.#pos += 1
     this.#mark = this.#pos
@@ -245,13 +247,13 @@ export class HeadScanner {
         this.#pos += 1
         continue
       }
-      // RFC 9110 §15: 600 to 999 are no valid codes, but applications use them and clients take them for errors.
+      // RFC 9110 §15: 600 to 999 are invalid, but applications use them and clients treat them as errors.
       if (this.status < 100) return this.#bad(400, 'a status below 100')
       if (byte === SP) {
         this.reasonStart = this.#pos + 1
         return this.#go(REASON)
       }
-      // A missing blank before an absent reason is common and harmless: we render the line anew.
+      // A missing space before an empty reason is common and harmless, because the status line is rendered again.
       if (byte !== CR) return this.#bad(400, 'the status is not three digits')
       this.reasonStart = this.#pos
       this.reasonEnd = this.#pos
@@ -292,8 +294,8 @@ export class HeadScanner {
   }
 
   /**
-   * Takes field lines that have arrived whole and are written in the usual way. Everything else is left to the steps,
-   * which know what is wrong with it, if anything. True when it got on.
+   * Fast path for complete field lines in the usual form. All other input is left to `#step`, which diagnoses errors.
+   * Returns true if it made progress.
    */
   #wholeFields(bytes: Uint8Array, base: number, limit: number): boolean {
     const { fields, codes } = this
@@ -309,7 +311,7 @@ export class HeadScanner {
       if (nameEnd === lineStart || nameEnd + 2 >= end || bytes[nameEnd] !== COLON) break
       pos = bytes[nameEnd + 1] === SP ? nameEnd + 2 : nameEnd + 1
       const valueStart = pos
-      // The loop runs over most of a head's bytes: comparisons cost half of what a table does.
+      // This loop covers most bytes of a head, and comparisons take half the time of a table lookup.
       while (pos < end && bytes[pos]! >= SP && bytes[pos] !== DEL) pos++
       if (pos + 1 >= end || bytes[pos] !== CR || bytes[pos + 1] !== LF) break
       if (valueStart < pos && (bytes[valueStart] === SP || bytes[pos - 1] === SP)) break

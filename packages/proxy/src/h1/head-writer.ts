@@ -6,8 +6,8 @@ import type { H1RequestHead } from './request-head.ts'
 import type { ResponseHead } from './response-head.ts'
 
 /**
- * The head to send to a backend: kept fields verbatim (but for tabs around values), in order and in as few slices as
- * possible, then `extra`, then the framing that the engine itself understood.
+ * Renders the head for a backend: the forwarded fields verbatim (except for tabs around values), in order and in as few
+ * slices as possible, then `extra`, then the framing that the engine parsed.
  *
  * @param authority Host for a request that came without one (HTTP/1.0)
  * @param target path and query instead of the client's

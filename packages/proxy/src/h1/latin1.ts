@@ -1,6 +1,6 @@
 type Slice = (this: Buffer, start: number, end: number) => string
 
-/** What `toString` calls after it has looked up the encoding. Node does not document it. */
+/** The undocumented method that `toString` calls after it has looked up the encoding. */
 const { latin1Slice } = Buffer.prototype as { readonly latin1Slice?: Slice }
 
 /** A cheaper `bytes.toString('latin1', start, end)`. The range must be inside the buffer. */

@@ -15,7 +15,7 @@ import type { HeadScanner } from './head-scanner.ts'
 import { parseHost } from './host-cache.ts'
 import { latin1Of } from './latin1.ts'
 
-/** A head that is well-formed as text but may not be served. */
+/** The rejection of a head that is syntactically valid but must not be served. */
 export interface HeadRefusal {
   readonly status: number
   readonly message: string
@@ -40,11 +40,11 @@ export class H1RequestHead implements RequestHead {
   expectsContinue = false
   /** The owner's policy drops Expect: the engine itself must send 100. */
   mustContinueSelf = false
-  /** It has a field that the policy withholds. */
+  /** Whether the head has a field that the policy withholds. */
   hasWithheldFields = false
   /** The client wants the connection kept. */
   keepAlive: boolean
-  /** Content-Length must be rendered anew because its text is not canonical. */
+  /** Content-Length must be rendered again because its text is not canonical. */
   rendersLength = false
   readonly minorVersion: number
   readonly #scanner: HeadScanner
@@ -57,7 +57,8 @@ export class H1RequestHead implements RequestHead {
     this.#generation = scanner.generation
     this.method = text.slice(scanner.startOffset, scanner.methodEnd)
     const target = text.slice(scanner.methodEnd + 1, scanner.targetEnd)
-    // curl sends a query as it was typed. Some backends take an octet of UTF-8 for a blank: they get what browsers send.
+    // curl sends a query unencoded, and some backends mistake a UTF-8 octet for whitespace. So encode it as browsers
+    // do.
     this.target = scanner.isTargetRaw ? encodeTarget(target) : target
     this.minorVersion = scanner.minorVersion
     this.keepAlive = scanner.minorVersion === 1
@@ -101,7 +102,7 @@ export class H1RequestHead implements RequestHead {
     }
   }
 
-  /** Gives a field another value, which must be as long as the old one: offsets stay what they are. */
+  /** Replaces the value of a field. The new value must have the same length, so that the offsets stay valid. */
   replaceField(lowerName: string, value: string): void {
     const { fields, fieldCount } = this.#scanner
     for (let at = 0; at < fieldCount * 4; at += 4) {
@@ -252,7 +253,7 @@ function readTarget(head: H1RequestHead): HeadRefusal | null {
   }
   const rest = match[3]!
   if (rest === '' && head.method === 'OPTIONS') {
-    // RFC 9112 §3.2.4: it asks about the server, not about a page.
+    // RFC 9112 §3.2.4: this request targets the server as a whole.
     head.path = '*'
     return null
   }

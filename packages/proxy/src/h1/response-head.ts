@@ -7,7 +7,7 @@ import { HeadRepair } from './head-repair.ts'
 import { type HeadLimits, HeadScanner, Scan } from './head-scanner.ts'
 import { latin1Of } from './latin1.ts'
 
-/** The response head of one upstream connection; one object for all its responses, so valid until the next. */
+/** The response head of an upstream connection. The object is reused, so it is valid only until the next response. */
 export class ResponseHead {
   readonly scanner: HeadScanner
   readonly #bytesMax: number
@@ -24,11 +24,11 @@ export class ResponseHead {
   hasUpgrade = false
   upgradeProtocol = ''
   hasDate = false
-  /** When a response without a date came, as a date. */
+  /** The time of arrival as an HTTP date, for a response without a Date field. */
   receivedDate = ''
-  /** Octets of the head as it came. */
+  /** The size of the head as received, in octets. */
   length = 0
-  /** The rule that the last head breaks beyond repair. */
+  /** Why the last head is invalid and cannot be repaired. */
   error = ''
   /** Looks a field up; bound, so that it can be handed out without a closure per response. */
   readonly get: HeaderGetter
@@ -39,20 +39,20 @@ export class ResponseHead {
     this.get = lowerName => findField(this.text, this.scanner, lowerName)
   }
 
-  /** Keeps every field of this name from the client. */
+  /** Prevents all fields with this name from being forwarded to the client. */
   dropField(lowerName: string): void {
     markNominated(this.text, this.scanner, [lowerName], FieldCode.EXPECT, FieldCode.DROP)
   }
 
-  /** Another head follows. */
+  /** Prepares for the next head. */
   reset(): void {
     this.scanner.reset()
     this.#repair = null
   }
 
   /**
-   * Called with the same first byte (`base`) and a growing end, until it is done (see `length`) or bad (see `error`). A
-   * head that the strict rules refuse goes to `HeadRepair`.
+   * Scans more of the head. Call it with the same `base` and a growing `end` until the head is done (see `length`) or
+   * bad (see `error`). A head that the strict rules refuse goes to `HeadRepair`.
    */
   scan(bytes: Buffer, base: number, end: number, isHeadRequest: boolean): number {
     if (this.#repair === null) {
@@ -81,7 +81,7 @@ export class ResponseHead {
     return Scan.BAD
   }
 
-  /** Gives the scanned head its meaning; false when its fields do not say in one usual way how long the body is. */
+  /** Interprets the scanned head. Returns false if its framing fields are ambiguous or unusual. */
   #interpret(bytes: Buffer, base: number, isHeadRequest: boolean): boolean {
     const scanner = this.scanner
     this.text = latin1Of(bytes, base, base + scanner.headEnd)
@@ -126,7 +126,7 @@ export class ResponseHead {
       if (code === FieldCode.CONTENT_LENGTH) {
         if (this.contentLength >= 0 || this.isChunked) return false
         this.contentLength = parseContentLength(this.text, start, end)
-        // With zeros in front it is not rendered as it is.
+        // A length with leading zeros must not be forwarded verbatim.
         if (this.contentLength < 0 || (end - start > 1 && this.text.charCodeAt(start) === 0x30)) return false
       } else if (code === FieldCode.TRANSFER_ENCODING) {
         if (this.contentLength >= 0 || this.isChunked || !equalsLower(this.text, start, end, 'chunked')) return false

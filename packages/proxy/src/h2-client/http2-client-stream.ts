@@ -14,25 +14,25 @@ const OWN_PIECE_BYTES = 64 * 1024
 
 const GRPC_UNAVAILABLE = new HeaderField('grpc-status', '14')
 
-/** Told when the client's stream ends before its time. */
+/** Is notified if the client's stream ends prematurely. */
 export interface ClientStreamOwner {
   onStreamReset(reset: StreamReset): void
   onStreamDrain(): void
-  /** The engine drains: what was upgraded ends in the way of its protocol. */
+  /** Closes an upgraded stream according to its protocol, because the engine is draining. */
   onTunnelDrain(): void
 }
 
-/** A client's stream as the exchange and its relay use it: the request's body in order, the response's parts out. */
+/** Adapts a client's HTTP/2 stream for the exchange and its relay: delivers the request body and sends the response. */
 export class Http2ClientStream implements RelayClient, Http2StreamHandler, WatchedBody {
   readonly stream: Http2Stream
   readonly context: EngineContext
   readonly #owner: ClientStreamOwner
   #sink: RelayBodySink | null = null
   #peek: BodyPeek | null = null
-  /** What a look at the body's beginning has taken from the stream. */
+  /** The data that `peekBody` has taken from the stream. */
   #firstPiece: Buffer | null = null
   trailers: readonly HeaderField[] | null = null
-  /** Watches for silence until the response begins; most requests have no body and need none. */
+  /** The idle timer until the response begins. It is created on demand, because most requests have no body. */
   #idleTimer: WheelTimer | null = null
   #rateWatch: BodyRateWatch | null = null
   #patienceMs = 0
@@ -54,7 +54,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     for (const field of stream.request!.fields) this.requestBytes += field.name.length + field.value.length
     context.requestsTotal += 1
     context.activeExchanges += 1
-    // Nobody has asked for the body yet: the peer may send one window of it.
+    // The body has no consumer yet. The peer may send up to one flow-control window of it.
     if (!isEnd) stream.pause()
   }
 
@@ -83,7 +83,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     if (this.#sink === sink && !this.#isHeld) this.stream.resume()
   }
 
-  /** Tells how the body begins; a later reader still gets all of it. */
+  /** Reports the first octet of the body. A later reader still gets the whole body. */
   peekBody(peek: BodyPeek): void {
     if (this.isRequestComplete) {
       peek(undefined)
@@ -180,7 +180,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     this.#leave()
   }
 
-  /** An answer of our own, whole. */
+  /** Sends a complete response that the proxy generated. */
   writeOwn(fields: readonly HeaderField[], body: Buffer): void {
     const { stream } = this
     this.hasResponseStarted = true
@@ -192,7 +192,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     this.#sendOwnBody()
   }
 
-  /** In pieces: a stream's queue is bounded. */
+  /** Sends the body in pieces, because the send queue of a stream is limited. */
   #sendOwnBody(): void {
     const body = this.#ownBody
     if (body === null) return
@@ -224,13 +224,13 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     else this.breakOff(ErrorCode.CANCEL)
   }
 
-  // What the engine tells.
+  // Callbacks from the engine.
 
   drainTunnel(): void {
     if (!this.#isOver) this.#owner.onTunnelDrain()
   }
 
-  // What the stream tells.
+  // Callbacks from the stream.
 
   onData(bytes: Buffer, start: number, end: number): void {
     const length = end - start
@@ -276,7 +276,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     const peek = this.#peek
     this.#peek = null
     this.#idleTimer?.disarm()
-    // What comes before anybody opens the body stays with the stream.
+    // Data that arrives before the body has a consumer stays buffered in the stream.
     if (!this.isRequestComplete) this.stream.pause()
     peek?.(octet)
   }
@@ -295,7 +295,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     this.#idleTimer.arm(this.#patienceMs)
   }
 
-  /** One of the two ends has said something: the time for silence begins anew. */
+  /** Restarts the idle timeout after activity of the client or the backend. */
   #noteLife(): void {
     if (!this.hasResponseStarted && !this.isRequestComplete) this.#idleTimer?.arm(this.#patienceMs)
   }

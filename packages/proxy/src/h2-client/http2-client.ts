@@ -31,7 +31,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
   readonly #connection: Http2Connection
   #isClosed = false
 
-  /** @param clientSocket of a connection that turned out to be ours; or a socket of which that is known */
+  /** @param clientSocket the socket of a connection that sent the HTTP/2 preface, or one that is known to use HTTP/2 */
   constructor(owner: Http2ClientOwner, clientSocket: ClientSocket | Socket) {
     const { context } = owner
     this.#owner = owner
@@ -96,7 +96,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     this.onGone()
   }
 
-  /** Bytes that came before the connection was known to be ours. */
+  /** Processes the bytes that arrived before the connection was recognized as HTTP/2. */
   receive(bytes: Buffer, start: number, end: number): void {
     this.#connection.receive(bytes, start, end)
   }

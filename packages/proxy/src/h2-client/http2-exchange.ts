@@ -12,7 +12,7 @@ import { renderOwnFields } from './own-fields.ts'
 
 const NO_BODY = Buffer.alloc(0)
 
-/** Where a stream came from. */
+/** The client connection that a stream belongs to. */
 export interface Http2Peer {
   readonly remoteAddress: string
   readonly localPort: number
@@ -198,7 +198,7 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner {
     this.#relay?.drainTunnel()
   }
 
-  /** Makes the answer ours; false when it is too late for one. */
+  /** Reserves the exchange for a response of the proxy. Returns false if it is too late for one. */
   #claim(): boolean {
     if (this.isFinished || this.#writer !== null) return false
     if (this.#relay !== null) {

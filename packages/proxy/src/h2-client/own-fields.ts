@@ -6,10 +6,10 @@ import { HeaderField, type RefusalPage } from '../h2/index.ts'
 import { statusField } from '../relay/fields.ts'
 
 /**
- * The head of an answer of our own.
+ * Renders the head of a response that the proxy generates.
  *
  * @throws {WaiterError} WTR_BAD_HEADER on a field that belongs to the engine; one that HTTP/2 cannot carry is refused
- * when it is sent
+ *   when it is sent
  */
 export function renderOwnFields(
   context: EngineContext,

@@ -1,8 +1,8 @@
 /** How a stream that is no longer in the table ended. */
 export const Ended = {
-  /** Not known any more, or skipped by the peer. */
+  /** The stream is no longer tracked, or the peer skipped its id. */
   UNKNOWN: 0,
-  /** Both sides ended it, or the peer reset it: it may say nothing more on it. */
+  /** Both sides ended the stream, or the peer reset it. The peer must not send more frames on it. */
   BY_PEER: 1,
   /** We reset the stream. Frames that were in flight are ignored. */
   BY_US: 2,
@@ -10,7 +10,7 @@ export const Ended = {
 
 const REMEMBERED_MAX = 256
 
-/** Remembers the last streams that ended, so that late frames get the answer RFC 9113 §5.1 asks for. */
+/** Tracks recently closed streams, so that late frames are handled as RFC 9113 §5.1 requires. */
 export class ClosedStreams {
   readonly #endedByPeer = new Ring()
   readonly #resetByUs = new Ring()

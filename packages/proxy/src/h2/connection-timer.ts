@@ -13,7 +13,7 @@ export interface ConnectionTimerOwner {
 
 const Phase = { NEW: 0, HANDSHAKE: 1, BLOCK: 2, IDLE: 3, BUSY: 4, DRAIN_GRACE: 5, FAREWELL: 6 } as const
 
-/** The one timer of a connection: whatever it waits for, it waits for one thing at a time. */
+/** The only timer of a connection. One is enough, because a connection waits for one thing at a time. */
 export class ConnectionTimer {
   readonly #limits: Http2Limits
   readonly #owner: ConnectionTimerOwner
@@ -51,7 +51,7 @@ export class ConnectionTimer {
     }
   }
 
-  /** Starts the idle time again. */
+  /** Restarts the idle timeout. */
   extendIdle(): void {
     this.#rest(0)
   }

@@ -32,9 +32,9 @@ export interface Http2ConnectionEnd {
 
 /** Callbacks from a connection to its owner. */
 export interface Http2ConnectionOwner {
-  /** A valid request (server role); answers who listens to its stream. Called synchronously, in order. */
+  /** Called synchronously and in order for each valid request (server role). Returns the handler of its stream. */
   onRequest(stream: Http2Stream, isEnd: boolean): Http2StreamHandler
-  /** A request that the engine refused itself: `status` 0 is a reset, else an answer (server role). */
+  /** Called when the engine rejects a request (server role). `status` is the response status, or 0 for a reset. */
   onRefused(status: number, detail: string): void
   /** Renders the content of a refusal. Without this method only the status is sent. */
   renderRefusal?(status: number, detail: string, head: Http2RequestHead): RefusalPage
@@ -44,7 +44,7 @@ export interface Http2ConnectionOwner {
   onClosed(end: Http2ConnectionEnd): void
 }
 
-/** Fields (without `:status` and length) and body of an answer that the engine gives alone. */
+/** The fields (without `:status` and length) and the body of an error response that the engine sends itself. */
 export interface RefusalPage {
   readonly fields: readonly HeaderField[]
   readonly body: Buffer
@@ -96,7 +96,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
   readonly #streams = new StreamTable()
   readonly #allowsConnectProtocol: boolean
   #lastPeerStreamId = 0
-  /** The highest that may have had an effect: GOAWAY's last stream. */
+  /** The highest stream id that may have been processed. GOAWAY reports it as the last stream. */
   #lastProcessedId = 0
   #nextStreamId = 1
   #draining: number = Draining.NO
@@ -133,7 +133,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     return this.#streams.size
   }
 
-  /** The open streams of this moment. */
+  /** A snapshot of the open streams. */
   get streams(): readonly Http2Stream[] {
     return this.#streams.snapshot()
   }
@@ -165,7 +165,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     return this.#inbound.hasSettings
   }
 
-  /** `request` would open a stream now (client role). */
+  /** Whether `request` can open a stream now (client role). */
   get canRequest(): boolean {
     if (this.#isOver || this.#hasPeerGoaway || this.#draining !== Draining.NO) return false
     const { concurrentStreamsMax } = this.#peer
@@ -173,12 +173,12 @@ export class Http2Connection implements InboundOwner, StreamHost {
     return this.#streams.size < streamsMax && this.#nextStreamId <= LAST_STREAM_ID
   }
 
-  /** No stream will be opened on it any more. */
+  /** Whether the connection has stopped opening new streams. */
   get isClosing(): boolean {
     return this.#isOver || this.#hasPeerGoaway || this.#draining !== Draining.NO
   }
 
-  /** Says hello; call once, before anything else. */
+  /** Sends the connection preface. Call it once, before any other method. */
   start(): void {
     const { limits } = this
     const { output } = this.outbound
@@ -198,7 +198,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#timer.start()
   }
 
-  /** Bytes came in; the range may be used again when the call returns. */
+  /** Processes received bytes. The caller may reuse the range after the call. */
   receive(bytes: Buffer, start: number, end: number): void {
     if (this.#isOver) return
     this.#reader.push(bytes, start, end)
@@ -207,7 +207,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     }
   }
 
-  /** The transport took all that was written. */
+  /** Called when the transport has sent all buffered data. */
   drained(): void {
     if (!this.#isOver) this.outbound.drained()
   }
@@ -237,8 +237,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
   }
 
   /**
-   * Drains: streams under way finish, new ones are refused, then the connection closes. A server first announces it and
-   * waits for the peer to have seen that (RFC 9113 §6.8), so that no request is lost in between.
+   * Shuts down gracefully: open streams finish, new ones are refused, and then the connection closes. A server first
+   * announces the shutdown and waits until the peer has seen it (RFC 9113 §6.8), so that no request is lost.
    */
   shutdown(): void {
     if (this.#isOver || this.#draining !== Draining.NO) return
@@ -254,7 +254,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#timer.onDrainAnnounced()
   }
 
-  /** Cuts the connection at once, without a word. */
+  /** Closes the connection immediately, without GOAWAY. */
   destroy(detail: string): void {
     if (this.#isOver) return
     this.#io.destroy()
@@ -265,7 +265,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
   // Callbacks from the timer.
 
   onHandshakeTimeout(): void {
-    // A server that does one thing at a time acknowledges only after its work. Requests have time-outs of their own.
+    // A single-threaded server may acknowledge only after it has handled a request. Requests have their own timeouts.
     if (this.role === 'client' && (this.#streams.size > 0 || this.settingsAcks.hasWaiters)) this.#timer.start()
     else this.fail(ErrorCode.SETTINGS_TIMEOUT, 'no SETTINGS or no acknowledgement in time')
   }
@@ -279,7 +279,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     else this.shutdown()
   }
 
-  /** Time to look whether anything that waits makes progress. */
+  /** Checks periodically whether pending output is making progress. */
   onWatch(): void {
     if (this.outbound.isStalled()) {
       this.destroy('the peer takes no bytes')
@@ -321,7 +321,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
   onPeerStream(streamId: number, fields: readonly HeaderField[], isEnd: boolean, excess: string): void {
     this.#lastPeerStreamId = streamId
     if (this.#draining === Draining.FINAL) {
-      // Our last GOAWAY tells that it is not processed; the peer sends it elsewhere.
+      // Our last GOAWAY told the peer that this stream is not processed, so the peer retries it elsewhere.
       this.closedStreams.record(streamId, Ended.BY_US)
       return
     }
@@ -439,7 +439,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.outbound.schedule()
   }
 
-  /** A stream error by the peer's fault. */
+  /** Resets a stream because of a protocol error of the peer. */
   resetStream(streamId: number, code: number, detail: string): void {
     this.#streams.get(streamId)?.abort({ cause: 'malformed', code, detail, isUnprocessed: false })
     this.#countReset()
@@ -503,14 +503,14 @@ export class Http2Connection implements InboundOwner, StreamHost {
 
   #addPeerStream(streamId: number, head: Http2RequestHead, isEnd: boolean): Http2Stream {
     const stream = new Http2Stream(this, streamId, head, NO_HANDLER)
-    // Known at once, so that an answer from within `onRequest` ends the stream instead of resetting it.
+    // Set this first, so that a response from within `onRequest` ends the stream instead of resetting it.
     stream.isRemoteEnded = isEnd
     this.#streams.add(stream)
     this.#timer.onStreamsChanged(this.#streams.size)
     return stream
   }
 
-  /** An answer of the engine's own. */
+  /** Sends an error response that the engine generates itself. */
   #answer(streamId: number, head: Http2RequestHead, isEnd: boolean, { status, detail }: HeadFault): void {
     const stream = this.#addPeerStream(streamId, head, isEnd)
     this.#owner.onRefused(status, detail)
@@ -528,7 +528,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#countReset()
   }
 
-  /** A peer that makes us reset stream after stream cancels them as surely as one that does so itself. */
+  /** Counts a reset that the peer provoked against the same limit as the resets that it sends. */
   #countReset(): void {
     if (this.role === 'server' && !this.allows('reset')) {
       this.fail(ErrorCode.ENHANCE_YOUR_CALM, 'too many streams reset')
@@ -568,7 +568,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     if (by === 'us' || this.#hasPeerGoaway) this.#sayFarewell({ by, code: ErrorCode.NO_ERROR, detail: 'drained' })
   }
 
-  /** Sends what is written, then FIN; the peer has a while to read it. */
+  /** Sends the pending output and FIN, then gives the peer some time to read it. */
   #sayFarewell(end: Http2ConnectionEnd): void {
     this.#isOver = true
     this.#reader.stop()

@@ -18,7 +18,7 @@ export const ErrorCode = {
 
 const NAMES = new Map<number, string>(Object.entries(ErrorCode).map(([name, code]) => [code, name]))
 
-/** The RFC's word for a code; unknown ones in hexadecimal. Unknown codes have no meaning of their own (RFC 9113 §7). */
+/** Returns the RFC's name of a code, or hexadecimal for an unknown one, which has no special meaning (RFC 9113 §7). */
 export function errorCodeName(code: number): string {
   return NAMES.get(code) ?? `0x${code.toString(16)}`
 }

@@ -10,7 +10,7 @@ export const FieldKind = {
   PROTOCOL: 5,
   STATUS: 6,
   UNKNOWN_PSEUDO: 7,
-  /** Of one HTTP/1.1 connection; malformed in HTTP/2 (RFC 9113 §8.2.2). */
+  /** A connection-specific field of HTTP/1.1, which is malformed in HTTP/2 (RFC 9113 §8.2.2). */
   FORBIDDEN: 8,
   TE: 9,
   CONTENT_LENGTH: 10,
@@ -21,15 +21,15 @@ export const FieldKind = {
 
 /** How our encoder treats a field (RFC 7541 §6.2). */
 export const Indexing = {
-  /** Kept in the table, while that pays. */
+  /** The field is added to the dynamic table as long as its entries get reused. */
   INCREMENTAL: 0,
-  /** Differs nearly every time: would only push others out. */
+  /** The value nearly always differs, so indexing it would only evict other entries. */
   WITHOUT: 1,
   /** Secret: no intermediary may index it either (RFC 7541 §7.1). */
   NEVER: 2,
 } as const
 
-/** All that depends on a field's name alone; one object per known name, one for all others. */
+/** The properties of a field name. Each known name has one object, and all other names share one. */
 export interface FieldName {
   readonly kind: number
   readonly indexing: number

@@ -1,10 +1,10 @@
 import type { Http2Limits } from './limits.ts'
 import { TokenBucket } from './token-bucket.ts'
 
-/** Things a peer may do for nothing, each with an allowance. */
+/** The kinds of frame that cost a peer almost nothing to send. Each has a rate limit. */
 export type FloodKind = 'reset' | 'settings' | 'ping' | 'empty-data' | 'window-update' | 'ignored'
 
-/** Allowances of one connection; made when first needed, since most peers do none of it. */
+/** The rate limits of one connection. They are created on demand, because most peers never need them. */
 export class FloodGuard {
   readonly #limits: Http2Limits
   readonly #nowMs: () => number
@@ -15,7 +15,7 @@ export class FloodGuard {
     this.#nowMs = nowMs
   }
 
-  /** False when the peer has had more than its share: ENHANCE_YOUR_CALM. */
+  /** Returns false if the peer has exceeded the rate limit, which calls for ENHANCE_YOUR_CALM. */
   allows(kind: FloodKind): boolean {
     let bucket = this.#buckets.get(kind)
     if (bucket === undefined) {

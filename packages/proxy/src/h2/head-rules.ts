@@ -3,7 +3,7 @@ import { FieldKind } from './field-name.ts'
 import type { HeaderField } from './header-field.ts'
 import { Http2RequestHead } from './request-head.ts'
 
-/** A response head's meaning. */
+/** A parsed response head. */
 export interface Http2ResponseHead {
   readonly status: number
   /** Announced by content-length, or -1. */
@@ -14,7 +14,9 @@ export interface Http2ResponseHead {
   readonly isEnd: boolean
 }
 
-/** A head that is not served: malformed (status 0: the stream is reset) or answered with `status`. */
+/**
+ * Why a head is rejected. With status 0 it is malformed and the stream is reset. Otherwise the response has `status`.
+ */
 export interface HeadFault {
   readonly status: number
   readonly detail: string
@@ -68,7 +70,7 @@ export function readRequestHead(fields: readonly HeaderField[], rules: RequestRu
   return settle(head, host, expectation, rules)
 }
 
-/** As much as can be said of a request whose head is too large. */
+/** Builds a partial head for a request whose head is too large. */
 export function sketchRequestHead(fields: readonly HeaderField[]): Http2RequestHead {
   const head = new Http2RequestHead(fields)
   for (const field of fields) {
@@ -77,7 +79,7 @@ export function sketchRequestHead(fields: readonly HeaderField[]): Http2RequestH
   return head
 }
 
-/** Reads a response head; a string is what makes it malformed. */
+/** Parses a response head. Returns the reason as a string if it is malformed. */
 export function readResponseHead(fields: readonly HeaderField[], isEnd: boolean): Http2ResponseHead | string {
   let status = 0
   let contentLength = -1
@@ -153,7 +155,7 @@ function setBody(head: Http2RequestHead, contentLength: number, isEnd: boolean):
   head.contentLength = contentLength
 }
 
-/** Backends refuse an empty one, and some a repeated one. */
+/** Keeps at most one Expect field. Backends reject an empty one, and some reject a repeated one. */
 function keepOneExpectation(fields: readonly HeaderField[]): HeaderField[] {
   let hasOne = false
   return fields.filter(({ about, value }) => {

@@ -9,8 +9,7 @@ export const FIELD_OVERHEAD_BYTES = 32
 const CONTENT_LENGTH_DIGITS_MAX = 15
 
 /**
- * One field, immutable. Its rules are checked once, when it is made: a field that a peer refers to by index a thousand
- * times is the same object a thousand times.
+ * An immutable header field. It is validated once, on creation, and every HPACK reference to it yields the same object.
  */
 export class HeaderField {
   /** As on the wire: lower-case, `:`-prefixed for pseudo-header fields. */
@@ -20,7 +19,7 @@ export class HeaderField {
   readonly about: FieldName
   /** Must be sent as "never indexed" (RFC 7541 §6.2.3). */
   readonly isSensitive: boolean
-  /** Octets with the overhead that tables and list limits count. */
+  /** The size in octets, including the overhead that HPACK tables and header list limits count. */
   readonly size: number
   /** Why the field is invalid. Empty if it is valid. */
   readonly fault: string

@@ -17,11 +17,11 @@ export interface InboundOwner {
   readonly limits: Http2Limits
   readonly closedStreams: ClosedStreams
   streamOf(streamId: number): Http2Stream | undefined
-  /** Never used yet, by either side. */
+  /** Whether neither side has used this stream id yet. */
   isIdle(streamId: number): boolean
-  /** Fields of a new stream of the peer's; only the first ones when `excess` names a limit. */
+  /** Receives the fields that open a stream of the peer. The list is truncated if `excess` names a limit. */
   onPeerStream(streamId: number, fields: readonly HeaderField[], isEnd: boolean, excess: string): void
-  /** The same on a stream in the table. */
+  /** Like `onPeerStream`, for a stream that is already open. */
   onStreamFields(stream: Http2Stream, fields: readonly HeaderField[], isEnd: boolean, excess: string): void
   onPeerReset(stream: Http2Stream, code: number): void
   onSettings(bytes: Buffer, start: number, end: number): void
@@ -38,19 +38,19 @@ export interface InboundOwner {
 
 const DEBUG_BYTES_MAX = 256
 
-/** The receiving half of a connection: gives frames their meaning and keeps the rules between frames. */
+/** The receiving half of a connection. It interprets frames and enforces the rules that span several frames. */
 export class Inbound implements FrameHandler {
   readonly #owner: InboundOwner
   readonly #decoder: HpackDecoder
   readonly #window: ReceiveWindow
   #hasSettings = false
-  /** Field block that waits for CONTINUATION: its stream, or 0. */
+  /** The stream whose field block waits for CONTINUATION, or 0. */
   #blockStreamId = 0
   #isBlockEnd = false
   #block: Buffer[] = []
   #blockBytes = 0
   #continuations = 0
-  /** Stream of the DATA frame being read, or null when its bytes go nowhere. */
+  /** The stream of the current DATA frame, or null if its bytes are discarded. */
   #dataStream: Http2Stream | null = null
   /** The octets of that frame that have been delivered. The rest is padding. */
   #dataBytes = 0
@@ -95,7 +95,7 @@ export class Inbound implements FrameHandler {
     else this.#faultOnStream(streamId, fault.code, fault.detail)
   }
 
-  /** A flat switch over the protocol. */
+  /** Dispatches a frame by its type. */
   onFrame(header: FrameHeader, bytes: Buffer, start: number, end: number): void {
     const { type, flags, streamId } = header
     const isAck = (flags & Flag.ACK) !== 0
@@ -234,7 +234,9 @@ export class Inbound implements FrameHandler {
     this.#blockBytes += end - start
   }
 
-  /** A whole field block. It is decoded whatever becomes of it: the table must follow the peer's. */
+  /**
+   * Decodes a complete field block, even an unwanted one, because the HPACK table must stay in sync with the peer's.
+   */
   #onBlock(streamId: number, isEnd: boolean, bytes: Buffer, start: number, end: number): void {
     const owner = this.#owner
     const fields = this.#decoder.decode(bytes, start, end)
@@ -289,7 +291,7 @@ export class Inbound implements FrameHandler {
     this.#owner.onGoaway(bytes.readUInt32BE(start) & 0x7fffffff, bytes.readUInt32BE(start + 4), debug)
   }
 
-  /** A stream error; on a stream that is gone already there is nothing left to reset. */
+  /** Handles a stream error. A stream that is already closed is not reset. */
   #faultOnStream(streamId: number, code: number, detail: string): void {
     if (this.#owner.streamOf(streamId) !== undefined) this.#owner.resetStream(streamId, code, detail)
     else this.#allows('ignored')

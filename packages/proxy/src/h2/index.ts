@@ -1,14 +1,14 @@
 /**
  * The HTTP/2 engine: frames, HPACK, flow control and the rules of RFC 9113, in either role, without `node:http2`.
  *
- * **Contract.** `new Http2Connection({ role, io, clock, scheduler, owner })`, then `start()`; give it bytes by
- * `receive`, tell it `drained` and `transportClosed` (`attachSocket` does all that for a socket). A server's owner gets
- * `onRequest(stream)` for each valid request and answers with who listens to the stream; a client calls `request`.
- * Either way a stream tells its handler head, data, trailers, end or reset, and takes `sendHead`, `sendData`,
+ * **Contract.** `new Http2Connection({ role, io, clock, scheduler, owner })`, then `start()`; pass input to `receive`,
+ * and call `drained` and `transportClosed` (`attachSocket` does all that for a socket). A server's owner gets
+ * `onRequest(stream)` for each valid request and returns the stream's handler; a client calls `request`. In both roles
+ * a stream reports its head, data, trailers, end or reset to its handler, and offers `sendHead`, `sendData`,
  * `sendTrailers`, `end`, `reset`. `sendData` returning false and `pause`/`resume` carry back-pressure both ways.
  *
  * **What it does not do.** Push (off), priorities (ignored), TLS and ALPN (the socket's), time-outs of requests (the
- * owner's), retries. README.md draws the machine and lists the limits.
+ * owner's), retries. README.md shows the design and lists the limits.
  */
 export {
   Http2Connection,

@@ -21,7 +21,7 @@ export interface Http2Timer {
   release(): void
 }
 
-/** Where a connection gets time from. */
+/** The clock and timers of a connection. */
 export interface Http2Clock {
   nowMs(): number
   createTimer(onTimeout: () => void): Http2Timer

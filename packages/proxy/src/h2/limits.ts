@@ -1,12 +1,12 @@
-/** Every bound that the HTTP/2 engine keeps, with its unit in its name; README.md says what happens beyond each. */
+/** The limits of the HTTP/2 engine. Each name includes its unit. README.md says what happens when one is exceeded. */
 export interface Http2Limits {
   /** Streams the peer may have open at once (SETTINGS_MAX_CONCURRENT_STREAMS); beyond it REFUSED_STREAM. */
   readonly concurrentStreamsMax: number
-  /** Decoded fields, each counted with 32 octets more (RFC 9113 §6.5.2); beyond it 431. */
+  /** The size of the decoded fields, plus 32 octets for each (RFC 9113 §6.5.2). Larger requests get 431. */
   readonly headerListBytesMax: number
   /** Fields in one head, pseudo-header fields included; beyond it 431. */
   readonly headerFieldsMax: number
-  /** `:path`; beyond it 414. */
+  /** The length of `:path`. Longer ones get 414. */
   readonly targetBytesMax: number
   /** Octets of one encoded field block, CONTINUATION included; beyond it ENHANCE_YOUR_CALM. */
   readonly headerBlockBytesMax: number
@@ -20,15 +20,15 @@ export interface Http2Limits {
   readonly encoderTableBytesMax: number
   /** The receive window of a stream. It limits how much a paused stream buffers. */
   readonly streamWindowBytes: number
-  /** The same for the whole connection. */
+  /** The receive window of the whole connection. */
   readonly connectionWindowBytes: number
   /** Received bytes that paused streams of a connection may hold before its window stops growing. */
   readonly receiveBufferBytesMax: number
   /** Unsent bytes toward one socket above which DATA waits in its stream. */
   readonly outputBytesMax: number
-  /** DATA waiting in one stream; a source that ignores back-pressure loses the stream. */
+  /** The DATA that one stream may queue. If its source ignores back-pressure, the stream is reset. */
   readonly sendQueueBytesMax: number
-  /** Acknowledgements and resets not yet taken by the kernel; a peer that never reads them is cut. */
+  /** Acknowledgements and resets not yet taken by the kernel; a peer that never reads them is disconnected. */
   readonly unsentControlFramesMax: number
   /** Streams the peer cancelled or made us reset: burst and refill; beyond it ENHANCE_YOUR_CALM (rapid reset). */
   readonly resetsBurst: number
@@ -37,22 +37,22 @@ export interface Http2Limits {
   readonly settingsPerSecond: number
   readonly pingsBurst: number
   readonly pingsPerSecond: number
-  /** DATA frames that carry nothing and end nothing. */
+  /** The burst limit for empty DATA frames without END_STREAM. */
   readonly emptyDataBurst: number
   readonly emptyDataPerSecond: number
-  /** WINDOW_UPDATE frames. */
+  /** The burst limit for WINDOW_UPDATE frames. */
   readonly windowUpdatesBurst: number
   readonly windowUpdatesPerSecond: number
-  /** PRIORITY, unknown and late frames: all that is ignored. */
+  /** The burst limit for ignored frames: PRIORITY, unknown types and late frames. */
   readonly ignoredFramesBurst: number
   readonly ignoredFramesPerSecond: number
-  /** 1xx responses to one request; more is a broken backend. */
+  /** The number of 1xx responses to one request. A backend that sends more is treated as broken. */
   readonly interimResponsesMax: number
-  /** From the start to the peer's SETTINGS, and from our SETTINGS to their acknowledgement. */
+  /** The timeout for the peer's first SETTINGS, and for the acknowledgement of ours. */
   readonly handshakeTimeoutMs: number
   /** From a HEADERS frame without END_HEADERS to the end of the block. */
   readonly headTimeoutMs: number
-  /** How long a connection may rest without streams. */
+  /** How long a connection may be idle, without any stream. */
   readonly idleTimeoutMs: number
   /** How long unsent bytes may make no progress, for the socket or for one stream. */
   readonly stallTimeoutMs: number
@@ -64,7 +64,7 @@ export interface Http2Limits {
 
 const KIB = 1024
 
-/** Defaults, each generous for honest peers and finite for the others. */
+/** The defaults are generous for well-behaved peers, but still bound abusive ones. */
 export const DEFAULT_HTTP2_LIMITS: Http2Limits = {
   concurrentStreamsMax: 256,
   headerListBytesMax: 64 * KIB,

@@ -18,10 +18,10 @@ export interface OutboundOptions {
 }
 
 /**
- * The sending half of a connection: encodes heads, cuts DATA by windows and frame size, shares the connection window
- * fairly (one frame per stream and round), and leaves one write per turn.
+ * The sending half of a connection. It encodes heads, splits DATA according to windows and frame size, shares the
+ * connection window fairly (one frame per stream and round), and makes one write per event loop turn.
  *
- * HEADERS and control frames always go out; DATA waits in its stream while the socket has enough to do.
+ * HEADERS and control frames are always written. DATA stays queued in its stream while the socket's buffer is full.
  */
 export class Outbound implements Flushable {
   readonly output: FrameOutput
@@ -30,19 +30,19 @@ export class Outbound implements Flushable {
   readonly #peer: PeerSettings
   readonly #limits: Http2Limits
   readonly #encoder: HpackEncoder
-  /** Streams with something to send and a window to send it in, in turn. */
+  /** The round-robin queue of streams that have data and an open window. */
   #ready: SendSide[] = []
   #isPumping = false
   #isScheduled = false
   #isClosed = false
-  /** Unsent octets in the socket when we last looked. */
+  /** The number of unsent octets in the socket at the last check. */
   #socketBytes = 0
   #givenBytes = 0
   #watchedTakenBytes = 0
   window: number = INITIAL_WINDOW_BYTES
-  /** Acknowledgements and resets that have not left. */
+  /** Acknowledgements and resets that have not been sent yet. */
   readonly unsentControlFrames: UnsentAnswers = new UnsentAnswers()
-  /** Streams that ended here and, for all the peer can know, are still open. */
+  /** Streams that have ended locally, but whose end the peer cannot have seen yet. */
   readonly unsentEnds: UnsentAnswers = new UnsentAnswers()
 
   constructor(options: OutboundOptions) {
@@ -59,7 +59,7 @@ export class Outbound implements Flushable {
     return this.output.length + this.#socketBytes
   }
 
-  /** Sees to it that what was written leaves at the end of the turn. */
+  /** Schedules a flush for the end of the event loop turn. */
   schedule(): void {
     if (this.#isScheduled || this.#isClosed) return
     this.#isScheduled = true
@@ -81,7 +81,7 @@ export class Outbound implements Flushable {
     if (this.#ready.length > 0 && !this.#isCongested()) this.pump()
   }
 
-  /** The socket took everything. */
+  /** Called when the socket has sent all buffered data. */
   drained(): void {
     this.#noteSocket(0)
     this.pump()
@@ -106,7 +106,7 @@ export class Outbound implements Flushable {
     this.#encoder.resize(this.#peer.headerTableBytes)
   }
 
-  /** False when the connection's window would overflow. */
+  /** Increases the connection's window. Returns false if it would overflow. */
   widen(increment: number): boolean {
     this.window += increment
     if (this.window > WINDOW_BYTES_MAX) return false
@@ -140,7 +140,7 @@ export class Outbound implements Flushable {
     this.#sendLongBlock(streamId, block.subarray(0, length), endFlag)
   }
 
-  /** False: wait for `onSendDrained`. */
+  /** Sends or queues data. If it returns false, wait for `onSendDrained`. */
   sendData(side: SendSide, bytes: Buffer, start: number, end: number): boolean {
     let pos = start
     if (side.bytes === 0) {
@@ -183,7 +183,7 @@ export class Outbound implements Flushable {
     return this.#ready.every(side => side.bytes > 0)
   }
 
-  /** One frame of one stream, or word that nothing waits any more. */
+  /** Sends one frame of a stream, or notifies the stream that its queue is empty. */
   #sendOne(side: SendSide): void {
     side.isListed = false
     if (side.isOver) return
@@ -226,7 +226,7 @@ export class Outbound implements Flushable {
     return Math.min(side.window, this.window, this.#peer.frameBytesMax, this.#limits.frameBytesMax)
   }
 
-  /** A stream whose own window is shut comes back when it opens. */
+  /** Queues a stream for sending. A stream with an exhausted window is queued again when the window opens. */
   #list(side: SendSide): void {
     if (side.isListed || side.isOver || (side.bytes > 0 && side.window <= 0)) return
     if (side.bytes === 0 && !side.owesDrain) return

@@ -4,9 +4,9 @@ import { PREFACE } from './frames/frame-type.ts'
 export type PrefaceGuess = 'h2' | 'not-h2' | 'more'
 
 /**
- * Tells HTTP/2 with prior knowledge from HTTP/1.1 by the first bytes. `more` only as long as every byte fits: an
- * HTTP/1.1 request is recognised at its first character that differs (no method begins with `PRI * HTTP/2.0`).
- * The bytes are not consumed: give them all to the engine that the answer names.
+ * Distinguishes HTTP/2 with prior knowledge from HTTP/1.1. Returns `more` while the bytes are a prefix of the HTTP/2
+ * preface, so HTTP/1.1 is recognized at the first byte that differs (no method begins with `PRI * HTTP/2.0`). The bytes
+ * are not consumed: pass all of them to the selected engine.
  */
 export function guessPreface(bytes: Uint8Array, start: number, end: number): PrefaceGuess {
   const length = Math.min(end - start, PREFACE.length)

@@ -16,7 +16,7 @@ export class ReceiveWindow {
     return true
   }
 
-  /** Counts octets as used up; returns the increment to announce now, 0 while it is not worth a frame. */
+  /** Marks octets as consumed. Returns the increment to announce, or 0 if it is still too small for a WINDOW_UPDATE. */
   credit(bytes: number): number {
     this.#owed += bytes
     if (this.#owed * 2 < this.#bytesMax) return 0

@@ -3,8 +3,7 @@ import { FieldKind } from './field-name.ts'
 import { HeaderField } from './header-field.ts'
 
 /**
- * A request head that came over HTTP/2, over decoded fields. `Host` is seen as HTTP/1.1 would show it, whether it came
- * as `:authority` or as `host`.
+ * The head of an HTTP/2 request. It exposes `Host` as HTTP/1.1 does, whether the client sent `:authority` or `host`.
  */
 export class Http2RequestHead implements RequestHead {
   readonly httpVersion = '2.0'
@@ -85,7 +84,7 @@ export class Http2RequestHead implements RequestHead {
 
 let last = { authority: '', host: '' }
 
-/** Requests of one connection come in a row, and usually have the same authority. */
+/** Returns the host of an authority. The last result is cached, because consecutive requests usually share it. */
 function hostOf(authority: string): string {
   if (authority !== last.authority) last = { authority, host: authority.replace(/:[0-9]*$/, '').toLowerCase() }
   return last.host

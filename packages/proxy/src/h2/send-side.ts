@@ -4,7 +4,7 @@ import type { HeaderField } from './header-field.ts'
 export interface SendSideOwner {
   /** END_STREAM has been queued for sending. */
   onSendEnded(): void
-  /** All that waited has been sent. */
+  /** Called when all queued data has been sent. */
   onSendDrained(): void
 }
 
@@ -14,7 +14,7 @@ export class SendSide {
   readonly owner: SendSideOwner
   /** May fall below zero when the peer shrinks its initial window (RFC 9113 §6.9.2). */
   window: number
-  /** Octets waiting. */
+  /** The number of queued octets. */
   bytes = 0
   /** Nothing more may be queued. */
   isEnding = false
@@ -24,10 +24,10 @@ export class SendSide {
   isListed = false
   /** The source was asked to pause. */
   owesDrain = false
-  /** Octets ever sent, and how many when the stall watch last looked; -1 while nothing waits. */
+  /** The total of sent octets, and its value at the last stall check, which is -1 while nothing is queued. */
   sentBytes = 0
   watchedBytes = -1
-  /** Most streams never wait, so the list is made when one does. */
+  /** The queued data. The list is created on demand, because most streams never queue any. */
   #chunks: Buffer[] | null = null
   #firstOffset = 0
 
@@ -37,7 +37,7 @@ export class SendSide {
     this.window = window
   }
 
-  /** Copies: the range is its giver's. */
+  /** Queues a copy of the range, because the caller may reuse it. */
   push(bytes: Buffer, start: number, end: number): void {
     if (this.#chunks === null) this.#chunks = []
     this.#chunks.push(Buffer.from(bytes.subarray(start, end)))

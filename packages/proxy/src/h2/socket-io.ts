@@ -5,7 +5,10 @@ import type { Http2Io } from './io.ts'
 /** An `Http2Io` over a socket, plain or TLS. */
 export class SocketIo implements Http2Io {
   readonly #socket: Socket
-  /** TLS never takes bytes at once; elsewhere that is the rule, and a callback per write would cost for nothing. */
+  /**
+   * Whether writes need a callback. TLS writes never complete synchronously. Plain writes usually do, so a callback for
+   * each would be wasted.
+   */
   readonly #tellsLater: boolean
 
   constructor(socket: Socket) {
@@ -39,8 +42,9 @@ export class SocketIo implements Http2Io {
 }
 
 /**
- * Wires a socket's events to its connection and says hello. Bytes arrive by `'data'`; a socket with `onread` hands them
- * to `connection.receive` itself. A peer that half-closes is gone: HTTP/2 has END_STREAM for "finished sending".
+ * Wires a socket's events to its connection and starts the connection. Bytes arrive by `'data'`; a socket with `onread`
+ * hands them to `connection.receive` itself. A peer that half-closes is gone: HTTP/2 has END_STREAM for "finished
+ * sending".
  */
 export function attachSocket(socket: Socket, connection: Http2Connection): void {
   socket.setNoDelay(true)

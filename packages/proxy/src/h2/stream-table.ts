@@ -33,7 +33,7 @@ export class StreamTable {
     this.#count += 1
   }
 
-  /** False when it was not there. */
+  /** Removes a stream. Returns false if it was not in the table. */
   delete(id: number): boolean {
     let slot = this.#homeOf(id)
     while (this.#slots[slot] !== null && this.#slots[slot]!.id !== id) slot = (slot + 1) & this.#mask
@@ -44,12 +44,14 @@ export class StreamTable {
     return true
   }
 
-  /** The streams of this moment; the table may change meanwhile. */
+  /** Returns a copy of the streams, so the table may change during iteration. */
   snapshot(): Http2Stream[] {
     return this.#slots.filter(stream => stream !== null)
   }
 
-  /** Successive streams of a side are two apart. The free slots between them end each search at once. */
+  /**
+   * Returns the home slot of an id. A side's ids are two apart, and the free slots between them keep searches short.
+   */
   #homeOf(id: number): number {
     return id & this.#mask
   }
@@ -60,7 +62,7 @@ export class StreamTable {
     this.#slots[slot] = stream
   }
 
-  /** Moves up what had to give way, so that no chain is broken by the gap. */
+  /** Shifts displaced entries back into the gap, so that no probe sequence is broken. */
   #closeGap(gap: number): void {
     let free = gap
     for (let slot = (gap + 1) & this.#mask; this.#slots[slot] !== null; slot = (slot + 1) & this.#mask) {

@@ -7,13 +7,16 @@ import { ReceiveWindow } from './receive-window.ts'
 import type { Http2RequestHead } from './request-head.ts'
 import { SendSide, type SendSideOwner } from './send-side.ts'
 
-/** Why a stream ended before its time. */
+/** Why a stream ended prematurely. */
 export interface StreamReset {
-  /** `peer`: RST_STREAM or GOAWAY; `malformed`: the peer broke a rule; `stalled`: it takes nothing; `connection`: all is lost. */
+  /**
+   * The cause is RST_STREAM or GOAWAY (`peer`), a protocol error of the peer (`malformed`), a peer that does not read
+   * (`stalled`), or the loss of the whole connection (`connection`).
+   */
   readonly cause: 'peer' | 'malformed' | 'stalled' | 'connection'
   readonly code: number
   readonly detail: string
-  /** The peer vouches that it did not look at the request: it may be sent again, whatever its method. */
+  /** The peer guarantees that it did not process the request, so any method is safe to retry. */
   readonly isUnprocessed: boolean
 }
 
@@ -28,7 +31,7 @@ export interface Http2StreamHandler {
   /** The peer's side is complete. */
   onEnd(): void
   onReset(reset: StreamReset): void
-  /** A `sendData` that returned false has been sent. */
+  /** Called when the data of a `sendData` that returned false has been sent. */
   onDrain(): void
 }
 
@@ -39,14 +42,14 @@ export interface StreamHost {
   readonly sendQueueBytesMax: number
   readonly streamWindowBytes: number
   readonly peerInitialWindowBytes: number
-  /** Received octets were used up or dropped. */
+  /** Returns flow-control credit for received octets that were consumed or dropped. */
   creditConnection(bytes: number): void
-  /** Received octets are held (or, negative, no longer). */
+  /** Adjusts the count of buffered received octets. A negative number releases them. */
   noteHeld(bytes: number): void
   writeReset(streamId: number, code: number): void
   /** The peer broke a rule: aborts the stream and counts it against the peer. */
   resetStream(streamId: number, code: number, detail: string): void
-  /** Both sides are done, or one cut it. */
+  /** Called when both sides have ended the stream, or one has reset it. */
   onStreamOver(stream: Http2Stream, isResetByUs: boolean): void
 }
 
@@ -66,19 +69,19 @@ export class Http2Stream implements SendSideOwner {
   #expectedBytes = -1
   #receivedBytes = 0
   #isPaused = false
-  /** Made when something has to wait. */
+  /** The data buffered while the stream is paused. The list is created on demand. */
   #held: Buffer[] | null = null
   #heldBytes = 0
   #heldTrailers: readonly HeaderField[] | null = null
   #owesEnd = false
   #hasSentHead = false
-  /** Asked with HEAD (client role). */
+  /** Whether the request's method is HEAD (client role). */
   isHeadRequest = false
   /** Its response may have no body: HEAD, 204, 304. */
   isBodyless = false
   isRemoteEnded = false
   isOver = false
-  /** Heads received: 0, or 1 after the request or final response. */
+  /** Whether the request head or the final response head has been received. */
   hasHead: boolean
   interimCount = 0
 
@@ -136,7 +139,7 @@ export class Http2Stream implements SendSideOwner {
     if (!this.isOver && !this.#hasSentHead) this.#host.outbound.sendHeaders(this.id, fields, false)
   }
 
-  /** Sends body octets. False: the peer or the socket is slow, wait for `onDrain`. */
+  /** Sends body octets. Returns false if the peer or the socket is slow; then wait for `onDrain`. */
   sendData(bytes: Buffer, start: number, end: number): boolean {
     const { sending } = this
     if (this.isOver || sending.isOver || sending.isEnding || !this.#hasSentHead || start >= end) return true
@@ -165,7 +168,7 @@ export class Http2Stream implements SendSideOwner {
     this.#finish(true)
   }
 
-  /** Holds back what arrives; the peer may send one window more. */
+  /** Buffers incoming data. The peer may send up to one more window. */
   pause(): void {
     this.#isPaused = true
   }
@@ -199,7 +202,7 @@ export class Http2Stream implements SendSideOwner {
     return this.#window.take(bytes)
   }
 
-  /** Padding and the like: used up as soon as it came. */
+  /** Returns credit immediately for octets that are never delivered, such as padding. */
   creditUnseen(bytes: number): void {
     this.#creditStream(bytes)
   }
@@ -238,7 +241,7 @@ export class Http2Stream implements SendSideOwner {
     if (!isHeldBack) this.#deliverEnd()
   }
 
-  /** Ends the stream for a reason of the peer's or the connection's; the handler is notified. */
+  /** Aborts the stream because of the peer or the connection, and notifies the handler. */
   abort(reset: StreamReset): void {
     if (this.isOver) return
     if (reset.cause === 'malformed' || reset.cause === 'stalled') this.#host.writeReset(this.id, reset.code)

@@ -20,7 +20,7 @@ export class TokenBucket {
     return true
   }
 
-  /** Counts only when it has to: honest peers never come here. */
+  /** Refills the bucket. This happens only when it is empty, which well-behaved peers never cause. */
   #refill(nowMs: number): void {
     const gained = Math.max(0, nowMs - this.#filledAtMs) * this.#perMs
     this.#tokens = Math.min(this.#burst, this.#tokens + gained)

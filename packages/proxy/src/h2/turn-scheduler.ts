@@ -23,7 +23,7 @@ export class TurnScheduler {
     this.#defer = defer
   }
 
-  /** Flushes `flushable` at the end of the turn; the caller sees to it that it asks once. */
+  /** Flushes `flushable` at the end of the turn. The caller must add it only once per turn. */
   add(flushable: Flushable): void {
     this.#waiting.push(flushable)
     if (this.#isScheduled) return
@@ -48,7 +48,7 @@ export class TurnScheduler {
     try {
       while (done < waiting.length) waiting[done++]!.flush()
     } finally {
-      // An owner's callback threw: the others still have their say.
+      // If a callback threw, the remaining connections must still be flushed.
       while (done < waiting.length) this.add(waiting[done++]!)
     }
   }

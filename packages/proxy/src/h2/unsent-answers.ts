@@ -17,7 +17,10 @@ export class UnsentAnswers {
     this.#newer += 1
   }
 
-  /** @param takenBytes octets the transport took in all; @param givenBytes octets it was given in all */
+  /**
+   * @param takenBytes the total of octets that the transport has sent
+   * @param givenBytes the total of octets that were written to the transport
+   */
   settle(takenBytes: number, givenBytes: number): void {
     if (takenBytes < this.#markBytes) return
     this.#older = takenBytes === givenBytes ? 0 : this.#newer

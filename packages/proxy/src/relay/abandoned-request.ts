@@ -8,7 +8,7 @@ export interface AbandonedRequestOptions {
   readonly isAnswering: boolean
   /** How long the backend may take at most. */
   readonly timeoutMs: number
-  /** The backend is done with it, or time is up. */
+  /** Called when the backend has finished the request, or on timeout. */
   readonly onFree: () => void
 }
 
@@ -22,7 +22,7 @@ export interface AbandonedRequestOptions {
 export class AbandonedRequest implements UpstreamHandler {
   readonly #connection: UpstreamConnection
   readonly #options: AbandonedRequestOptions
-  /** The end of the time in which an answer may come to its end. */
+  /** The deadline for a response that has begun to complete. */
   #answerUntilMs = Number.POSITIVE_INFINITY
   #answerBytes = 0
 

@@ -22,7 +22,7 @@ export interface DirectBackend {
 export class DirectClient extends Http1ClientSide<string> implements ChunkWriter {
   readonly wantsPayload = false
   backend!: DirectBackend
-  /** The backend ends its body by closing; the client gets chunks, and sees by the last one that it is whole. */
+  /** Set if the backend's body is delimited by the close. The client gets chunks, so it can detect truncation. */
   #addsChunks = false
 
   override openBody(sink: RelayBodySink): void {
@@ -49,7 +49,7 @@ export class DirectClient extends Http1ClientSide<string> implements ChunkWriter
     const { minorVersion } = head
     const { framing } = this.backend.connection!.decoder
     const hasNoLength = framing === Framing.CHUNKED || framing === Framing.UNTIL_CLOSE
-    // HTTP/1.0 knows no chunks: its clients get the payload and the end of the connection.
+    // HTTP/1.0 has no chunks, so its clients get the plain payload, delimited by the close.
     const isChunked = hasNoLength && minorVersion === 1
     this.isCloseDelimited = hasNoLength && !isChunked
     this.#addsChunks = isChunked && framing === Framing.UNTIL_CLOSE

@@ -51,7 +51,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
     this.flush()
   }
 
-  /** Trailers stay here: an HTTP/1.1 backend may merge them into its head, behind the owner's header policy. */
+  /** Trailers are not forwarded: an HTTP/1.1 backend may merge them into the head, which bypasses the header policy. */
   sendEnd(): void {
     const { decoder } = this.#front.client.body
     if (decoder.framing !== Framing.CHUNKED || decoder.hasRelayedEnd) return
@@ -78,7 +78,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
   render(target: ForwardTarget | null): string {
     const { head } = this.connection!
     let lines = target === null ? '' : settleResponseLines(target, head)
-    // The one response whose upgrade field is for the client, too (RFC 9110 §15.5.22).
+    // 426 is the only such response whose Upgrade field is forwarded to the client (RFC 9110 §15.5.22).
     if (head.status === UPGRADE_REQUIRED && head.upgradeProtocol !== '')
       lines += `connection: upgrade\r\nupgrade: ${head.upgradeProtocol}\r\n`
     return renderResponseHead(head, this.context.policy, lines)

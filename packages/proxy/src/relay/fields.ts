@@ -5,13 +5,13 @@ import { trimBlanks } from '../h1/field-values.ts'
 import { FieldKind, Indexing } from '../h2/field-name.ts'
 import { HeaderField } from '../h2/index.ts'
 
-/** Lines remembered; the rest are made anew. */
+/** The size limit of the cache of parsed lines. */
 const LINES_MAX = 1024
-/** Longer ones hardly repeat. */
+/** Longer lines rarely repeat, so they are not cached. */
 const LINE_LENGTH_MAX = 256
 const STATUS_MAX = 999
 
-/** Texts of lines remembered as a whole; there are a few for each service. */
+/** The size limit of the cache of line groups. Each service has a few of them. */
 const COMMON_LINES_MAX = 512
 
 interface CommonLines {
@@ -21,13 +21,13 @@ interface CommonLines {
 
 const lines = new Map<string, HeaderField>()
 const commonLines = new Map<string, CommonLines>()
-/** The latest of each length, modulo the size of this list. Comparing a text is much cheaper than hashing it. */
+/** The most recent group for each text length, modulo the array size. Comparing a text is cheaper than hashing it. */
 const recentLines = new Array<CommonLines | undefined>(251).fill(undefined)
 const statuses: (HeaderField | undefined)[] = new Array<HeaderField | undefined>(STATUS_MAX + 1).fill(undefined)
 
 /**
- * The field of a head line without its CRLF. Most lines of most responses repeat, and a field that is the same object
- * need not be judged again.
+ * Returns the field for a header line without its CRLF. Most lines repeat across responses, and a cached field need not
+ * be validated again.
  */
 export function fieldOfLine(line: string, colon: number): HeaderField {
   if (line.length > LINE_LENGTH_MAX) return makeField(line, colon)
@@ -47,7 +47,7 @@ function makeField(line: string, colon: number): HeaderField {
   return new HeaderField(line.slice(0, colon).toLowerCase(), trimBlanks(line.slice(colon + 1)))
 }
 
-/** `:status`. */
+/** Returns the `:status` field for a status code. */
 export function statusField(status: number): HeaderField {
   const known = statuses[status]
   if (known !== undefined) return known
@@ -108,7 +108,7 @@ function parseLines(text: string): HeaderField[] {
   return fields
 }
 
-/** `renderHeader` puts one blank behind the colon and none around the value. */
+/** Parses a line from `renderHeader`, which has one space after the colon and no other padding. */
 function parseLine(text: string, start: number, end: number): HeaderField {
   const colon = text.indexOf(':', start)
   return new HeaderField(text.slice(start, colon).toLowerCase(), text.slice(colon + 2, end))
@@ -120,7 +120,7 @@ export function hasDate(fields: readonly HeaderField[]): boolean {
   return false
 }
 
-/** Lines of HTTP/1.1 for fields whose names and values were checked when they were made. */
+/** Renders already validated fields as HTTP/1.1 header lines. */
 export function renderFields(fields: readonly HeaderField[]): string {
   let text = ''
   for (const { name, value } of fields) text += `${name}: ${value}\r\n`
@@ -162,7 +162,7 @@ export function collectTrailers(
   return kept.length === 0 ? null : kept
 }
 
-/** A getter for the owner over decoded fields. */
+/** Creates a `HeaderGetter` for decoded fields. */
 export function getterOver(fields: readonly HeaderField[]): (lowerName: string) => string | undefined {
   return lowerName => {
     let value: string | undefined

@@ -4,7 +4,7 @@ import type { H1RequestHead } from '../h1/request-head.ts'
 import type { HeaderField } from '../h2/index.ts'
 import type { RelayBodySink, RelayClient, RelayResponse } from './sides.ts'
 
-/** Up to here strings beat buffers: one Latin-1 write for head and body, which Node makes from its stack up to 16 KiB. */
+/** Up to this size, one Latin-1 write of head and body is faster than buffers. Node uses the stack for up to 16 KiB. */
 export const TEXT_WRITE_BYTES_MAX: number = 15 * 1024
 
 /** The base class for HTTP/1.x clients, with any backend protocol. */
@@ -96,7 +96,7 @@ export abstract class Http1ClientSide<Response = RelayResponse> implements Relay
   abstract writeEnd(trailers: readonly HeaderField[] | null): void
   abstract openTunnel(response: Response, upgradeProtocol: string): void
 
-  /** HTTP/1.0 knows no 1xx; 100 is sent once. */
+  /** Whether an interim response may be sent. HTTP/1.0 has no 1xx, and 100 is sent only once. */
   protected mayWriteInterim(status: number): boolean {
     const { body } = this.client
     if (this.head.minorVersion === 0 || (status === 100 && body.hasSentContinue)) return false

@@ -22,7 +22,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   connection: UpstreamConnection | null = null
   /** Text not yet written: head and the first body bytes share a write. */
   protected text = ''
-  /** The only thing written so far, kept to be written again on a fresh connection. */
+  /** The text of the only write so far. It is kept for a retry on a new connection. */
   #replayText: string | null = null
   #writes = 0
   #responseBytes = 0
@@ -66,9 +66,9 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     else connection.writeText(this.#replayText)
   }
 
-  /** Tells the connection what the response is the answer to. */
+  /** Tells the connection which kind of request the next response belongs to. */
   protected abstract expectResponse(connection: UpstreamConnection): void
-  /** Writes the request's head, or gathers it for the body that follows at once. */
+  /** Writes the request's head, or buffers it if the body follows immediately. */
   protected abstract writeHead(): void
   abstract sendBody(bytes: Buffer, start: number, end: number): void
   abstract sendEnd(): void
@@ -83,7 +83,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     connection.writeText(text)
   }
 
-  /** Writes what was gathered, and a copy of these bytes. */
+  /** Writes the buffered text and a copy of these bytes. */
   protected flushWith(connection: UpstreamConnection, bytes: Buffer, start: number, end: number): void {
     const { text } = this
     this.text = ''
@@ -200,7 +200,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     })
   }
 
-  /** The backend broke a rule that only this side knows. */
+  /** Reports a protocol error of the backend that the connection itself cannot detect. */
   protected fail(detail: string): void {
     this.destroy()
     this.handler.onBroken({

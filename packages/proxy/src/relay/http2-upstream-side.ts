@@ -36,7 +36,7 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
   #isTunnel = false
   #asConnect = false
   #wasReused = false
-  /** Made with the first octets of a body. */
+  /** The start of the body, kept for a retry. It is created when the first octets are sent. */
   #sent: SentStart | null = null
   responseBytes = 0
 
@@ -129,7 +129,7 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     const stream = this.#stream
     this.#stream = null
     if (this.#upstream !== null) this.#upstream.hasServed = true
-    // It answered before it had the whole request: the rest is not wanted.
+    // The backend responded before it had the whole request, so the rest is not needed.
     if (stream !== null && !stream.isOver) stream.reset(ErrorCode.NO_ERROR)
   }
 

@@ -5,7 +5,7 @@ import type { OutgoingRequest } from './request-fields.ts'
 import type { RelayUpstream, RelayUpstreamHandler } from './sides.ts'
 import { TranslatingUpstream } from './translating-upstream.ts'
 
-/** The backend's side of a relay with HTTP/2 in it, by the protocol that the target speaks. */
+/** Creates the upstream side for the target's protocol, in a relay where at least one side uses HTTP/2. */
 export function openUpstreamSide(
   context: EngineContext,
   target: ForwardTarget,

@@ -18,22 +18,22 @@ import { Tunnel, type TunnelEnd } from './tunnel.ts'
 
 const IDEMPOTENT_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE', 'TRACE'])
 
-/** Types of responses that send something whenever there is news: the one of browsers, images of cameras, and messages. */
+/** The content types of event streams: server-sent events, camera images and message streams. */
 const EVENT_STREAM_TYPE =
   /^(?:text\/event-stream|multipart\/x-mixed-replace|application\/(?:grpc-web(?:-text)?|connect|(?:x-)?ndjson|jsonl|json-seq|stream\+json))(?:$|[+;\s])/i
 
-/** Responses that may be silent for long without being stuck. */
+/** Whether a response of this type may be idle for a long time without being stuck. */
 function isEventStream(contentType: string | undefined): boolean {
   return contentType !== undefined && (EVENT_STREAM_TYPE.test(contentType) || isGrpcContentType(contentType))
 }
 
 /**
- * A server that answers `Expect: 100-continue` does so at once. Others know nothing of it, and their clients wait until they lose
- * patience, which takes curl a second.
+ * How long to wait for the backend's `100 Continue`. A server that supports `Expect` responds immediately. With other
+ * servers the client would wait for its own timeout, which is one second in curl.
  */
 const CONTINUE_PATIENCE_MS = 300
 
-/** How often the owner is notified that a body goes on. */
+/** The interval at which the owner is notified that a body is making progress. */
 const PROGRESS_MS = 10_000
 
 /** How often an upload without a time limit is checked for its end, at which the response time-out begins. */
@@ -50,15 +50,16 @@ export interface RelayOwner {
   readonly context: EngineContext
   /** The client stopped acknowledging packets without closing its connection. */
   readonly hasClientVanished: boolean
-  /** The relay is over; told before its outcome. */
+  /** Called when the relay ends, before it reports its outcome. */
   onForwardingOver(isExchangeOver: boolean): void
 }
 
 /**
  * One `forward()`: relays one request to one backend and its response back, and reports exactly one outcome.
  *
- * All rules are here: stages, time-outs, repetition, back-pressure, endings. How bytes get from one side to the other is
- * the business of the two sides, one pair for each pairing of protocols. Request and response never wait for each other.
+ * This class handles stages, timeouts, retries, back-pressure and termination. The client side and the upstream side
+ * move the bytes, and there is a pair of them for each combination of protocols. Request and response never wait for
+ * each other.
  */
 export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpstreamHandler<Response> {
   readonly #owner: RelayOwner
@@ -66,22 +67,22 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   readonly #target: ForwardTarget
   /** Unsent bytes toward one side above which the other one is paused. */
   readonly #bufferBytesMax: number
-  /** Longest silence of the response's body, in both directions. */
+  /** The idle timeout, in both directions, while the response body streams. */
   #streamIdleTimeoutMs: number
   #upstream!: RelayUpstream
   #stage: number = Stage.CONNECTING
   #status = 0
-  /** A dead connection has been replaced: that happens once. */
+  /** Whether a dead connection has been replaced, which is allowed once. */
   #hasReplaced = false
-  /** What was replaced may have brought the request to the backend. */
+  /** Whether the request may have reached the backend over the replaced connection. */
   #mayHaveArrived = false
-  /** It has been sent once more after it may have arrived: that happens once, too. */
+  /** Whether the request was retried after it may have reached a backend, which is also allowed once. */
   #isRepeated: boolean
   #hasSent = false
   #lastPendingBytes = 0
-  /** Since this tick the owner has not been told that a body goes on. */
+  /** The tick from which the next progress notification to the owner is measured. */
   #untoldSinceTick: number
-  /** The timer runs for a backend that has bytes of the body still to take. */
+  /** Whether the timer is waiting for the backend to read pending body bytes. */
   #isUploadWatched = false
   #tunnel: Tunnel | null = null
 
@@ -105,7 +106,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     upstream.start(this.#mayRepeat() && this.#client.isRequestComplete)
   }
 
-  /** The owner gives up. */
+  /** Aborts the relay at the owner's request. */
   cancel(): void {
     this.#client.closeBody()
     this.#abandon({ kind: 'aborted' }, false)
@@ -116,7 +117,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     else this.#abandon({ kind: 'client-gone', phase: this.#clientPhase() }, true)
   }
 
-  /** The client's stream was reset by the engine: it takes nothing any more. */
+  /** Called when the engine has reset the client's stream because the client stopped reading. */
   onClientStalled(): void {
     this.#abandon({ kind: 'client-stalled', phase: this.#clientPhase() }, true)
   }
@@ -133,7 +134,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#tunnel?.halfClose('client')
   }
 
-  /** Ends what was upgraded, in the way of its protocol. */
+  /** Closes an upgraded connection according to its protocol. */
   drainTunnel(): void {
     this.#tunnel?.close('drain')
   }
@@ -151,8 +152,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     if (this.#isOver()) return
     const { pendingBytes } = this.#upstream
     if (pendingBytes > this.#bufferBytesMax) this.#client.holdBody()
-    // Every byte sent gives the backend its whole time again; one that takes no more of a body has less: nobody reads
-    // from the client meanwhile, so that its leaving would not be noticed either.
+    // Each write restarts the backend's timeout. A backend that stops reading the body gets a shorter one, because the
+    // client is paused meanwhile and its disconnect would go unnoticed.
     const isWaiting = this.#stage === Stage.WAITING
     if (isWaiting) {
       this.#isUploadWatched = pendingBytes > 0
@@ -225,7 +226,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   }
 
   onUpgraded(head: RelayHead<Response>, upgradeProtocol: string): void {
-    // Whatever the protocols call it, to the owner it is the upgrade that it knows.
+    // The owner sees every successful upgrade as status 101, whichever protocols are used.
     if (!this.#beginResponse(head, 101)) return
     const { context } = this.#owner
     const { tunnelIdleTimeoutMs, streamIdleTimeoutMs } = this.#target
@@ -312,7 +313,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     return this.#stage === Stage.OVER
   }
 
-  /** A backend may get it once more, should it have got it already (RFC 9110 §9.2.2). */
+  /** Whether the request may be retried even if the backend has already received it (RFC 9110 §9.2.2). */
   #mayRepeat(): boolean {
     return !this.#isRepeated && this.#isIdempotent()
   }
@@ -321,7 +322,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     return IDEMPOTENT_METHODS.has(this.#owner.head.method)
   }
 
-  /** False when the owner ended the exchange while it was told. */
+  /** Notifies the owner of the response head. Returns false if the owner ended the exchange in its callback. */
   #beginResponse(head: RelayHead<Response>, status: number): boolean {
     this.#status = status
     this.#stage = Stage.STREAMING
@@ -340,7 +341,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   #onUnanswered(failure: RelayFailure): void {
     const { kind, detail, isStale, isUnsent } = failure
     const isUntouched = !this.#client.hasBodyBeenTaken
-    // Nothing was sent, or the backend says that it has not looked at it: any method may be sent again.
+    // Any method may be retried if nothing was sent, or if the backend reports that it did not process the request.
     const isUnseen = isUnsent || kind === 'gone-away'
     const canReplace = isUnseen ? !isUntouched || (isStale && this.#isIdempotent()) : isStale && this.#mayRepeat()
     if (canReplace && detail !== UNREACHABLE && this.#replace(isUnseen)) return
@@ -384,7 +385,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       return
     }
     if (this.#isUploadWatched || !this.#client.isRequestComplete) {
-      // All is sent, or the client is the slow one, whose body is watched elsewhere, or it waits for a word.
+      // Everything has been sent, or the client is slow, which another timer handles, or it waits for `100 Continue`.
       this.#client.sendContinue()
       this.#isUploadWatched = false
       this.#upstream.arm(responseTimeoutMs)
@@ -399,7 +400,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     if (!this.#upstream.isPaused) {
       const { eventStreamIdleTimeoutMs = 0 } = this.#target
       if (eventStreamIdleTimeoutMs > silentMs && isEventStream(this.#upstream.get('content-type'))) {
-        // Only who is silent is looked at so closely.
+        // The content type is checked only once a response has gone idle.
         this.#streamIdleTimeoutMs = eventStreamIdleTimeoutMs
         this.#upstream.arm(eventStreamIdleTimeoutMs - silentMs)
         return
@@ -419,7 +420,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#client.breakOff(ErrorCode.CANCEL, true)
   }
 
-  // Endings.
+  // Termination.
 
   #clientPhase(): ClientPhase {
     if (this.#stage === Stage.STREAMING) return 'response'
@@ -463,7 +464,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   }
 
   #breakOff({ kind, code }: Pick<RelayFailure, 'kind' | 'code'>): void {
-    // A backend that is gone is another thing than one that breaks off a response by itself, or sends a wrong one.
+    // Distinguish a backend that is gone from one that aborted the response or sent an invalid one.
     const isGone = kind === 'closed' || kind === 'gone-away'
     if (isGone && this.#client.endAsUnavailable?.('the backend is gone') === true) return
     this.#client.breakOff(code === ErrorCode.NO_ERROR ? ErrorCode.INTERNAL_ERROR : code)
@@ -482,7 +483,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     else this.#abandon(outcome, isExchangeOver)
   }
 
-  /** Nobody wants the response any more; the backend may still work on it. */
+  /** Ends a relay whose response is no longer needed, although the backend may still be working on it. */
   #abandon(outcome: AbandonedOutcome, isExchangeOver: boolean): void {
     if (this.#isOver()) return
     const target = this.#target
@@ -504,7 +505,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     return isLostStream ? Math.min(timeoutMs, VANISHED_STREAM_WAIT_MS) : timeoutMs
   }
 
-  /** The one place where a relay ends. */
+  /** Ends the relay and reports its outcome. Every relay ends here. */
   #report(outcome: Outcome, isExchangeOver: boolean): void {
     if (this.#isOver()) return
     this.#stage = Stage.OVER

@@ -1,6 +1,6 @@
 import type { ForwardTarget } from '../contract/exchange.ts'
 
-/** Lines to append to a response's head; takes out of it what one of them replaces. */
+/** Returns the lines to append to a response head, and drops the field that one of them replaces. */
 export function settleResponseLines(target: ForwardTarget, head: { dropField(lowerName: string): void }): string {
   const { extraResponseHead, replacedLocation } = target
   const lines = extraResponseHead + (target.lateResponseHead?.() ?? '')

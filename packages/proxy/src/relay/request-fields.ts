@@ -35,9 +35,9 @@ const METHODS: ReadonlyMap<string, HeaderField> = new Map(
 )
 const TE_TRAILERS = new HeaderField('te', 'trailers')
 const PROTOCOL_WEBSOCKET = new HeaderField(':protocol', 'websocket')
-/** Methods whose requests say that they have no body (RFC 9110 §8.6). */
+/** Methods for which an empty body is declared explicitly (RFC 9110 §8.6). */
 const BODY_METHODS = new Set(['POST', 'PUT', 'PATCH'])
-/** They belong to the handshake of one HTTP/1.1 connection (RFC 8441 §5). */
+/** The fields that only the HTTP/1.1 WebSocket handshake uses (RFC 8441 §5). */
 const HANDSHAKE_FIELDS = new Set(['sec-websocket-key', 'sec-websocket-accept'])
 
 /** A content type of gRPC, with or without `+proto` and parameters. */
@@ -45,7 +45,7 @@ export function isGrpcContentType(contentType: string | undefined): boolean {
   return contentType !== undefined && /^application\/grpc(?:$|[+;\s])/i.test(contentType)
 }
 
-/** True for a request to become a WebSocket, whichever protocol it came by. */
+/** True for a WebSocket handshake over either protocol. */
 export function isWebSocket(head: RequestHead | Http2RequestHead): boolean {
   if (!head.isUpgrade) return false
   if (head instanceof Http2RequestHead) return head.protocol.toLowerCase() === 'websocket'
@@ -78,7 +78,7 @@ export function renderHttp2Request(request: OutgoingRequest, isSecure: boolean, 
   return fields
 }
 
-/** The same objects as came in: their peer's table knows them. */
+/** Adds the pseudo-header fields of the target. It reuses the received objects, which the HPACK table already knows. */
 function pushHttp2Target(fields: HeaderField[], head: Http2RequestHead, target: string | undefined): void {
   let hasAuthority = false
   for (const field of head.fields) {
@@ -183,7 +183,7 @@ function renderFraming(head: Http2RequestHead, webSocketKey: string | null): str
   return BODY_METHODS.has(head.method) ? 'content-length: 0\r\n' : ''
 }
 
-/** Trailers of an HTTP/1.1 message as fields, less what the policy drops. */
+/** Converts the trailers of an HTTP/1.1 message to fields, without those that the policy drops. */
 export function trailerFields(
   decoder: Pick<BodyDecoder, 'forEachTrailer'>,
   table: FieldTable,

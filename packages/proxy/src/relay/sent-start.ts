@@ -17,7 +17,7 @@ export class SentStart {
   #trailers: readonly HeaderField[] | null = null
   #isWhole = true
 
-  /** All that was sent is still here. */
+  /** Whether everything that was sent is still buffered. */
   get isWhole(): boolean {
     return this.#isWhole
   }
@@ -34,7 +34,7 @@ export class SentStart {
     this.#trailers = trailers
   }
 
-  /** It will not be sent again. */
+  /** Frees the buffer once the request can no longer be retried. */
   forget(): void {
     this.#isWhole = false
     this.#pieces = []

@@ -4,7 +4,7 @@ import type { HeaderField } from '../h2/index.ts'
 /** A response head as received. It may be read and rendered only during `onHead`. */
 export interface RelayHead<Response = RelayResponse> {
   readonly status: number
-  /** Fields of the head, repeated ones counted one by one. */
+  /** The number of header fields. Each occurrence of a repeated field counts. */
   readonly fieldCount: number
   readonly get: HeaderGetter
   /** Renders the forwarded fields and the target's lines for the client. A 1xx response has no target. */
@@ -16,9 +16,9 @@ export interface RelayResponse {
   readonly status: number
   /** Octets of body announced, or -1. */
   readonly contentLength: number
-  /** Nothing follows. */
+  /** Whether the head is the whole response. */
   readonly isEnd: boolean
-  /** Trailers may follow although the length was announced: in HTTP/2. */
+  /** Whether trailers may follow a body of declared length, as HTTP/2 allows. */
   readonly mayEndInTrailers: boolean
   /** Names in lower case, without pseudo-header fields. */
   readonly fields: readonly HeaderField[]
@@ -28,11 +28,11 @@ export interface RelayResponse {
 export interface RelayFailure {
   readonly kind: 'refused' | 'connect' | 'closed' | 'reset' | 'malformed' | 'unprocessed' | 'gone-away'
   readonly detail: string
-  /** RST_STREAM's, where there was one. */
+  /** The error code of RST_STREAM, if there was one. */
   readonly code: number
-  /** A kept connection was dead and not a byte came of this response: the request may be repeated unseen. */
+  /** A pooled connection was dead and no response byte arrived, so the request may be retried transparently. */
   readonly isStale: boolean
-  /** Of a stale one: the system refused to take a single byte. */
+  /** For a stale connection, whether the kernel accepted no byte of the request. */
   readonly isUnsent: boolean
 }
 
@@ -49,20 +49,20 @@ export interface RelayClient<Response = RelayResponse> {
   readonly isRequestComplete: boolean
   readonly hasBodyBeenTaken: boolean
   readonly hasResponseStarted: boolean
-  /** It waits for 100 before it sends its body. */
+  /** Whether the client waits for `100 Continue` before it sends its body. */
   readonly awaitsContinue: boolean
   readonly requestBytes: number
-  /** Octets it has not taken yet. */
+  /** The number of octets that have not been sent to the client yet. */
   readonly pendingBytes: number
   openBody(sink: RelayBodySink): void
   closeBody(): void
   holdBody(): void
   releaseBody(): void
-  /** Tells it to send its body, when the policy keeps `expect` from the backend. */
+  /** Sends `100 Continue` if the policy does not forward `expect` to the backend. */
   continueIfKept(): void
-  /** Tells it to send its body, if it waits for that. */
+  /** Sends `100 Continue` if the client waits for it. */
   sendContinue(): void
-  /** Ignored where the protocol knows no 1xx; 100 is sent once. */
+  /** Sends a 1xx response if the protocol supports it. 100 is sent only once. */
   writeInterim(response: Response): void
   writeHead(response: Response): void
   writeBody(bytes: Buffer, start: number, end: number): void
@@ -76,13 +76,13 @@ export interface RelayClient<Response = RelayResponse> {
   breakOff(code: number, isStalled?: boolean): void
   /** Ends a gRPC response with a gRPC status. For other responses it returns false or is absent. */
   endAsUnavailable?(message: string): boolean
-  /** An answer of the engine's own, for a client that breaks the rules. */
+  /** Sends the engine's own error response for an invalid request. */
   refuse(status: number, message: string): void
   /** Accepts the upgrade; from here on bytes are opaque. */
   openTunnel(response: Response, upgradeProtocol: string): void
   writeTunnel(bytes: Buffer, start: number, end: number): void
   endTunnel(): void
-  /** @param isClean both directions ended by themselves; else what is open is cut */
+  /** @param isClean true if both directions ended normally; otherwise the open ones are aborted */
   finishTunnel(isClean: boolean): void
 }
 
@@ -98,7 +98,7 @@ export interface RelayUpstreamHandler<Response = RelayResponse> {
   onReadDone(): void
   onDrain(): void
   onTimeout(): void
-  /** Nothing follows. */
+  /** Called when the upstream side fails. No other callback follows. */
   onBroken(failure: RelayFailure): void
 }
 
@@ -108,7 +108,7 @@ export interface RelayUpstream {
   /** Octets that the backend has not taken yet. */
   readonly pendingBytes: number
   readonly isPaused: boolean
-  /** Fields of the present response. */
+  /** Looks up a field of the current response. */
   readonly get: HeaderGetter
   /**
    * Takes a connection, or opens one; `onConnected` may be called before this returns.
@@ -122,7 +122,7 @@ export interface RelayUpstream {
   sendEnd(trailers: readonly HeaderField[] | null): void
   pause(): void
   resume(): void
-  /** A fresh connection for a request that a stale one lost; false when it cannot be repeated. */
+  /** Retries on a new connection after a stale one failed. Returns false if the request cannot be retried. */
   replay(): boolean
   /** The response is complete. */
   release(isRequestComplete: boolean): void

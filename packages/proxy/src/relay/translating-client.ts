@@ -35,7 +35,7 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
     const { method, minorVersion } = this.head
     this.#isBodyless = method === 'HEAD' || status === 204 || status === 304
     if (contentLength >= 0 && response.mayEndInTrailers && !this.#isBodyless && minorVersion === 1) {
-      // RFC 9112 §7.1.2: only a chunked body ends in trailers; the length goes for a client that asked for them.
+      // RFC 9112 §7.1.2: only a chunked body can have trailers, so drop the length if the client asked for them.
       if (asksForTrailers(this.head)) {
         contentLength = -1
         fields = fields.filter(({ name }) => name !== 'content-length')
@@ -49,7 +49,7 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
       framing = 'transfer-encoding: chunked\r\n'
       client.chunks = this
     }
-    // The backend said so by END_STREAM; here it must be said in words.
+    // The backend signalled an empty body with END_STREAM. HTTP/1.1 needs an explicit length.
     else if (isEnd && contentLength < 0 && !this.#isBodyless) framing = 'content-length: 0\r\n'
     const keepAlive = client.settleKeepAlive(!this.isCloseDelimited)
     client.hasResponseStarted = true
@@ -100,7 +100,7 @@ export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
   }
 }
 
-/** It said `TE: trailers`: it takes them, and will not be served by dropping them (RFC 9110 §10.1.4). */
+/** Whether the client sent `TE: trailers`, in which case trailers must not be dropped (RFC 9110 §10.1.4). */
 function asksForTrailers(head: H1RequestHead): boolean {
   const te = head.get('te')
   return te !== undefined && /(?:^|,)[ \t]*trailers[ \t]*(?:$|,)/i.test(te)

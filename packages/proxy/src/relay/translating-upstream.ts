@@ -56,7 +56,7 @@ export class TranslatingUpstream extends Http1UpstreamSide {
     this.#scheduleFlush()
   }
 
-  /** Trailers stay here: an HTTP/1.1 backend may merge them into its head, behind the owner's header policy. */
+  /** Trailers are not forwarded: an HTTP/1.1 backend may merge them into the head, which bypasses the header policy. */
   sendEnd(): void {
     if (this.#isChunked) this.text += '0\r\n\r\n'
     this.flush()
@@ -85,7 +85,7 @@ export class TranslatingUpstream extends Http1UpstreamSide {
       status,
       contentLength,
       isEnd: framing === Framing.NONE || (framing === Framing.LENGTH && contentLength === 0),
-      // Behind chunks only, which have no length.
+      // In HTTP/1.1, trailers follow only a chunked body, which has no declared length.
       mayEndInTrailers: false,
       fields: pushTargetLines(this.#collect(), target),
     }

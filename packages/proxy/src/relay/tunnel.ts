@@ -8,7 +8,7 @@ const TRAFFIC_MS = 1_000
 /** Who ended a tunnel. */
 export type TunnelEnd = 'client' | 'upstream' | WebSocketEnd
 
-/** What a tunnel joins, and whom it tells when it is over. */
+/** The two sides of a tunnel, its limits and its callbacks. */
 export interface TunnelOptions {
   readonly client: Pick<RelayClient, 'pendingBytes' | 'holdBody' | 'writeTunnel' | 'endTunnel'>
   readonly upstream: Pick<RelayUpstream, 'pendingBytes' | 'pause' | 'arm' | 'writeTunnel' | 'endTunnel'>
@@ -16,7 +16,7 @@ export interface TunnelOptions {
   readonly idleTimeoutMs: number
   /** Unsent bytes toward one side above which the other one is paused. */
   readonly bufferBytesMax: number
-  /** What the two agreed to speak. */
+  /** The protocol that the upgrade negotiated. */
   readonly protocol: string
   readonly onTraffic: () => void
   /** @param isClean both directions ended by themselves */
@@ -24,8 +24,8 @@ export interface TunnelOptions {
 }
 
 /**
- * An upgraded connection: bytes go both ways as they are, with back-pressure, half-close passed on, and one idle limit
- * for both directions together. A WebSocket is followed, so that it can be ended with a close frame.
+ * Relays an upgraded connection unchanged in both directions, with back-pressure, half-close and one shared idle
+ * timeout. It tracks the frames of a WebSocket, so that it can insert a close frame.
  */
 export class Tunnel {
   readonly #options: TunnelOptions
@@ -50,7 +50,7 @@ export class Tunnel {
     this.#armIdle()
   }
 
-  /** Ends a WebSocket with a close frame. Of any other protocol nobody knows how: only time ends it. */
+  /** Ends a WebSocket with a close frame. Other protocols cannot be closed gracefully, so only a timeout ends them. */
   close(end: WebSocketEnd): void {
     if (this.#isOver || this.#watch === null || this.#watch.closing !== null) return
     this.#firstEnd ??= end
@@ -85,7 +85,7 @@ export class Tunnel {
     if (this.#isOver) return
     const isSecond = this.#firstEnd !== null && this.#firstEnd !== from
     this.#firstEnd ??= from
-    // Behind the end there is no place for a close frame.
+    // A close frame cannot be sent after the end of the stream.
     if (isSecond) this.#watch?.finish()
     if (from === 'client') this.#options.upstream.endTunnel()
     else this.#options.client.endTunnel()
@@ -114,7 +114,7 @@ export class Tunnel {
     this.#options.onTraffic()
   }
 
-  /** While it is being closed, the time for that runs. */
+  /** Restarts the idle timeout, unless the close timeout is already running. */
   #armIdle(): void {
     if (this.#watch === null || this.#watch.closing === null) this.#options.upstream.arm(this.#options.idleTimeoutMs)
   }

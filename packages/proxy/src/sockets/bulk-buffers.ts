@@ -1,10 +1,10 @@
 const BUFFER_BYTES = 128 * 1024
-/** 8 MiB: as many streams as one core keeps busy. */
+/** The spare buffers total 8 MiB, enough for as many streams as one core can serve. */
 const SPARES_MAX = 64
 
 /**
- * Memory for long bodies. A fresh buffer costs the kernel 32 page faults and the collector a cycle every few hundred,
- * so that buffers go round.
+ * A pool of buffers for long bodies. Each new buffer costs 32 page faults, and every few hundred cost a garbage
+ * collection.
  */
 export class BulkBuffers {
   readonly #spares: Buffer[] = []

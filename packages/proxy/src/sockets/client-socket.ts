@@ -9,15 +9,15 @@ const VANISHED_CODES: ReadonlySet<string | undefined> = new Set(['ETIMEDOUT', 'E
 
 /** Callbacks from a client's socket to its connection. */
 export interface SocketListener {
-  /** The first `length` bytes of memory that the next read overwrites. */
+  /** Receives `length` bytes at the start of a buffer that the next read overwrites. */
   onBytes(bytes: Buffer, length: number): void
   onEndOfInput(): void
   onDrain(): void
-  /** Closed or broken. */
+  /** Called when the socket has closed or failed. */
   onGone(): void
 }
 
-/** Ways past what Node does for every socket; null for the ordinary ones. */
+/** The fast paths that bypass Node's streams. Null selects Node's normal behavior. */
 export interface SocketWays {
   /** Shared memory to read into: see `supportsStaticReads`. */
   readonly readBuffer: Buffer | null
@@ -31,7 +31,7 @@ export interface SocketWays {
 export class ClientSocket {
   readonly remoteAddress: string
   readonly localPort: number
-  /** TLS. */
+  /** Whether the socket uses TLS. */
   readonly isSecure: boolean
   /** The client stopped acknowledging packets without closing the connection. */
   hasVanished = false
@@ -42,8 +42,8 @@ export class ClientSocket {
   #isPaused = false
 
   /**
-   * @param accepted paused (`pauseOnConnect`), with half-open allowed
-   * @param ways the fast ways of this Node, for plain TCP only
+   * @param accepted must be paused (`pauseOnConnect`) and allow half-open connections
+   * @param ways the fast paths that this Node supports, for plain TCP only
    */
   constructor(accepted: Socket, listener: SocketListener, { readBuffer, directWrites }: SocketWays) {
     this.#listener = listener
@@ -104,7 +104,7 @@ export class ClientSocket {
     this.#writer.flush()
   }
 
-  /** `bytes` must stay untouched until sent. */
+  /** Writes without a copy. The caller must not modify `bytes` until they are sent. */
   writeBytes(bytes: Uint8Array): void {
     this.#writer.writeBytes(bytes)
   }
@@ -114,7 +114,7 @@ export class ClientSocket {
     this.#writer.writePair(text, bytes, onSent)
   }
 
-  /** One chunk of a chunked answer. */
+  /** Writes one chunk of a chunked response. */
   writeChunk(bytes: Uint8Array): void {
     this.flush()
     this.#socket.cork()
@@ -146,11 +146,11 @@ export class ClientSocket {
     this.#writer.destroySoon()
   }
 
-  /** Closes with RST, so that the client cannot take the end for a clean one. */
+  /** Closes with RST, so that the client cannot mistake the end for a clean one. */
   reset(): void {
     this.flush()
-    // Of TLS a missing close_notify says the same; its sockets have no reset. Behind our FIN there is no reset any more:
-    // libuv refuses it, and Node would leave the descriptor open.
+    // TLS sockets cannot be reset, but a missing close_notify has the same effect. After our FIN, libuv refuses a
+    // reset, and Node would leak the descriptor.
     if (this.isSecure || this.#socket.writableEnded) this.#socket.destroy()
     else this.#socket.resetAndDestroy()
   }
@@ -169,8 +169,8 @@ export class ClientSocket {
 }
 
 /**
- * A socket that reads into `readBuffer`. Node offers that for connections that we open only (`onread`), so the accepted
- * one's handle moves to a socket of our own making.
+ * Creates a socket that reads into `readBuffer`. Node offers `onread` only for outgoing connections, so the handle of
+ * the accepted socket is moved to a new socket.
  */
 export function withStaticReads(
   accepted: Socket,

@@ -9,12 +9,12 @@ export interface WriteRequest {
   oncomplete?: (status: number) => void
 }
 
-/** Makes such a request. */
+/** The constructor of `WriteRequest`. */
 export type WriteRequestConstructor = new () => WriteRequest
 
 /** The part of a TCP handle that writes. */
 export interface WritableHandle {
-  /** 0, or a negative system error. When the kernel took all, `request` was not touched. */
+  /** Returns 0 or a negative system error. If the kernel accepts all bytes, `request` is left unused. */
   writeLatin1String(request: WriteRequest, text: string): number
   /** Bytes of the handle that wait for the kernel. */
   readonly writeQueueSize: number
@@ -25,13 +25,13 @@ export function handleOf(socket: Socket): WritableHandle | null {
   return (socket as unknown as { readonly _handle: WritableHandle | null })._handle
 }
 
-/** The error that `socket.write` would have come to. */
+/** Creates the error that `socket.write` would have reported. */
 export function writeError(status: number): NodeJS.ErrnoException {
   const code = getSystemErrorName(status)
   return Object.assign(new Error(`write ${code}`), { errno: status, code, syscall: 'write' })
 }
 
-/** A connection to ourselves takes a millisecond. */
+/** The timeout of the probe. A loopback connection normally takes a millisecond. */
 const PROBE_MS_MAX = 2_000
 /** Together these are more than the kernel takes for a peer that does not read. Node copies 16 KiB without an allocation. */
 const FILL_BYTES = 16_000
@@ -39,10 +39,10 @@ const FILLS_MAX = 4_096
 const PING = 'ping'
 
 /**
- * Whether this Node lets us write to a handle past the machinery of streams, which costs a small request two
- * microseconds. It is not documented, so one real connection tries all that we need of it: bytes that arrive, a request
- * used again, the order of what waits, the end of waiting, an error. Null: use `socket.write`.
- * Undefined: the probe did not finish.
+ * Probes whether this Node allows writes directly to a handle. That bypasses streams and saves two microseconds per
+ * small request. The feature is undocumented, so one real connection tests delivery, reuse of a request, the order and
+ * completion of pending writes, and errors. Resolves with null if `socket.write` must be used, and with undefined if
+ * the probe did not finish.
  */
 export const findDirectWrites: () => Promise<WriteRequestConstructor | null | undefined> = cacheAnswer(probe)
 
@@ -90,7 +90,7 @@ function tryWrites(
     resolve(null)
     return
   }
-  // One request for many writes, as long as the kernel takes them.
+  // One request object is reused as long as the writes complete synchronously.
   const spare = new WriteRequest()
   const sent = new Checksum()
   sent.add(PING + PING)
@@ -126,7 +126,7 @@ function tryWrites(
   void accepted.then(read)
 }
 
-/** The probe moves megabytes. To keep them for a comparison would cost every process 30 MiB. */
+/** A checksum of the probe's data. Keeping the data itself for a comparison would cost every process 30 MiB. */
 class Checksum {
   bytes = 0
   crc = 0
@@ -137,7 +137,7 @@ class Checksum {
   }
 }
 
-/** Node does not export the class: an ordinary write shows it. */
+/** Obtains the class from an ordinary write, because Node does not export it. */
 function learnConstructor(socket: Socket): WriteRequestConstructor | null {
   const handle = handleOf(socket) as (WritableHandle & Record<string, unknown>) | null
   if (handle === null || typeof handle.writeLatin1String !== 'function') return null

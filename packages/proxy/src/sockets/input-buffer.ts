@@ -16,7 +16,7 @@ export class InputBuffer {
     return this.end - this.start
   }
 
-  /** Takes the first bytes of memory that will be reused; `keepLent` must follow before it is. */
+  /** Borrows the first `length` bytes of a shared buffer. Call `keepLent` before that buffer is reused. */
   lend(source: Buffer, length: number): void {
     if (this.start === this.end) {
       this.bytes = source
@@ -54,7 +54,7 @@ export class InputBuffer {
     this.end += added
   }
 
-  /** Forgets what lies before `start`; drops the memory when nothing is left. */
+  /** Discards the bytes before `start`, and frees the buffer if none remain. */
   consumeTo(start: number): void {
     this.start = start
     if (start >= this.end) this.clear()

@@ -2,15 +2,15 @@ import { connect, createServer, type Socket } from 'node:net'
 import { withStaticReads } from './client-socket.ts'
 import { cacheAnswer } from './feature-probe.ts'
 
-/** A connection to ourselves takes a millisecond. */
+/** The timeout of the probe. A loopback connection normally takes a millisecond. */
 const PROBE_MS_MAX = 2_000
 const PROBE_BUFFER_BYTES = 64
 const PING = 'ping'
 
 /**
- * Whether this Node lets an accepted connection read into memory of ours (saves about a tenth of a small request). It
- * is not documented for accepted ones, so one real connection tries all that we need of it: bytes in both directions,
- * pause and resume, the end of input, the close. Undefined: the probe did not finish.
+ * Probes whether this Node lets an accepted connection read into our own buffer, which saves about a tenth of a small
+ * request. This is undocumented for accepted connections, so one real connection tests data in both directions, pause
+ * and resume, the end of input and the close. Resolves with undefined if the probe did not finish.
  */
 export const supportsStaticReads: () => Promise<boolean | undefined> = cacheAnswer(probe)
 
@@ -48,7 +48,7 @@ async function probe(): Promise<boolean> {
   }
 }
 
-/** Answers what it reads, pausing once in between; true when the client's end has arrived after both pieces. */
+/** Echoes the input and pauses once in between. Resolves with true if the client's FIN arrives after both pieces. */
 function echo(accepted: Socket, resolve: (isSupported: boolean) => void): Socket {
   const buffer = Buffer.alloc(PROBE_BUFFER_BYTES)
   let received = ''

@@ -5,12 +5,12 @@ import { flushSoon } from './write-batch.ts'
 /** Back-pressure does not see deferred text, so longer text is written at once. */
 const DEFERRED_CHARS_MAX = 16 * 1024
 
-/** A write that the kernel takes at once leaves its request untouched: the next one, of any socket, has it. */
+/** A request object that all sockets reuse, because a write that completes synchronously leaves it unused. */
 let spare: WriteRequest | null = null
 
 /**
- * Writes to one socket. Text goes straight to the kernel where `findDirectWrites` found a way and nothing is queued;
- * what the kernel does not take, and everything behind it, waits in order.
+ * Writes to one socket. Text goes straight to the kernel if direct writes are supported and nothing is queued. Data
+ * that the kernel does not accept is queued in order, as is all later data.
  */
 export class TextWriter {
   readonly #socket: Socket

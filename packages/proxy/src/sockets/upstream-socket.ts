@@ -1,7 +1,7 @@
 import { connect, isIP, type OnReadOpts, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 
-/** How TLS toward backends is done. */
+/** The TLS settings for connections to backends. */
 export interface UpstreamTls {
   /**
    * Checks the backend's certificate. Off by default: instances run beside the router that starts them and make their
@@ -27,7 +27,7 @@ export interface UpstreamSocketOptions {
   readonly onread: OnReadOpts
 }
 
-/** Opens a socket to a backend. It is ready when `connectEventOf` says so. */
+/** Opens a socket to a backend. It is ready after the event that `connectEventOf` names. */
 export function openUpstreamSocket(options: UpstreamSocketOptions): Socket {
   const { host, port, tls, onread } = options
   // A half-closed tunnel must still carry the other direction; outside tunnels the owner closes on 'end'.

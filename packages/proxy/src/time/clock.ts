@@ -1,4 +1,4 @@
-/** Where time comes from. Tests inject one that they advance by hand. */
+/** The time source of the engine. Tests inject one that they advance manually. */
 export interface Clock {
   /** Monotonic milliseconds (`performance.now` in production). */
   nowMs(): number

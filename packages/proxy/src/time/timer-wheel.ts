@@ -1,19 +1,19 @@
 import type { Clock } from './clock.ts'
 
-/** One tick: the coarseness of every timeout. */
+/** The length of a tick, which is the resolution of all timeouts. */
 const TICK_MS = 100
-/** Slots; a longer delay stays in its slot for several rounds. A power of two for the mask. */
+/** The number of slots, a power of two for masking. A longer delay stays in its slot for several rounds. */
 const SLOT_COUNT = 1024
 const NEVER = -1
 
 /**
- * Something that may time out. Arming an armed timer is one field write: the wheel looks at the deadline only when the
- * old slot comes up, and moves the timer on if it was pushed back meanwhile.
+ * A timer on the wheel. Re-arming it costs one field write: the wheel checks the deadline only when it reaches the old
+ * slot, and moves the timer if the deadline was extended.
  */
 export class WheelTimer {
   readonly #wheel: TimerWheel
   readonly #onTimeout: () => void
-  /** Links of the slot's list; the wheel's alone. */
+  /** The links of the slot's list. Only the wheel may use them. */
   next: WheelTimer | null = null
   previous: WheelTimer | null = null
   slotTick: number = NEVER
@@ -36,12 +36,12 @@ export class WheelTimer {
     if (this.slotTick === NEVER || deadlineTick < this.slotTick) this.#wheel.place(this)
   }
 
-  /** Lazy: stays listed until its slot comes up. */
+  /** Disarms the timer lazily. It stays in its slot until the wheel reaches it. */
   disarm(): void {
     this.deadlineTick = NEVER
   }
 
-  /** Disarms and unlists; for owners that end, so that the wheel keeps nothing alive. */
+  /** Disarms the timer and removes it from the wheel, so that its owner can be garbage collected. */
   release(): void {
     this.deadlineTick = NEVER
     this.#wheel.unlist(this)
@@ -57,9 +57,9 @@ export class WheelTimer {
 export class TimerWheel {
   readonly #clock: Clock
   readonly #slots: (WheelTimer | null)[] = new Array<WheelTimer | null>(SLOT_COUNT).fill(null)
-  /** When tick 0 was, as far as the present run of ticks goes. */
+  /** The time of tick 0, adjusted for the periods in which the wheel was stopped. */
   #startedAtMs = 0
-  /** Undefined: it rests. */
+  /** Stops the ticking. Undefined while the wheel is idle. */
   #rest: (() => void) | undefined
   #isStopped = false
   #listedCount = 0
@@ -74,7 +74,7 @@ export class TimerWheel {
     return this.#listedCount
   }
 
-  /** Time since a tick, as far as ticks tell, rounded up; only while a timer is armed. */
+  /** Returns the time since a tick, rounded up to whole ticks. It is valid only while a timer is armed. */
   msSince(tick: number): number {
     return (this.currentTick - tick + 1) * TICK_MS
   }
@@ -86,10 +86,10 @@ export class TimerWheel {
     this.#rest = undefined
   }
 
-  /** Ticks, from now on, unless it does. */
+  /** Starts ticking unless the wheel is already running. */
   wake(): void {
     if (this.#rest !== undefined || this.#isStopped) return
-    // No slot holds anything: the ticks that were left out are as if they had never been.
+    // All slots are empty, so the ticks that were missed while idle can be skipped.
     this.#startedAtMs = this.#clock.nowMs() - this.currentTick * TICK_MS
     this.#rest = this.#clock.every(TICK_MS, () => this.advance())
   }

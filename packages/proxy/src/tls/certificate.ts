@@ -11,11 +11,11 @@ import { normalizeServerName } from './sni-table.ts'
 
 /** A certificate as it is kept in files. */
 export interface CertificatePem {
-  /** The certificate, then those that lead to its authority. */
+  /** The certificate, followed by its chain. */
   readonly cert: string
   /** Its private key, not encrypted. */
   readonly key: string
-  /** The host names that it is used for; the ones that it is made out for when absent. */
+  /** The host names to use the certificate for. Defaults to the names in the certificate. */
   readonly names?: readonly string[] | undefined
 }
 
@@ -46,12 +46,12 @@ export class Certificate {
 
   /** Makes this the certificate for clients without SNI. Node stores that one separately. */
   makeFallbackOf(server: Server, ticketKeys: Buffer): void {
-    // Sessions of one process must count in all.
+    // A session of one process must be resumable in all others.
     server.setSecureContext({ ...this.#secrets, ticketKeys, sessionIdContext: 'waiter' })
   }
 }
 
-/** Oldest version of TLS that is spoken. */
+/** The minimum TLS version. */
 export type TlsVersion = Extract<SecureVersion, 'TLSv1.2' | 'TLSv1.3'>
 
 /**
@@ -70,7 +70,7 @@ export function loadCertificate(pem: CertificatePem, minVersion: TlsVersion = 'T
       key: pem.key,
       minVersion,
       honorCipherOrder: true,
-      // A client that asks for new keys again and again costs us more than itself.
+      // Repeated renegotiation costs the server more than the client, so it is disabled.
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     })
   } catch (error) {
@@ -102,7 +102,7 @@ function parseKey(text: string): KeyObject {
   }
 }
 
-/** Its DNS names. Other kinds, and names of forms that are never asked for, are left out. */
+/** Returns the DNS names of a certificate, without those that a client could never request. */
 function namesOf(certificate: X509Certificate): string[] {
   const names: string[] = []
   for (const [, name = ''] of (certificate.subjectAltName ?? '').matchAll(/DNS:([^,\s"]+)/g)) {

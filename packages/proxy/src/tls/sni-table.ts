@@ -1,17 +1,16 @@
-/** A name that a certificate is for: a host name, or `*.` and one. */
+/** Matches a host name, optionally prefixed with `*.`. */
 const NAME = /^(?:\*\.)?(?:[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?\.)*[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/
 const NAME_CHARS_MAX = 253
 
-/** In lower case and without the root's dot; undefined when it is no name that a certificate can be for. */
+/** Converts a name to lower case and removes the trailing dot. Returns undefined if it is not a valid server name. */
 export function normalizeServerName(name: string): string | undefined {
   const lower = name.toLowerCase().replace(/\.$/, '')
   return lower.length <= NAME_CHARS_MAX && NAME.test(lower) ? lower : undefined
 }
 
 /**
- * Which certificate a client gets (RFC 6125 §6.4.3, RFC 6066 §3): the one with exactly its name; else the one with a
- * wildcard in place of the name's first label, and of that alone; else the first one. Of several with one name, the
- * first.
+ * Selects the certificate for a client (RFC 6125 §6.4.3, RFC 6066 §3). It tries an exact match, then a wildcard for the
+ * first label only, and falls back to the first certificate. If several have the same name, the first wins.
  */
 export class SniTable<T> {
   readonly #fallback: T

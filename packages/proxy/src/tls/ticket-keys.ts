@@ -9,8 +9,8 @@ const TICKET_KEYS_BYTES = 48
 export const TICKET_ROTATION_MS: number = 12 * 60 * 60 * 1000
 
 /**
- * Keys of session tickets: the same in every process that knows the secret, so that a client resumes its session
- * whichever it meets, and others in each period.
+ * Derives the session ticket keys of the current rotation period. All processes with the same secret get the same keys,
+ * so a client can resume its session with any of them.
  */
 export function deriveTicketKeys(secret: Uint8Array, nowMs: number): Buffer {
   const period = Math.floor(nowMs / TICKET_ROTATION_MS)

@@ -24,7 +24,7 @@ export interface TlsListenerOptions {
   readonly log: Logger
   /** Whether one more connection may be taken now. */
   readonly hasRoom: () => boolean
-  /** A connection that did not get as far as a handshake. */
+  /** Called for a connection that is dropped before its handshake. */
   readonly onDropped: () => void
   readonly onSecure: (socket: TLSSocket) => void
 }
@@ -63,7 +63,7 @@ export class TlsListener {
     this.#rotation.unref()
   }
 
-  /** A server for connections; it knows nothing of TLS. Several may listen on one port. */
+  /** Creates a plain TCP server that accepts connections for this listener. Several may listen on one port. */
   createAcceptor(): Server {
     const acceptor = createServer({ allowHalfOpen: true, noDelay: true }, raw => this.#onConnection(raw))
     this.#acceptors.push(acceptor)
@@ -114,7 +114,7 @@ export class TlsListener {
     raw.once('close', () => {
       if (this.#pending.get(key) === raw) this.#pending.delete(key)
     })
-    // Documented for this: the TLS server takes a connection that another server accepted.
+    // Node documents this event as the way to pass an accepted connection to a TLS server.
     this.#tls.emit('connection', raw)
   }
 
@@ -136,7 +136,7 @@ export class TlsListener {
     this.failedTotal += 1
     const raw = this.#pending.get(keyOf(socket))
     const { code, message } = error
-    this.#options.log.debug({ code: code ?? message, remoteAddress: socket.remoteAddress }, 'no TLS with a client')
+    this.#options.log.debug({ code: code ?? message, remoteAddress: socket.remoteAddress }, 'TLS handshake failed')
     if (code === 'ERR_SSL_HTTP_REQUEST' && raw !== undefined) {
       raw.end(SPEAK_TLS, () => raw.destroySoon())
       return

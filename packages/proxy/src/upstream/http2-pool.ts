@@ -6,7 +6,7 @@ import { Http2Upstream, type Http2UpstreamOwner, type UpstreamSocketFailure } fr
 export interface StreamTaker {
   /** It needs a connection whose server has sent its SETTINGS. */
   readonly needsSettings: boolean
-  /** Called with a connection that takes a request now; it must be sent before this returns. */
+  /** Called with a connection that has capacity. The request must be sent before this method returns. */
   onUpstream(upstream: Http2Upstream): void
   /** No connection could be made. */
   onNoUpstream(failure: UpstreamSocketFailure): void
@@ -15,7 +15,7 @@ export interface StreamTaker {
 /** The HTTP/2 connections to all backends: few per backend, opened when the present ones are full. */
 export class Http2UpstreamPool {
   readonly #context: EngineContext
-  /** By host, then by port; with TLS by the port's negative. */
+  /** Keyed by host, then by port. TLS backends use the negated port. */
   readonly #portsByHost = new Map<string, Map<number, Backend>>()
 
   constructor(context: EngineContext) {
@@ -56,7 +56,7 @@ export class Http2UpstreamPool {
       ?.cancel(taker)
   }
 
-  /** A retired instance: connections finish what they carry. */
+  /** Closes the connections to a retired instance once their requests have finished. */
   closeTarget(host: string, port: number): void {
     for (const backend of this.#backends()) {
       if (backend.host === host && backend.port === port) backend.shutdown()
@@ -75,7 +75,7 @@ export class Http2UpstreamPool {
     }
   }
 
-  /** Those of this moment. */
+  /** Returns a snapshot of all backends. */
   #backends(): readonly Backend[] {
     return [...this.#portsByHost.values()].flatMap(ports => [...ports.values()])
   }
@@ -100,7 +100,9 @@ class Backend implements Http2UpstreamOwner {
   readonly #context: EngineContext
   readonly #tls: UpstreamTls | undefined
   readonly #onEmpty: () => void
-  /** May take streams, or will once connected; oldest first, so that later ones run dry and close. */
+  /**
+   * The connections that accept streams or are connecting. The oldest is used first, so newer ones go idle and close.
+   */
   readonly #usable: Http2Upstream[] = []
   readonly #waiting: StreamTaker[] = []
   #isServing = false
@@ -187,7 +189,7 @@ class Backend implements Http2UpstreamOwner {
     return null
   }
 
-  /** One more connection when all who wait would not fit on those that are being made. */
+  /** Opens another connection if the waiting requests would not fit on those that are still connecting. */
   #openAsNeeded(): void {
     const { upstreamStreamsPerConnectionMax, upstreamHttp2PerTargetMax } = this.#context.limits
     let coming = 0

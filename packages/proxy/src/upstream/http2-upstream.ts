@@ -6,11 +6,11 @@ import { connectEventOf, openUpstreamSocket, UNREACHABLE, type UpstreamTls } fro
 
 /** The owner of an upstream connection: the pool's entry for its backend. */
 export interface Http2UpstreamOwner {
-  /** Streams may be opened that could not be before. */
+  /** Called when the connection has gained capacity for new streams. */
   onCapacity(): void
-  /** No stream will be opened on it any more. */
+  /** Called when the connection stops opening new streams. */
   onClosing(upstream: Http2Upstream): void
-  /** The socket is closed. `isNew`: it never got as far as a connection. */
+  /** Called when the socket has closed. `failure` is set if it never connected. */
   onClosed(upstream: Http2Upstream, failure: UpstreamSocketFailure | null): void
 }
 
@@ -26,7 +26,7 @@ export class Http2Upstream {
   readonly #socket: Socket
   readonly connection: Http2Connection
   isConnected = false
-  /** Has carried a stream to its end: it was alive once. */
+  /** Whether a stream has completed on this connection, which proves that it once worked. */
   hasServed = false
   #isClosed = false
   #failure: UpstreamSocketFailure | null = null
@@ -76,7 +76,7 @@ export class Http2Upstream {
     )
   }
 
-  /** It carries requests or may come to. */
+  /** Whether the connection has stopped accepting new requests. */
   get isClosing(): boolean {
     return this.#isClosed || this.connection.isClosing
   }
@@ -162,7 +162,7 @@ export class Http2Upstream {
   }
 }
 
-/** A client's connection gets no requests. */
+/** A placeholder handler. It is never used, because a client connection receives no requests. */
 const NOBODY: Http2StreamHandler = {
   onHead() {},
   onInterim() {},

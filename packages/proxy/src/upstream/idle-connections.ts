@@ -1,6 +1,6 @@
 import type { UpstreamConnection } from './upstream-connection.ts'
 
-/** Assumed of a backend that has not shown how long it keeps idle connections. */
+/** The keep-alive timeout that is assumed until the backend's own is known. */
 const KEPT_MS_GUESS = 2_000
 /**
  * We stop using a connection this long before the backend closes it, because its FIN may be in flight or we may be
@@ -29,7 +29,7 @@ export class IdleConnections {
     return keptMs - Math.min(MARGIN_MS_MAX, keptMs / 2)
   }
 
-  /** The most recently used one: the likeliest to be alive, and the others may age out. */
+  /** Takes the most recently used connection. It is the most likely to be alive, and the others can then expire. */
   take(isRepeatable: boolean): UpstreamConnection | undefined {
     if (!isRepeatable) {
       const youngest = this.#resting.at(-1)
@@ -42,7 +42,7 @@ export class IdleConnections {
     this.#resting.push(connection)
   }
 
-  /** False: it did not rest here. */
+  /** Removes a connection. Returns false if it was not in this list. */
   remove(connection: UpstreamConnection): boolean {
     const index = this.#resting.lastIndexOf(connection)
     if (index < 0) return false
@@ -50,12 +50,12 @@ export class IdleConnections {
     return true
   }
 
-  /** A connection rested for so long, and was closed: by the backend, or by us while it was still open. */
+  /** Updates the estimate after the backend, or the proxy, has closed a connection that was idle for `idleMs`. */
   learn(idleMs: number, byBackend: boolean): void {
     if (byBackend || !(idleMs < this.#keptMs)) this.#keptMs = idleMs
   }
 
-  /** Takes the value of a response's `keep-alive` field. */
+  /** Records the timeout in a response's `keep-alive` field. */
   learnPromise(keepAlive: string): void {
     const seconds = /(?:^|[,;\s])timeout=(\d{1,6})\b/i.exec(keepAlive)?.[1]
     if (seconds !== undefined) this.#promisedMs = Number(seconds) * 1000

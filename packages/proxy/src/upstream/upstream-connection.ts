@@ -47,7 +47,7 @@ export interface UpstreamConnectionOwner {
 }
 
 const State = { CONNECTING: 0, IDLE: 1, HEAD: 2, BODY: 3, TUNNEL: 4, CLOSED: 5 } as const
-/** A read at least this big means bulk: the connection gets buffers of its own, which may be written without a copy. */
+/** A read of this size switches the connection to its own buffers, which can be written without a copy. */
 const BULK_READ_BYTES_MIN = 32 * 1024
 
 /** One HTTP/1.1 connection to a backend: at most one request in flight. */
@@ -140,7 +140,7 @@ export class UpstreamConnection {
     )
   }
 
-  /** How long it has been at rest. */
+  /** How long the connection has been idle. */
   get idleMs(): number {
     return this.#context.wheel.msSince(this.#restedAtTick)
   }
@@ -158,7 +158,7 @@ export class UpstreamConnection {
     this.responseBytes = 0
   }
 
-  /** How long to wait for the next event. */
+  /** Sets the timeout for the next event. */
   arm(delayMs: number): void {
     const isLost = this.#writeFailure !== null && this.#state === State.HEAD
     this.timer.arm(isLost ? Math.min(delayMs, this.#context.limits.lingerTimeoutMs) : delayMs)
@@ -170,7 +170,7 @@ export class UpstreamConnection {
     else this.#writer.writeText(text)
   }
 
-  /** `bytes` must stay untouched until sent. */
+  /** Writes without a copy. The caller must not modify `bytes` until they are sent. */
   writeBytes(bytes: Uint8Array): void {
     this.#countWrite()
     this.#writer.writeBytes(bytes)
@@ -219,7 +219,7 @@ export class UpstreamConnection {
     this.#bulkBuffer = this.#context.bulkBuffers.take()
   }
 
-  /** Everything from now on is opaque. */
+  /** Switches to tunnel mode, in which input is no longer parsed. */
   enterTunnel(): void {
     this.#state = State.TUNNEL
   }
@@ -232,7 +232,7 @@ export class UpstreamConnection {
     else this.timer.arm(this.#context.limits.lingerTimeoutMs)
   }
 
-  /** Back to rest; the pool is now the owner. */
+  /** Marks the connection as idle and returns its ownership to the pool. */
   rest(idleMs: number): void {
     this.handler = null
     this.#state = State.IDLE
@@ -265,7 +265,7 @@ export class UpstreamConnection {
     socket.on('error', error => {
       if (this.#state === State.CONNECTING)
         this.#context.clientRoom.noteError((error as NodeJS.ErrnoException).code ?? '')
-      // A server that closes with a part of the request unread resets the connection behind its whole answer.
+      // A server that closes without reading the whole request sends RST after its complete response.
       const isEnd = this.#hasRequestBody && this.#state === State.BODY && this.decoder.framing === Framing.UNTIL_CLOSE
       if (isEnd) this.#onEndOfInput()
       else this.#break(failureOf(error))

@@ -3,13 +3,16 @@ import type { UpstreamTls } from '../sockets/upstream-socket.ts'
 import { IdleConnections } from './idle-connections.ts'
 import { UpstreamConnection, type UpstreamConnectionOwner, type UpstreamHandler } from './upstream-connection.ts'
 
-/** Backends remembered; beyond it those without a connection at rest are forgotten. */
+/** The number of tracked backends. Above it, those without an idle connection are evicted. */
 const TARGETS_MAX = 4096
 
 /** Abandoned requests delay the stop of an instance by at most this time. */
 const RETIRED_ABANDONED_MS = 30_000
 
-/** All HTTP/1.1 connections of a server to backends, with TLS or without: resting ones by host and port, and every open one for closing and counting. */
+/**
+ * The HTTP/1.1 connections of a server to its backends, with or without TLS. It indexes idle connections by host and
+ * port, and tracks all open ones in order to close and count them.
+ */
 export class UpstreamPool implements UpstreamConnectionOwner {
   readonly tls: UpstreamTls | undefined
   readonly #context: EngineContext
@@ -38,7 +41,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
   }
 
   /**
-   * A connection at rest, if there is one.
+   * Takes an idle connection, if there is one.
    *
    * @param isRepeatable false: the connection must not be one that the backend may be about to close
    */
@@ -50,7 +53,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     return connection
   }
 
-  /** Opens a new one; `handler` learns whether it connects. */
+  /** Opens a new connection and reports the result to `handler`. */
   connect(host: string, port: number, timeoutMs: number, handler: UpstreamHandler): UpstreamConnection {
     const connection = new UpstreamConnection(this.#context, this, host, port)
     connection.handler = handler
@@ -81,7 +84,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     this.#idleCount += 1
   }
 
-  /** A connection has closed; called by it. */
+  /** Called by a connection when it has closed. */
   forget(connection: UpstreamConnection, byBackend: boolean): void {
     this.#open.delete(connection)
     const resting = this.#portsByHost.get(connection.host)?.get(connection.port)
@@ -90,7 +93,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     resting.learn(connection.idleMs, byBackend)
   }
 
-  /** Closes what rests toward a retired instance; connections in use close when their response is complete. */
+  /** Closes the idle connections to a retired instance; connections in use close when their response is complete. */
   closeTarget(host: string, port: number): void {
     for (const connection of [...this.#open]) {
       if (connection.host !== host || connection.port !== port) continue
@@ -108,7 +111,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
       if (connection.host === host && connection.port === port) connection.breakOff()
   }
 
-  /** Closes resting connections, or all. */
+  /** Closes the idle connections, or all connections. */
   closeAll(scope: 'idle' | 'all'): void {
     for (const connection of [...this.#open]) {
       if (connection.handler === null || scope === 'all') connection.destroy()

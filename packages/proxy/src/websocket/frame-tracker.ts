@@ -7,13 +7,13 @@ const LENGTH_IN_8_BYTES = 127
 const MASK_BYTES = 4
 
 /**
- * Knows where in a WebSocket stream (RFC 6455 §5.2) one direction stands, by lengths alone: payloads are skipped, nothing
- * is kept, whatever extension gives the bits a meaning.
+ * Tracks the frame boundaries in one direction of a WebSocket (RFC 6455 §5.2). It reads only lengths and skips
+ * payloads, so it buffers nothing and works with any extension.
  */
 export class FrameTracker {
   /** The bytes of the current frame's header that have arrived. */
   #headerBytes = 0
-  /** How many it has; known after two. */
+  /** The length of the current header, which is known after its first two bytes. */
   #headerLength = 2
   #lengthBytes = 0
   #opcode = 0
@@ -33,7 +33,7 @@ export class FrameTracker {
    * Takes the next bytes of the stream.
    *
    * @param stopsAtBoundary stop after the frame that is under way
-   * @returns offset behind the last byte taken
+   * @returns the offset after the last consumed byte
    */
   advance(bytes: Uint8Array, start: number, end: number, stopsAtBoundary: boolean): number {
     let pos = start

@@ -2,7 +2,7 @@ import { type TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
 import { CloseCode, renderCloseFrame } from './close-frame.ts'
 import { FrameTracker } from './frame-tracker.ts'
 
-/** Why we end a WebSocket that both sides would keep. */
+/** Why the proxy closes a WebSocket that both sides would keep open. */
 export type WebSocketEnd = 'drain' | 'idle' | 'age'
 
 type Write = (bytes: Buffer, start: number, end: number) => void
@@ -93,7 +93,7 @@ export class WebSocketWatch {
     this.#toBackend.pass(bytes, start, end)
   }
 
-  /** Begins to end it; if its ends are closing it themselves, they finish that. */
+  /** Starts the closing handshake, unless the client or the backend has already started it. */
   close(end: WebSocketEnd): void {
     if (this.#closing !== null) return
     this.#closing = end

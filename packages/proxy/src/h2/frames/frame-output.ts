@@ -12,7 +12,7 @@ const DEBUG_BYTES_MAX = 256
 export class FrameOutput {
   readonly #scheduler: TurnScheduler
   #full: Buffer[] = []
-  /** Slabs among what was filled, to be given back once the kernel has copied them. */
+  /** The filled slabs, which return to the pool once the kernel has copied them. */
   #slabs: Buffer[] = []
   #slab: Buffer | null = null
   #at = 0
@@ -30,7 +30,7 @@ export class FrameOutput {
     return this.#fullBytes + this.#at
   }
 
-  /** Sees to it that `memory` has room for `bytes` octets at `offset`. */
+  /** Ensures that `memory` has room for `bytes` octets at `offset`. */
   reserve(bytes: number): void {
     if (this.#slab !== null && this.#at + bytes <= this.#slab.length) return
     this.#closeSlab()
@@ -50,13 +50,13 @@ export class FrameOutput {
     return this.#at
   }
 
-  /** A frame header at the present offset; `reserve` first. */
+  /** Writes a frame header at the current offset. Call `reserve` first. */
   writeHeader(length: number, type: number, flags: number, streamId: number): void {
     this.#at = writeFrameHeader(this.#slab!, this.#at, length, type, flags, streamId)
     this.#flagsAt = -1
   }
 
-  /** One frame around the `length` octets that were put behind `FRAME_HEADER_BYTES` free ones at the present offset. */
+  /** Completes a frame whose `length` payload octets were written `FRAME_HEADER_BYTES` after the current offset. */
   frameAround(length: number, type: number, flags: number, streamId: number): void {
     this.#rememberFlags(this.#at + 4, streamId)
     this.#at = writeFrameHeader(this.#slab!, this.#at, length, type, flags, streamId) + length
@@ -71,7 +71,7 @@ export class FrameOutput {
     this.#at = pos + length
   }
 
-  /** Ends a stream: on its last frame if that is the last one here, else by an empty DATA frame. */
+  /** Sets END_STREAM on the last buffered frame if it belongs to this stream. Otherwise writes an empty DATA frame. */
   writeEndStream(streamId: number): void {
     if (this.#flagsAt >= 0 && this.#flagsStreamId === streamId) {
       this.#slab![this.#flagsAt]! |= Flag.END_STREAM
@@ -126,7 +126,7 @@ export class FrameOutput {
     this.#at += this.#slab!.write(text, this.#at, text.length, 'latin1')
   }
 
-  /** Bytes that are no frame: the preface. */
+  /** Writes unframed bytes, such as the preface. */
   writeRaw(bytes: Buffer): void {
     this.reserve(bytes.length)
     this.#at += bytes.copy(this.#slab!, this.#at)
@@ -150,12 +150,12 @@ export class FrameOutput {
     return this.#full
   }
 
-  /** The pooled memory that holds it. The writer frees it when the write has completed. */
+  /** The pooled memory that holds the output. The writer frees it when the write has completed. */
   get slabs(): readonly Buffer[] {
     return this.#slabs
   }
 
-  /** Begins anew in other memory. */
+  /** Discards the output. Later frames are written to other memory. */
   clear(): void {
     this.#full = []
     this.#slabs = []

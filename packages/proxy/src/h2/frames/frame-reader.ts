@@ -24,14 +24,14 @@ class Header implements FrameHeader {
 }
 
 /**
- * Cuts bytes into frames, whatever pieces they come in. DATA is handed on as it arrives; other payloads are handed on
- * in place when they are whole and gathered (bounded by the frame limit) when they are not.
+ * Splits input of any segmentation into frames. DATA is delivered as it arrives. Other payloads are delivered in place
+ * if they are complete, and are otherwise buffered up to the frame size limit.
  */
 export class FrameReader {
   readonly #handler: FrameHandler
   readonly #frameBytesMax: number
   readonly #header = new Header()
-  /** Beginning of a frame header or payload that was cut by the end of a piece. */
+  /** The start of a frame header or payload that was split across reads. */
   #stash: Buffer | null = null
   #stashed = 0
   /** Octets left of the payload or the preface. */
@@ -191,7 +191,7 @@ export class FrameReader {
     return stop
   }
 
-  /** Appends to the stash until it holds `wanted` octets; returns the offset behind what was taken. */
+  /** Appends to the stash until it holds `wanted` octets; returns the offset after the consumed bytes. */
   #gather(bytes: Buffer, start: number, end: number, wanted: number): number {
     if (this.#stash === null || this.#stash.length < wanted) {
       const larger = Buffer.allocUnsafe(Math.max(wanted, FRAME_HEADER_BYTES))

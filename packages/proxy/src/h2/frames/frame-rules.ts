@@ -27,8 +27,8 @@ const NEEDS_STREAM = new Set<number>([
 const NEEDS_CONNECTION = new Set<number>([FrameType.SETTINGS, FrameType.PING, FrameType.GOAWAY])
 
 /**
- * The rules that need nothing but the frame header (RFC 9113 §4.2 and §6): stream 0 or not, sizes. Null when all are
- * kept; unknown types keep all of them.
+ * Checks the stream id and the size in a frame header (RFC 9113 §4.2 and §6). Returns null if they are valid, which is
+ * always the case for unknown frame types.
  */
 export function findFrameFault(header: FrameHeader, frameBytesMax: number): FrameFault | null {
   const { type, streamId, length } = header

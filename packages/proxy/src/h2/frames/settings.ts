@@ -27,7 +27,7 @@ export class PeerSettings {
     this.#isPeerServer = options.isPeerServer
   }
 
-  /** Applies one SETTINGS payload in order. Null, or the rule that the peer broke. */
+  /** Applies one SETTINGS payload in order. Returns the protocol violation, or null. */
   apply(bytes: Buffer, start: number, end: number): FrameFault | null {
     for (let pos = start; pos + 6 <= end; pos += 6) {
       const fault = this.#applyOne(bytes.readUInt16BE(pos), bytes.readUInt32BE(pos + 2))

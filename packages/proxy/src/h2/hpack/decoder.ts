@@ -10,7 +10,7 @@ const SIZE_UPDATES_MAX = 2
 /** Scratch for Huffman decoding, shared by all decoders of the process: decoding is one synchronous step. */
 let scratch = Buffer.allocUnsafeSlow(16 * 1024)
 
-/** Bounds of a decoder. */
+/** The limits of a decoder. */
 export interface DecoderOptions {
   /** Table size that was announced to the peer. */
   readonly tableBytes: number
@@ -20,11 +20,11 @@ export interface DecoderOptions {
 
 /**
  * Decodes field blocks of one connection (RFC 7541). Every error is fatal for the connection: both ends would disagree
- * about the table from then on. A list that is too long is no error: the block is decoded to its end, but no longer
- * collected, so that a bomb costs its own length and nothing more.
+ * about the table from then on. A list that is too long is not an error: the block is decoded to its end, but no longer
+ * collected, so that a compression bomb costs no more than its encoded length.
  *
- * Clients split `cookie` into a field for each cookie, so that each compresses by itself. All of them count as one field
- * (RFC 9113 §8.2.3), and become one when there are many: backends count them, too.
+ * Clients split `cookie` into a field for each cookie, so that each compresses by itself. All of them count as one
+ * field (RFC 9113 §8.2.3), and become one when there are many: backends count them, too.
  */
 export class HpackDecoder {
   readonly #options: DecoderOptions
@@ -51,7 +51,7 @@ export class HpackDecoder {
   }
 
   /**
-   * The fields of one whole block, or null on an error (see `error`): COMPRESSION_ERROR. Only the first ones when there
+   * Decodes one complete block. Returns null on a COMPRESSION_ERROR (see `error`), and only the first fields if there
    * are too many (see `excess`).
    */
   decode(bytes: Buffer, start: number, end: number): HeaderField[] | null {
@@ -119,7 +119,7 @@ export class HpackDecoder {
     return this.#integers.end
   }
 
-  /** Leaves its end in `#integers.end`. */
+  /** Reads a string literal, and stores its end offset in `#integers.end`. */
   #readString(bytes: Buffer, start: number, end: number): string | null {
     if (start >= end) return this.#failString('truncated string')
     const isHuffman = bytes[start]! >= 0x80
@@ -168,7 +168,7 @@ export class HpackDecoder {
   }
 }
 
-/** One cookie field, where the first one was, instead of all. */
+/** Merges all cookie fields into one, at the position of the first. */
 function joinCookies(fields: readonly HeaderField[]): HeaderField[] {
   const cookies = fields.filter(({ about }) => about.kind === FieldKind.COOKIE)
   const joined = new HeaderField('cookie', cookies.map(({ value }) => value).join('; '))

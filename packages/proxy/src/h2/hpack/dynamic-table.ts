@@ -2,7 +2,7 @@ import type { HeaderField } from '../header-field.ts'
 
 /**
  * The dynamic table of RFC 7541 §2.3.2: newest first, bounded in octets. Entries have absolute numbers, counted from
- * the first insertion, so that an index may be remembered while others come and go.
+ * the first insertion, so that a cached number stays valid across insertions and evictions.
  */
 export class DynamicTable {
   #ring: (HeaderField | undefined)[] = new Array<HeaderField | undefined>(16)

@@ -7,11 +7,14 @@ import { STATIC_COUNT } from './static-table.ts'
 
 /** The size every table begins with (RFC 9113 §6.5.2). */
 const INITIAL_TABLE_BYTES = 4096
-/** Names whose habits are remembered per connection. */
+/** The number of field names for which a connection keeps statistics. */
 const NAMES_MAX = 256
-/** Insertions of a name before its hits are judged. */
+/** A name is inserted this often before its hit rate is evaluated. */
 const TRIAL_INSERTS = 8
-/** Pattern and two integers of at most 6 octets; with two size updates before the first field. */
+/**
+ * The worst case per field: a bit pattern and two integers of up to 6 octets. The first field may follow two size
+ * updates.
+ */
 const FIELD_OVERHEAD_BYTES = 18
 const BLOCK_OVERHEAD_BYTES = 12
 /** Longer strings are written by one native call. */
@@ -29,11 +32,11 @@ interface KnownName {
 }
 
 /**
- * Encodes field blocks of one connection (RFC 7541).
+ * Encodes the field blocks of one connection (RFC 7541).
  *
- * What repeats is indexed and costs one octet from then on. Secret fields are never indexed; names that change with
- * nearly every request are not, and a name that turns out to be such is noticed. Huffman coding is used where it is
- * paid once, for what is indexed: elsewhere its time is worth more than its octets.
+ * Repeated fields are indexed and then cost one octet. Secret fields are never indexed. Neither are fields whose value
+ * changes with nearly every request, which the encoder also detects at run time. Only indexed fields are Huffman coded,
+ * because they are encoded once. For other fields the saved octets are not worth the CPU time.
  */
 export class HpackEncoder {
   readonly #bytesMax: number
@@ -62,14 +65,14 @@ export class HpackEncoder {
     this.#smallestPending = this.#smallestPending < 0 ? bytesMax : Math.min(this.#smallestPending, bytesMax)
   }
 
-  /** Room that `encode` may need. */
+  /** Returns an upper bound for the size of the output of `encode`. */
   static boundOf(fields: readonly HeaderField[]): number {
     let bytes = BLOCK_OVERHEAD_BYTES
     for (const field of fields) bytes += field.size
     return bytes + fields.length * FIELD_OVERHEAD_BYTES
   }
 
-  /** Writes one block and returns the offset behind it. */
+  /** Writes one block and returns the offset after it. */
   encode(fields: readonly HeaderField[], out: Buffer, at: number): number {
     let pos = this.#smallestPending < 0 ? at : this.#writeSizeUpdates(out, at)
     for (let i = 0; i < fields.length; i++) pos = this.#encodeField(fields[i]!, out, pos)
@@ -107,7 +110,7 @@ export class HpackEncoder {
     return this.#encodeNew(field, known, out, at)
   }
 
-  /** A field the table does not have: indexes it if that is likely to pay. */
+  /** Encodes a field that is not in the table, and indexes it if it is likely to repeat. */
   #encodeNew(field: HeaderField, known: KnownName | undefined, out: Buffer, at: number): number {
     const { name, value, about, size } = field
     let nameIndex = about.staticIndex

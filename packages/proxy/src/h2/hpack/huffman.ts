@@ -39,17 +39,17 @@ function build(): void {
   }
 }
 
-/** Octets `text` (Latin-1) takes when Huffman coded. */
+/** Returns the length in octets of `text` (Latin-1) after Huffman coding. */
 export function huffmanLength(text: string): number {
   let bits = 0
   for (let i = 0; i < text.length; i++) bits += LENGTHS[text.charCodeAt(i) & 0xff]!
   return (bits + 7) >>> 3
 }
 
-/** Writes `text` (Latin-1) and returns the offset behind it; `huffmanLength` tells how much room that takes. */
+/** Encodes `text` (Latin-1) and returns the offset after it. `huffmanLength` gives the required space. */
 export function huffmanEncode(text: string, out: Uint8Array, at: number): number {
   let pos = at
-  // At most 7 bits are left over from the symbol before, so 37 may be in hand: too many for one integer.
+  // Up to 7 bits remain from the previous symbol, so up to 37 may be pending, which exceeds a 32-bit integer.
   let pending = 0
   let pendingBits = 0
   for (let i = 0; i < text.length; i++) {
@@ -72,7 +72,7 @@ export function huffmanEncode(text: string, out: Uint8Array, at: number): number
   return pos
 }
 
-/** Room that decoding `length` octets can take: the shortest code has 5 bits. */
+/** Returns the maximum decoded size of `length` octets. The shortest code has 5 bits. */
 export function huffmanDecodedMax(length: number): number {
   return Math.floor((length * 8) / 5) + 1
 }
@@ -108,7 +108,9 @@ function isPadding(last: number, bits: number): boolean {
   return (last & mask) === mask
 }
 
-/** One symbol of more than eight bits: `bits << 9 | symbol`, or -1. Rare, hence bit by bit. */
+/**
+ * Decodes a code of more than eight bits, bit by bit, because such codes are rare. Returns `bits << 9 | symbol` or -1.
+ */
 function decodeLong(bytes: Uint8Array, start: number, bit: number, endBit: number): number {
   let code = 0
   for (let bits = 1; bits <= CODE_BITS_MAX && bit + bits <= endBit; bits++) {

@@ -1,6 +1,6 @@
-/** Larger integers than any length or index we accept: an attack or an error. */
+/** No accepted length or index is larger, so a larger integer is an attack or an error. */
 const INTEGER_MAX = 2 ** 28
-/** Octets behind the prefix; RFC 7541 §5.1 lets a decoder limit them. */
+/** The maximum number of octets after the prefix. RFC 7541 §5.1 allows this limit. */
 const CONTINUATIONS_MAX = 5
 
 /** Why `readInteger` returned a negative number. */
@@ -8,7 +8,7 @@ export const IntegerFault = { TRUNCATED: -1, TOO_LARGE: -2 } as const
 
 /** Reads HPACK's integers; keeps where the last one ended, so that no object is needed per number. */
 export class IntegerReader {
-  /** Offset behind the integer read last. */
+  /** The offset after the last integer that was read. */
   end = 0
 
   /** The integer whose prefix of `prefixBits` bits is in `bytes[at]`, or an `IntegerFault`. */
@@ -36,7 +36,7 @@ export class IntegerReader {
   }
 }
 
-/** Writes an integer under the pattern bits `pattern` and returns the offset behind it; at most 6 octets. */
+/** Writes an integer under the pattern bits `pattern` and returns the offset after it; at most 6 octets. */
 export function writeInteger(out: Uint8Array, at: number, value: number, prefixBits: number, pattern: number): number {
   const mask = (1 << prefixBits) - 1
   if (value < mask) {

@@ -7,5 +7,5 @@ export const STATIC_TABLE: readonly (HeaderField | undefined)[] = [
   ...STATIC_ENTRIES.map(([name, value]) => new HeaderField(name, value)),
 ]
 
-/** Entries of the static table; the dynamic one begins behind it. */
+/** The number of entries in the static table. The indices of the dynamic table follow. */
 export const STATIC_COUNT = 61
