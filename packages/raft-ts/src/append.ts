@@ -7,11 +7,11 @@ import { broadcastAppend, sendAppend } from './replication.ts'
 import { sendTimeoutNow } from './transfer.ts'
 import type { LogIndex, NodeId } from './types.ts'
 
-/** A follower is sent entries (rules L2–L4). */
+/** Handles an append message on a follower (rules L2–L4). */
 export function onAppend(machine: Machine, message: MsgApp): void {
   const { log, rules } = machine
   if (message.index < log.committed) {
-    // Everything up to the commit index agrees with every leader there will be.
+    // The entries up to the commit index match those of every future leader.
     accept(machine, message.from, log.committed)
     return
   }
@@ -34,26 +34,26 @@ export function onAppend(machine: Machine, message: MsgApp): void {
   })
 }
 
-/** A follower handles a message of its leader. */
+/** Handles a heartbeat on a follower. */
 export function onHeartbeat(machine: Machine, message: MsgHeartbeat): void {
   machine.log.commitTo(message.commit)
   machine.send({ type: 'MsgHeartbeatResp', to: message.from, readRound: message.readRound })
 }
 
-/** A leader learns how far a member is (rules P2, P3, M1). */
+/** Updates a member's progress from its append response (rules P2, P3, M1). */
 export function onAppendResponse(machine: Machine, message: MsgAppResp, progress: Progress): void {
   progress.isRecentlyActive = true
   if (message.reject) {
     onReject(machine, message, progress)
     return
   }
-  // Also an old acknowledgement is news for a probe: it shows that the follower answers.
+  // In the probe state even a stale acknowledgement is useful, because it shows that the follower responds.
   const isNews = progress.maybeUpdate(message.index)
   if (!isNews && !(progress.match === message.index && progress.state === 'probe')) return
   if (progress.state === 'probe') progress.becomeReplicate()
   else if (progress.state === 'replicate') progress.inflights.freeUpTo(message.index)
   else if (progress.match + 1 >= machine.log.firstIndex()) {
-    // The follower reached the log again, by the snapshot or otherwise: replicate from there.
+    // The follower has caught up with the log, by the snapshot or otherwise, so replication resumes from there.
     progress.becomeProbe()
     progress.becomeReplicate()
   }
@@ -70,7 +70,7 @@ export function onAppendResponse(machine: Machine, message: MsgAppResp, progress
   }
 }
 
-/** A leader learns that a member is alive. */
+/** Handles a heartbeat response on the leader. */
 export function onHeartbeatResponse(machine: Machine, message: MsgHeartbeatResp, progress: Progress): void {
   progress.isRecentlyActive = true
   progress.resumeFlow()
@@ -80,14 +80,14 @@ export function onHeartbeatResponse(machine: Machine, message: MsgHeartbeatResp,
   answerConfirmedReads(machine)
 }
 
-/** The transport lost something on the way to a follower: find out again where it stands. */
+/** Handles a report that a message to a follower was lost, by probing its log position again. */
 export function onUnreachable(_machine: Machine, _message: MsgUnreachable, progress: Progress): void {
   if (progress.state === 'replicate') progress.becomeProbe()
 }
 
 function onReject(machine: Machine, message: MsgAppResp, progress: Progress): void {
   let hint = message.rejectHint
-  // The follower's term at the hint tells which of our entries cannot be there either.
+  // The follower's term at the hint lets the leader skip its own entries that cannot match either.
   if (message.logTerm > 0) hint = machine.log.findConflictByTerm(message.rejectHint, message.logTerm).index
   if (!progress.maybeDecrease(message.index, hint)) return
   if (progress.state === 'replicate') progress.becomeProbe()

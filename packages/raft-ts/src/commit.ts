@@ -1,9 +1,9 @@
 import type { Machine } from './machine.ts'
 
 /**
- * Commits what a quorum has, if an entry of the leader's own term is the last of it (rules M1, Q3).
+ * Advances the commit index to the quorum's index, if that entry is from the leader's own term (rules M1, Q3).
  *
- * @returns true when the commit index moved
+ * @returns true if the commit index advanced
  */
 export function maybeCommit(machine: Machine): boolean {
   const { log, rules, term, tracker } = machine

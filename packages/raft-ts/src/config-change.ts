@@ -15,8 +15,8 @@ export function applyConfChange(conf: ConfState, change: ConfChange): Result<Con
 }
 
 /**
- * The configuration that a stored one describes: sorted, without doubles, and sound; or what is wrong with it. A
- * configuration here is its own description, so that restoring asks for nothing else.
+ * Sorts, deduplicates and validates a stored configuration. Returns the result, or why it is invalid. The stored form
+ * is the configuration itself, so no other input is needed.
  */
 export function restoreConf(stored: ConfState): Result<ConfState, string> {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = stored
@@ -40,7 +40,7 @@ export function jointTransition(change: ConfChange): { readonly autoLeave: boole
   return { autoLeave: change.transition !== 'explicit' }
 }
 
-/** Changes without a joint configuration: at most one voter may come or go (rule C2). */
+/** Applies changes without a joint configuration. At most one voter may be added or removed (rule C2). */
 export function changeSimple(conf: ConfState, changes: readonly ConfChangeSingle[]): Result<ConfState, string> {
   if (isJoint(conf)) return err('cannot change one member at a time while in a joint configuration')
   const next = applySingles(conf, changes)
@@ -85,7 +85,7 @@ export function isMember({ voters, votersOutgoing, learners }: ConfState, id: No
   return voters.includes(id) || votersOutgoing.includes(id) || learners.includes(id)
 }
 
-/** Says what is wrong with a configuration; undefined when it is sound (rule C6). */
+/** Returns why a configuration is invalid, or undefined if it is valid (rule C6). */
 export function confStateFault(conf: ConfState): string | undefined {
   const voters = new Set([...conf.voters, ...conf.votersOutgoing])
   for (const id of conf.learners) if (voters.has(id)) return `${id} is both learner and voter`

@@ -40,12 +40,12 @@ export function describeData(data: Uint8Array): string {
   return `"${text}"`
 }
 
-/** `v1 l2 r3`: add voter 1, add learner 2, remove 3. */
+/** Formats a change as `v1 l2 r3`, which means: add voter 1, add learner 2, remove node 3. */
 export function describeConfChange(change: ConfChange): string {
   return change.changes.map(({ kind, id }) => `${CHANGE_LETTERS[kind]}${id}`).join(' ')
 }
 
-/** `term/index kind payload`. */
+/** Formats an entry as `term/index kind payload`. */
 export function describeEntry(entry: Entry, format: DataFormatter = describeData): string {
   return `${entry.term}/${entry.index} ${describeProposed(entry, format)}`
 }
@@ -55,17 +55,17 @@ export function describeEntries(entries: readonly Entry[], format: DataFormatter
   return entries.map(entry => `${describeEntry(entry, format)}\n`).join('')
 }
 
-/** `Term:1 Vote:2 Commit:3`, without what is nothing. */
+/** Formats a hard state as `Term:1 Vote:2 Commit:3`, and omits the vote if there is none. */
 export function describeHardState({ term, vote, commit }: HardState): string {
   return `Term:${term}${vote === 0 ? '' : ` Vote:${vote}`} Commit:${commit}`
 }
 
-/** `Lead:1 State:StateLeader`. */
+/** Formats a soft state as `Lead:1 State:StateLeader`. */
 export function describeSoftState({ leader, role }: SoftState): string {
   return `Lead:${leader} State:${ROLE_NAMES[role]}`
 }
 
-/** `Voters:[1 2 3] VotersOutgoing:[] Learners:[] LearnersNext:[] AutoLeave:false`. */
+/** Formats a configuration as `Voters:[1 2 3] VotersOutgoing:[] Learners:[] LearnersNext:[] AutoLeave:false`. */
 export function describeConfState(conf: ConfState): string {
   const list = (ids: readonly NodeId[]): string => `[${ids.join(' ')}]`
   return (
@@ -74,7 +74,7 @@ export function describeConfState(conf: ConfState): string {
   )
 }
 
-/** `voters=(1 2 3)&&(1 2) learners=(4) autoleave`. */
+/** Formats a configuration as `voters=(1 2 3)&&(1 2) learners=(4) autoleave`. */
 export function describeConf(conf: ConfState): string {
   const list = (ids: readonly NodeId[]): string => `(${ids.join(' ')})`
   let text = `voters=${list(conf.voters)}`
@@ -84,7 +84,7 @@ export function describeConf(conf: ConfState): string {
   return conf.autoLeave ? `${text} autoleave` : text
 }
 
-/** `Index:5 Term:1 ConfState:…`. */
+/** Formats a snapshot as `Index:5 Term:1 ConfState:…`. */
 export function describeSnapshot(snapshot: Snapshot): string {
   return `Index:${snapshot.index} Term:${snapshot.term} ConfState:${describeConfState(snapshot.conf)}`
 }
@@ -95,7 +95,7 @@ export function describeMessage(message: Message, format: DataFormatter = descri
   return head + rejectOf(message) + commitOf(message) + extrasOf(message, format)
 }
 
-/** `StateReplicate match=3 next=5 inflight=1`. */
+/** Formats a member's progress as `StateReplicate match=3 next=5 inflight=1`. */
 export function describeProgress(progress: ProgressStatus): string {
   let text = `${PROGRESS_NAMES[progress.state]} match=${progress.match} next=${progress.next}`
   if (progress.isLearner) text += ' learner'
@@ -106,7 +106,7 @@ export function describeProgress(progress: ProgressStatus): string {
   return progress.isInflightFull ? `${text}[full]` : text
 }
 
-/** Everything a Ready asks for, section by section; `<empty Ready>` when nothing. */
+/** Formats a Ready section by section, or as `<empty Ready>` if it has no work. */
 export function describeReady(ready: Ready, format: DataFormatter = describeData): string {
   const lines: string[] = []
   if (ready.softState !== undefined) lines.push(describeSoftState(ready.softState))

@@ -22,7 +22,7 @@ export function startElection(machine: Machine, kind: CampaignKind): void {
   campaign(machine, kind)
 }
 
-/** A candidate asks for a vote or pre-vote in this term or (pre-vote) a later one (rules V1–V4). */
+/** Handles a vote request of the current term, or a pre-vote request of this or a later term (rules V1–V4). */
 export function onVoteRequest(machine: Machine, message: MsgVote): void {
   const isPreVote = message.type === 'MsgPreVote'
   const type = isPreVote ? 'MsgPreVoteResp' : 'MsgVoteResp'
@@ -49,7 +49,7 @@ export function tellCommit({ log, settings }: Machine): { readonly knownCommit?:
   return settings.votesTellCommit ? { knownCommit: log.committedId() } : {}
 }
 
-/** A candidate is answered. */
+/** Handles a vote or pre-vote response on a candidate. */
 export function onVoteResponse(machine: Machine, message: MsgVoteResp): void {
   const awaited = machine.role === 'preCandidate' ? 'MsgPreVoteResp' : 'MsgVoteResp'
   if (message.type !== awaited) return
@@ -88,8 +88,8 @@ export function onCheckQuorum(machine: Machine): void {
 }
 
 /**
- * A follower learns that a member is gone for certain. If it was the leader, no time-out is needed: the first of the
- * other voters asks at once whether it would be elected, the others in turn, unless there is a leader by then (rule
+ * Handles a report that a member's process has exited. If that was the leader, the election timeout is skipped: the
+ * first remaining voter starts a pre-vote immediately, and the others follow in turn until there is a leader (rule
  * E10).
  */
 export function onGone(machine: Machine, { from }: MsgGone): void {
@@ -101,17 +101,17 @@ export function onGone(machine: Machine, { from }: MsgGone): void {
   machine.trace({ kind: 'leaderGone', leader: from, term })
   machine.leader = NONE
   machine.unansweredPreVote = undefined
-  // A node that learned of it sooner has already asked.
+  // Answer the pre-vote request of a node that noticed the exit earlier.
   if (asked !== undefined && asked.term > term) onVoteRequest(machine, asked)
   const turn = voterIds(tracker.conf)
     .filter(voter => voter !== from)
     .indexOf(id)
   if (turn === 0) startElection(machine, rules.asksBeforeHastenedElection() ? 'preElection' : 'election')
-  // A tick may be over in a moment: two at least lie between the first and the second.
+  // The current tick may be about to end, so the second voter waits at least two ticks.
   else if (turn > 0) machine.hastenedTicks = turn + 1
 }
 
-/** One tick of a node that does not lead. */
+/** Advances the election timer of a follower or candidate by one tick. */
 export function tickElection(machine: Machine, startCampaign: () => void): void {
   machine.electionElapsed++
   const isHastened = machine.hastenedTicks > 0 && --machine.hastenedTicks === 0
@@ -134,7 +134,7 @@ function campaign(machine: Machine, kind: CampaignKind): void {
   machine.electors = new Set(electors)
   for (const to of machine.electors) {
     if (to === machine.id) {
-      // Its own vote is a promise like any other: it counts when the disk has it (rule D2).
+      // The candidate's own vote counts only once it is durable, like any other vote (rule D2).
       machine.send({ type: isPreVote ? 'MsgPreVoteResp' : 'MsgVoteResp', to, term, reject: false })
     } else {
       const type = isPreVote ? 'MsgPreVote' : 'MsgVote'
@@ -150,7 +150,10 @@ function lead(machine: Machine): void {
   broadcastAppend(machine)
 }
 
-/** How the election stands: won in every configuration that counts, or lost in one (rule E11). */
+/**
+ * Returns the state of the election. It is won if won in every relevant configuration, and lost if lost in any (rule
+ * E11).
+ */
 function electionResult({ electorates, rules, tracker }: Machine): VoteResult {
   const results = electorates.map(conf => rules.voteResult(conf, tracker.votes))
   if (results.includes('lost')) return 'lost'

@@ -8,7 +8,7 @@ const CHANGES_FRAME_BYTES = 2
 export function payloadBytes(entry: Entry | ProposedEntry): number {
   if (entry.kind === 'normal') return entry.data.length
   const { changes, context, isV1 } = entry.change
-  // Without changes it is the end of a joint phase, which must always pass: nothing.
+  // An empty change leaves a joint configuration. It must never be dropped, so its size is 0.
   const frame = changes.length === 0 || isV1 === true ? 0 : CHANGES_FRAME_BYTES
   return frame + changes.length * CHANGE_BYTES + context.length
 }

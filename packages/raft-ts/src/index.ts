@@ -2,22 +2,22 @@
  * # raft-ts
  *
  * Raft as a deterministic, synchronous machine, and a replicated key-value map on top of it. No sockets, files, clocks
- * or chance: ticks, messages and completions go in, a `Ready` comes out and says what to persist, send and apply, in
- * which order. That is what makes it testable: the same code runs in production and, thousands of lives per minute, in
- * the simulator that ships beside it.
+ * or randomness: ticks, messages and completions go in, a `Ready` comes out and says what to persist, send and apply,
+ * in which order. That is what makes it testable: the same code runs in production and, thousands of runs per minute,
+ * in the simulator that ships beside it.
  *
  * ## The contract with the caller
- * 1. Call `tick()` in regular intervals, `step()` for every message from the network, and the request methods.
- * 2. While `hasReady()`: take `ready()`, carry it out in the order written at `Ready`, then call `advance()`.
- *    Input may be fed between the two; at most one Ready is out.
- * 3. What a Ready gives to persist must be durable before its `messagesAfterAppend` leave. A disk that fails ends the
- *    node: there is nothing safe to do with a promise that cannot be kept.
+ * 1. Call `tick()` at regular intervals, `step()` for every message from the network, and the request methods.
+ * 2. While `hasReady()`: take `ready()`, carry it out in the order written at `Ready`, then call `advance()`. Input may
+ *    be fed between the two; at most one Ready is pending.
+ * 3. The state and entries of a Ready must be durable before its `messagesAfterAppend` are sent. A disk failure stops
+ *    the node, because it can no longer honor its votes and acknowledgements.
  * 4. A `MsgSnap` must be answered by `reportSnapshot`; lost messages may be reported by `reportUnreachable`.
  * 5. Node ids are never reused. A node that lost its disk comes back under a new id.
  *
  * ## What it does not do
- * No reads by leases (they trust clocks), no encryption, no retries: requests that are dropped say so, requests that are
- * lost are silent, and only the proposer knows whether trying again is right. `KeyValueMachine` has sessions for that.
+ * It has no lease-based reads (they trust clocks), no encryption and no retries. Dropped requests are reported, lost
+ * requests are not, and only the proposer knows whether a retry is safe. `KeyValueMachine` has sessions for that.
  *
  * The rules are numbered in SPEC.md; `rules.ts` holds those that decide safety.
  */

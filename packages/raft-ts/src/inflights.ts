@@ -7,7 +7,7 @@ import type { LogIndex } from './types.ts'
  */
 export class Inflights {
   readonly maxMessages: number
-  /** Infinity: only the count bounds. */
+  /** The byte limit. With Infinity, only the count is limited. */
   readonly maxBytes: number
   #lastIndexes: LogIndex[] = []
   #sizes: number[] = []
@@ -32,7 +32,7 @@ export class Inflights {
     return this.#count === this.maxMessages || this.#bytes >= this.maxBytes
   }
 
-  /** Remembers a message that ends at `lastIndex`. The caller asked `isFull` before. */
+  /** Records a message that ends at `lastIndex`. The caller must check `isFull` first. */
   add(lastIndex: LogIndex, bytes: number): void {
     assert(!this.isFull, `more than ${this.maxMessages} append messages in flight`)
     const capacity = this.#lastIndexes.length
@@ -44,7 +44,7 @@ export class Inflights {
     this.#bytes += bytes
   }
 
-  /** Everything up to `index` has been acknowledged. */
+  /** Frees the messages up to `index`, which the follower has acknowledged. */
   freeUpTo(index: LogIndex): void {
     while (this.#count > 0 && this.#lastIndexes[this.#start]! <= index) {
       this.#bytes -= this.#sizes[this.#start]!

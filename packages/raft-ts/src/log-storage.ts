@@ -16,6 +16,6 @@ export interface LogReader {
   term(index: LogIndex): Term | undefined
   /** Entries in `[from, to)`, at most `maxBytes` but at least one; undefined when `from` is compacted. */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | undefined
-  /** The newest snapshot; undefined when none is at hand right now (the leader asks again later). */
+  /** Returns the newest snapshot, or undefined if none is available yet. The leader retries later. */
   snapshot(): Snapshot | undefined
 }

@@ -9,13 +9,13 @@ export class RaftLog {
   readonly storage: LogReader
   readonly unstable: Unstable
   committed: LogIndex
-  /** Handed out for application. `applied <= applying <= committed`. */
+  /** The last index that was handed out to be applied. `applied <= applying <= committed`. */
   applying: LogIndex
   applied: LogIndex
   readonly #maxApplyBytes: number
-  /** Entries may be applied that are still being written: the caller does both in one Ready, in that order. */
+  /** Whether unstable entries may be handed out to be applied. The caller then writes them first, in the same Ready. */
   readonly #appliesUnstable: boolean
-  /** The commit index that no crash takes back: membership changes wait for it (rule D6). */
+  /** The commit index that is on disk. Membership changes are not applied beyond it (rule D6). */
   #durableCommit: LogIndex = Number.POSITIVE_INFINITY
   /** A membership change whose commit index is being written to disk. */
   #heldChange: LogIndex = Number.POSITIVE_INFINITY
@@ -66,14 +66,14 @@ export class RaftLog {
     return this.term(id.index) === id.term
   }
 
-  /** True when a log that ends at `id` holds at least as much as this one (rule V3): term first, then length. */
+  /** Whether a log that ends at `id` is at least as up to date as this one (rule V3). Terms are compared first. */
   isUpToDate(id: EntryId): boolean {
     const last = this.lastId()
     return id.term > last.term || (id.term === last.term && id.index >= last.index)
   }
 
   /**
-   * Appends what follows `previous`, if that place agrees. Entries that are here already stay; the first that differs
+   * Appends what follows `previous`, if that entry matches. Entries that are here already stay; the first that differs
    * and all after it are replaced.
    *
    * @returns the last index known to agree with the sender; undefined when `previous` does not match
@@ -108,8 +108,8 @@ export class RaftLog {
   }
 
   /**
-   * The last place at or below `index` whose term is at most `term`: where the logs could still agree. One round trip
-   * then skips a whole term of differences. The term is 0 when it is compacted.
+   * Finds the last index at or below `index` whose term is at most `term`, where the logs could still match. One round
+   * trip thus skips a whole conflicting term. The term is 0 if the entry is compacted.
    */
   findConflictByTerm(index: LogIndex, term: Term): EntryId {
     for (let at = index; at > 0; at--) {
@@ -155,17 +155,17 @@ export class RaftLog {
       : Math.min(this.committed, this.unstable.offset - 1, this.#heldChange - 1)
   }
 
-  /** From now on membership changes wait until a crash could not take back that they are committed. */
+  /** Makes membership changes wait until their commit index is durable. */
   waitForDurableCommits(durable: LogIndex): void {
     this.#durableCommit = durable
   }
 
-  /** Which of these entries to apply is the first membership change that has to wait; -1: none. */
+  /** Returns the position of the first membership change in `committed` that must wait, or -1. */
   findWaitingChange(committed: readonly Entry[]): number {
     return committed.findIndex(entry => entry.kind === 'confChange' && entry.index > this.#durableCommit)
   }
 
-  /** Hands out nothing from the next waiting membership change on, until `commitIsDurable`. */
+  /** Holds back the next waiting membership change and all later entries until `commitIsDurable` is called. */
   holdWaitingChange(): void {
     const committed = this.nextCommitted()
     this.#heldChange = committed[this.findWaitingChange(committed)]?.index ?? this.#heldChange
@@ -210,7 +210,7 @@ export class RaftLog {
     return this.unstable.snapshot ?? this.storage.snapshot()
   }
 
-  /** A snapshot from the leader takes the log's place (rule S3). */
+  /** Replaces the log with a snapshot from the leader (rule S3). */
   restore(snapshot: Snapshot): void {
     this.committed = snapshot.index
     this.unstable.restore(snapshot)

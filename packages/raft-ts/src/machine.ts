@@ -34,9 +34,7 @@ export class Machine {
   electionElapsed = 0
   heartbeatElapsed = 0
   randomizedElectionTicks = 0
-  /**
-   * The leader is gone for certain: a campaign begins after so many ticks, unless there is a leader by then; 0: none.
-   */
+  /** The ticks until an early campaign after the leader's process has exited, or 0. A new leader cancels it. */
   hastenedTicks = 0
   /**
    * A request that came while the leader seemed alive. It is answered if the leader turns out to be gone (rule E10).
@@ -44,14 +42,14 @@ export class Machine {
   unansweredPreVote: MsgVote | undefined
 
   /**
-   * A snapshot has come while entries were being applied: the members as of these, up to `through`. The snapshot's are in force
-   * already (rule S3).
+   * Set if a snapshot arrived while entries were being applied. It tracks the configuration as of those entries, up to
+   * `through`. The snapshot's configuration is already in effect (rule S3).
    */
   outrunConf: { readonly conf: ConfState; readonly through: LogIndex } | undefined
 
-  /** Of a candidate: the configurations in which it must win (rule E11). */
+  /** The configurations in which this node must win as a candidate (rule E11). */
   electorates: readonly ConfState[] = []
-  /** The voters of these. */
+  /** The voters of all `electorates`. */
   electors: ReadonlySet<NodeId> = new Set()
 
   /** The target of a leadership transfer. Proposals wait during the transfer. */
@@ -99,7 +97,7 @@ export class Machine {
     return this.settings.checkQuorum && this.leader !== NONE && this.electionElapsed < this.settings.electionTicks
   }
 
-  /** Queues a message; promises go where they wait for the disk. */
+  /** Queues a message. Votes and acknowledgements go to the queue that waits for the disk. */
   send(outgoing: OutgoingMessage): void {
     const isTermless = outgoing.type === 'MsgProp' || outgoing.type === 'MsgReadIndex'
     const from = outgoing.from ?? this.id
@@ -130,7 +128,7 @@ export class Machine {
     this.#setRole('preCandidate')
   }
 
-  /** Only the state; writing the first entry is the caller's. */
+  /** Switches to the leader role. The caller must append the term's first entry. */
   becomeLeader(): void {
     assert(this.role === 'candidate', `a ${this.role} became leader`)
     this.#reset(this.term)
@@ -139,7 +137,7 @@ export class Machine {
     assert(own !== undefined, 'a leader is a member')
     own.becomeReplicate()
     own.isRecentlyActive = true
-    // The log may hold a change that is not applied yet; where it is does not matter, it is not after the last entry.
+    // The log may hold an unapplied change. The last index is a safe upper bound for its position.
     this.pendingConfIndex = this.log.lastIndex()
     this.#setRole('leader')
   }
@@ -156,7 +154,7 @@ export class Machine {
 
   #restart(hardState: HardState, conf: ConfState, applied: LogIndex): void {
     this.tracker.switchTo(conf, this.log.lastIndex())
-    // The state machine is proof that what it holds was committed, however old the hint on disk is (rule D6).
+    // Every applied entry was committed, even if the commit index on disk is older (rule D6).
     const commit = Math.max(hardState.commit, this.log.committed, applied)
     assert(commit <= this.log.lastIndex(), `committed ${commit} beyond the last entry ${this.log.lastIndex()}`)
     this.log.committed = commit

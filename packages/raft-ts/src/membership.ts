@@ -12,7 +12,8 @@ export function switchToConf(machine: Machine, conf: ConfState): void {
   machine.trace({ kind: 'confChanged', conf })
   const own = tracker.progressById.get(machine.id)
   if ((own === undefined || own.isLearner) && machine.role === 'leader') {
-    // Its removal is committed, without counting itself. With etcd's behaviour it leads on until another node does.
+    // The leader's removal was committed without counting its own vote. With etcd's behaviour it keeps leading until
+    // another node takes over.
     if (machine.settings.stepDownOnRemoval) machine.becomeFollower(machine.term, NONE)
     return
   }

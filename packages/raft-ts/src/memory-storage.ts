@@ -91,7 +91,7 @@ export class MemoryStorage implements LogReader {
     this.#entries = []
   }
 
-  /** Remembers a snapshot of this node's own state machine; the log stays until `compact`. */
+  /** Stores a snapshot of this node's own state machine. The log is kept until `compact`. */
   saveSnapshot(index: LogIndex, conf: ConfState, data: Uint8Array): Snapshot {
     const term = this.term(index)
     assert(term !== undefined, `snapshot of ${index}, the log holds ${this.firstIndex()}..${this.lastIndex()}`)
@@ -99,7 +99,10 @@ export class MemoryStorage implements LogReader {
     return this.#snapshot
   }
 
-  /** Forgets entries up to and including `index`. Never beyond the snapshot: a slow follower could not be served. */
+  /**
+   * Discards the entries up to and including `index`. The snapshot must cover them, or a slow follower could not catch
+   * up.
+   */
   compact(index: LogIndex): void {
     if (index <= this.#before.index) return
     assert(index <= this.#snapshot.index, `compaction to ${index} beyond the snapshot at ${this.#snapshot.index}`)

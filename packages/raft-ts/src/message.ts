@@ -20,7 +20,7 @@ export interface MsgBeat extends Envelope {
 export interface MsgCheckQuorum extends Envelope {
   readonly type: 'MsgCheckQuorum'
 }
-/** Proposed entries. Travels only when proposals are forwarded. */
+/** Proposes entries. It is sent over the network only if proposals are forwarded. */
 export interface MsgProp extends Envelope {
   readonly type: 'MsgProp'
   readonly entries: readonly ProposedEntry[]
@@ -34,8 +34,8 @@ export interface MsgApp extends Envelope {
   readonly commit: LogIndex
 }
 /**
- * Follower to leader. Accepted: the log agrees up to `index`. Rejected: it does not at `index`; try `rejectHint`, the
- * last place whose term (`logTerm`) could agree.
+ * Follower to leader. If accepted, the logs match up to `index`. If rejected, they differ at `index`, and `rejectHint`
+ * is the last index whose term (`logTerm`) could match.
  */
 export interface MsgAppResp extends Envelope {
   readonly type: 'MsgAppResp'
@@ -45,8 +45,8 @@ export interface MsgAppResp extends Envelope {
   readonly logTerm: Term
 }
 /**
- * Candidate to voters: my log ends at `(index, logTerm)`. `isTransfer` overrides the refusal of voters that have a
- * leader.
+ * Candidate to voters: the candidate's log ends at `(index, logTerm)`. `isTransfer` overrides the refusal of voters
+ * that have a leader.
  */
 export interface MsgVote extends Envelope {
   readonly type: 'MsgVote' | 'MsgPreVote'
@@ -61,12 +61,12 @@ export interface MsgVoteResp extends Envelope {
   /** The last entry the voter knows to be committed: a candidate may still use an outdated configuration (rule E9). */
   readonly knownCommit?: EntryId
 }
-/** Leader to follower: your log no longer reaches mine; take this state instead. */
+/** Leader to follower: a snapshot, sent when the entries that the follower needs are compacted. */
 export interface MsgSnap extends Envelope {
   readonly type: 'MsgSnap'
   readonly snapshot: Snapshot
 }
-/** Leader to follower: I am here. `readRound` (not 0) asks the follower to confirm the leadership for reads. */
+/** Leader to follower: a heartbeat. A non-zero `readRound` asks the follower to confirm the leadership for reads. */
 export interface MsgHeartbeat extends Envelope {
   readonly type: 'MsgHeartbeat'
   readonly commit: LogIndex
@@ -81,7 +81,7 @@ export interface MsgHeartbeatResp extends Envelope {
 export interface MsgUnreachable extends Envelope {
   readonly type: 'MsgUnreachable'
 }
-/** Local: the process of `from` is gone for certain: it does not merely fail to answer. */
+/** Local: the process of `from` has certainly exited, and is not merely unresponsive. */
 export interface MsgGone extends Envelope {
   readonly type: 'MsgGone'
 }
@@ -135,7 +135,7 @@ export interface MsgStorageAppendResp extends Envelope {
   readonly type: 'MsgStorageAppendResp'
   readonly upTo: EntryId
   readonly snapshot: LogIndex
-  /** The commit index written, where a membership change waits for it (rule D6). */
+  /** The commit index that was written, if a membership change waits for it (rule D6). */
   readonly commit?: LogIndex
 }
 /** Local: the state machine has applied up to `index`. */
@@ -177,7 +177,7 @@ export type Message =
 type WithoutSender<M> = M extends Message
   ? Omit<M, 'from' | 'term'> & { readonly from?: NodeId; readonly term?: Term }
   : never
-/** A message before the sender put its name and term on it. */
+/** A message before the sender has added its id and term. */
 export type OutgoingMessage = WithoutSender<Message>
 
 const LOCAL: ReadonlySet<Message['type']> = new Set([
@@ -208,12 +208,14 @@ export function isLocalMessage(type: Message['type']): boolean {
   return LOCAL.has(type)
 }
 
-/** True for answers, which only a member's answer may be. */
+/** True for responses, which are accepted only from members. */
 export function isResponseMessage(type: Message['type']): boolean {
   return RESPONSES.has(type)
 }
 
-/** True for the promises that must not leave before this node's disk has what they promise (rule D2). */
+/**
+ * True for votes and acknowledgements, which must not be sent before the state that they confirm is durable (rule D2).
+ */
 export function isPromise(type: Message['type']): boolean {
   return type === 'MsgAppResp' || type === 'MsgVoteResp' || type === 'MsgPreVoteResp'
 }

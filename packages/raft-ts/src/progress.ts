@@ -1,7 +1,9 @@
 import { Inflights } from './inflights.ts'
 import type { LogIndex } from './types.ts'
 
-/** How the leader feeds a follower: `probe` searches where the logs agree, `replicate` streams, `snapshot` waits. */
+/**
+ * How the leader replicates to a follower: `probe` finds where the logs match, `replicate` streams, `snapshot` waits.
+ */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
 /** The initial values of a Progress. */
@@ -30,7 +32,7 @@ export class Progress {
   next: LogIndex
   state: ProgressState = 'probe'
   pendingSnapshot: LogIndex = 0
-  /** It has sent a message since the last quorum check. */
+  /** Whether the follower has sent a message since the last quorum check. */
   isRecentlyActive: boolean
   isLearner: boolean
   readonly inflights: Inflights
@@ -70,7 +72,7 @@ export class Progress {
     this.#sentCommit = index
   }
 
-  /** Entries went out: replicating moves on at once, probing waits for the answer (rule P2). */
+  /** Records sent entries. `replicate` advances `next` immediately, and `probe` waits for the response (rule P2). */
   sentEntries(count: number, bytes: number): void {
     if (this.state === 'replicate') {
       if (count > 0) {
@@ -90,7 +92,7 @@ export class Progress {
     return index > this.#sentCommit && this.#sentCommit < this.next - 1
   }
 
-  /** @returns false for an old answer */
+  /** @returns false for a stale response */
   maybeUpdate(index: LogIndex): boolean {
     if (index <= this.match) return false
     this.match = index
@@ -100,9 +102,9 @@ export class Progress {
   }
 
   /**
-   * The follower refused what follows `rejected`; `hint` is where it could agree (rule P3).
+   * Handles the rejection of the entries after `rejected`. `hint` is where the logs could match (rule P3).
    *
-   * @returns false for an old answer, which must not move anything back
+   * @returns false for a stale response, which changes nothing
    */
   maybeDecrease(rejected: LogIndex, hint: LogIndex): boolean {
     if (this.state === 'replicate') {

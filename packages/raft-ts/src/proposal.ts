@@ -15,13 +15,13 @@ export type ProposeOutcome =
   | { readonly kind: 'forwarded'; readonly to: NodeId }
   /** A membership change that must wait or is impossible. An empty entry replaces it. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isImpossible?: true }
-  /** Nothing happened and nothing will. */
+  /** The proposal was dropped and will never be committed. */
   | { readonly kind: 'dropped'; readonly reason: DropReason; readonly leader: NodeId }
 
 /** Why a proposal was dropped. */
 export type DropReason = 'noLeader' | 'notLeader' | 'transferring' | 'uncommittedFull' | 'notMember'
 
-/** A leader takes a proposal (rules F1, F2, C5). */
+/** Handles a proposal on the leader (rules F1, F2, C5). */
 export function leaderOnPropose(machine: Machine, message: MsgProp): ProposeOutcome {
   if (!machine.tracker.progressById.has(machine.id)) return drop(machine, 'notMember')
   if (machine.transferee !== NONE) return drop(machine, 'transferring')
@@ -44,7 +44,7 @@ export function leaderOnPropose(machine: Machine, message: MsgProp): ProposeOutc
 
 type Refusal = Omit<Extract<ProposeOutcome, { kind: 'refused' }>, 'kind'>
 
-/** A follower passes a proposal on if it may. */
+/** Forwards a proposal to the leader, if forwarding is enabled. */
 export function followerOnPropose(machine: Machine, message: MsgProp): ProposeOutcome {
   if (machine.leader === NONE) return drop(machine, 'noLeader')
   if (!machine.settings.forwardProposals) return drop(machine, 'notLeader')
@@ -52,13 +52,14 @@ export function followerOnPropose(machine: Machine, message: MsgProp): ProposeOu
   return { kind: 'forwarded', to: machine.leader }
 }
 
-/** A candidate knows no leader. */
+/** Drops a proposal, because a candidate knows no leader. */
 export function candidateOnPropose(machine: Machine): ProposeOutcome {
   return drop(machine, 'noLeader')
 }
 
 /**
- * Appends to the leader's own log. Its own acknowledgement waits for its own disk like everybody's (rule D1).
+ * Appends to the leader's own log. Its own acknowledgement counts only once the entries are durable, like a follower's
+ * (rule D1).
  *
  * @returns false when the uncommitted budget is spent
  */

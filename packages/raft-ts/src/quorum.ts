@@ -3,7 +3,7 @@ import type { ConfState, LogIndex, NodeId } from './types.ts'
 /** The outcome of an election so far. */
 export type VoteResult = 'won' | 'lost' | 'pending'
 
-/** The index an empty half of a configuration agrees to: every one. */
+/** The index that an empty half of a configuration acknowledges. It never limits the commit index. */
 export const ALL_INDEXES: LogIndex = Number.MAX_SAFE_INTEGER
 
 /** Members whose agreement makes a decision: more than half. */
@@ -22,7 +22,7 @@ export function majorityCommitted(voters: readonly NodeId[], acked: (id: NodeId)
   return indexes[quorumSize(voters.length) - 1]!
 }
 
-/** Whether a majority of `voters` said yes, can no longer say yes, or is still out (rule Q2). No voters: won. */
+/** Whether the vote of `voters` is won, lost or still pending (rule Q2). An empty set of voters counts as won. */
 export function majorityVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (voters.length === 0) return 'won'
   let yes = 0

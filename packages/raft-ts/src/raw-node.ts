@@ -29,7 +29,7 @@ export type StepOutcome =
 
 /**
  * One Raft node as a deterministic, synchronous machine: feed it ticks, messages and requests, then do what `ready()`
- * says and call `advance()`. Between `ready()` and `advance()` more input may be fed; only one Ready is out at a time.
+ * says and call `advance()`. Between `ready()` and `advance()` more input may be fed; at most one Ready is pending.
  * Equal inputs (and an equal `random`) give equal outputs.
  *
  * @example
@@ -99,13 +99,15 @@ export class RawNode {
    * Asks for the index that makes a read linearizable. `readId` is returned in `Ready.reads`, or in
    * `Ready.droppedReads` when this node knows that no answer will come; messages may also be lost, so have a time-out.
    *
-   * @param readId unique for ever: a retry needs a new one
+   * @param readId must never be reused, not even for a retry
    */
   readIndex(readId: string): ReadOutcome {
     return step(this.#machine, { ...this.#local('MsgReadIndex'), readId }) as ReadOutcome
   }
 
-  /** Hands leadership to a voter; on a follower the wish is passed on to the leader. Gives up after an election time-out. */
+  /**
+   * Transfers leadership to a voter. A follower forwards the request to the leader. Gives up after an election timeout.
+   */
   transferLeader(to: NodeId): void {
     step(this.#machine, { type: 'MsgTransferLeader', from: to, to: this.#machine.id, term: 0 })
   }
@@ -121,9 +123,9 @@ export class RawNode {
   }
 
   /**
-   * The process of a member is gone for certain, as a host knows that refuses connections to it. If it was the leader,
-   * the next one is elected at once (rule E10). A false report costs an election at worst, and none while most voters
-   * reach the leader. It has no effect without `preVote` or `checkQuorum`.
+   * Reports that a member's process has certainly exited, for example because its host refuses connections. If it was
+   * the leader, the next one is elected at once (rule E10). A false report costs an election at worst, and none while
+   * most voters reach the leader. It has no effect without `preVote` or `checkQuorum`.
    */
   reportGone(peer: NodeId): void {
     step(this.#machine, { type: 'MsgGone', from: peer, to: this.#machine.id, term: 0 })
@@ -171,7 +173,7 @@ export class RawNode {
     return collectReady(this.#machine, this.#baseline)
   }
 
-  /** Everything the last Ready asked for is done. */
+  /** Reports that all work of the last Ready is done. */
   advance(): void {
     const steps = this.#stepsOnAdvance
     assert(steps !== undefined, 'advance() without ready()')
@@ -202,7 +204,7 @@ export class RawNode {
     return next.value
   }
 
-  /** Campaigns after so many ticks without a leader, until the next term or role draws anew. For tests and scripts. */
+  /** Sets the election timeout until the next change of term or role randomizes it again. For tests and scripts. */
   setRandomizedElectionTicks(ticks: number): void {
     assert(Number.isSafeInteger(ticks) && ticks > 0, `an election after ${ticks} ticks`)
     this.#machine.randomizedElectionTicks = ticks

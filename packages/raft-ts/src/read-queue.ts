@@ -20,10 +20,10 @@ interface RoundRead extends PendingRead {
  */
 export class ReadQueue {
   #round = 0
-  /** The heartbeats that ask for the newest round have not left yet: reads may still join it. */
+  /** Whether reads may still join the newest round, because its heartbeats have not been sent yet. */
   #isRoundOpen = false
   #waiting: RoundRead[] = []
-  /** Asked for before this term's first commit: no index can be promised yet (rule R3). */
+  /** The reads that arrived before this term's first commit, when no read index is known yet (rule R3). */
   #early: PendingRead[] = []
   readonly #answeredRoundById = new Map<NodeId, number>()
 
@@ -31,7 +31,7 @@ export class ReadQueue {
     return this.#waiting.length + this.#early.length
   }
 
-  /** The round heartbeats ask to confirm; 0: no read waits. */
+  /** The round that heartbeats ask to confirm, or 0 if no read is pending. */
   get pendingRound(): number {
     return this.#waiting.at(-1)?.round ?? 0
   }
@@ -49,7 +49,7 @@ export class ReadQueue {
     return !wasOpen
   }
 
-  /** The heartbeats of the open round leave now: later reads need another. */
+  /** Closes the open round when its heartbeats are sent. Later reads need a new round. */
   closeRound(): void {
     this.#isRoundOpen = false
   }
@@ -81,7 +81,7 @@ export class ReadQueue {
     return confirmed === 0 ? [] : this.#waiting.splice(0, confirmed)
   }
 
-  /** Everything that will never be answered because the leadership ended. */
+  /** Removes and returns all pending reads, when the leadership has ended. */
   takeAll(): readonly PendingRead[] {
     const all = [...this.#early, ...this.#waiting]
     this.#early = []

@@ -7,7 +7,7 @@ import { type LogIndex, NONE } from './types.ts'
 /** The outcome of a read request. The answer comes in a later Ready, or never. */
 export type ReadOutcome = 'pending' | 'dropped'
 
-/** A leader is asked for a read index (rules R1–R4). */
+/** Handles a ReadIndex request on the leader (rules R1–R4). */
 export function leaderOnReadIndex(machine: Machine, message: MsgReadIndex): ReadOutcome {
   const read: PendingRead = { readId: message.readId, from: message.from === NONE ? machine.id : message.from }
   if (machine.reads.size >= machine.settings.maxPendingReads) return 'dropped'
@@ -31,7 +31,7 @@ export function onReadIndexResp(machine: Machine, message: MsgReadIndexResp): vo
   machine.readStates.push({ readId: message.readId, index: message.index })
 }
 
-/** This term has its first commit: reads that came too early may start now (rule R3). */
+/** Starts the reads that waited for the first commit of this term (rule R3). */
 export function startEarlyReads(machine: Machine): void {
   if (machine.log.term(machine.log.committed) !== machine.term) return
   for (const read of machine.reads.takeEarly()) serve(machine, read)

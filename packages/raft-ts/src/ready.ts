@@ -37,8 +37,8 @@ export interface Ready {
   /** Reads of this node that will not be answered. Retry them with a new id. */
   readonly droppedReads: readonly string[]
   /**
-   * False when only the commit index would be written, and no membership change is applied on the strength of it. It may
-   * then be written later, but with the next write at the latest.
+   * False if only the commit index changed and no membership change depends on it. The write may then be deferred, at
+   * most until the next write.
    */
   readonly mustSync: boolean
 }
@@ -80,7 +80,7 @@ export function collectReady(machine: Machine, baseline: ReadyBaseline): Ready {
     hardState: isHardStateChanged(machine, baseline.hardState) || isChangeWaiting ? machine.hardState : undefined,
     entries,
     snapshot,
-    // No message may speak of a term that this node could forget (rule D2).
+    // No message may carry a term that is not durable yet (rule D2).
     messages: isPromiseChanged ? [] : machine.messages,
     messagesAfterAppend: isPromiseChanged ? [...machine.messages, ...toOthers] : toOthers,
     committed,
@@ -101,7 +101,7 @@ export function acceptReady(machine: Machine, ready: Ready): readonly Message[] 
   if (!machine.settings.asyncStorageWrites) {
     steps.push(...machine.messagesAfterAppend.filter(message => message.to === machine.id))
     steps.push(...appendResponses(machine, { snapshot: ready.snapshot }), ...applyResponses(machine, ready.committed))
-    // The caller writes it before it applies anything.
+    // The caller writes the hard state before it applies any entry.
     if (ready.mustSync && ready.hardState !== undefined) log.commitIsDurable(ready.hardState.commit)
   } else log.holdWaitingChange()
   log.unstable.accept()
@@ -154,7 +154,8 @@ function collectAsync(machine: Machine, baseline: ReadyBaseline): Ready {
   }
 }
 
-// In asynchronous writes the answer carries the term in which it was asked for: it is dropped in a later one (rule D5).
+// Builds the responses to a write. An asynchronous response carries the request's term, and is dropped in a later term
+// (rule D5).
 function appendResponses(machine: Machine, written: Written): Message[] {
   const { snapshot, term = 0, commit } = written
   const last = machine.log.unstable.entries.at(-1)
@@ -169,7 +170,7 @@ function appendResponses(machine: Machine, written: Written): Message[] {
 interface Written {
   readonly snapshot: Snapshot | undefined
   readonly term?: number
-  /** Reported where a membership change waits for it. */
+  /** The written commit index, if a membership change waits for it. */
   readonly commit?: LogIndex | undefined
 }
 

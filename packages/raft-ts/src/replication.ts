@@ -34,7 +34,7 @@ export function sendAppend(machine: Machine, to: NodeId, sendsEmpty: boolean): b
   const index = progress.next - 1
   const logTerm = machine.log.term(index)
   if (logTerm === undefined) return sendSnapshot(machine, to, progress)
-  // A full window still lets empty appends through, so that a lost answer cannot stop the flow for good.
+  // A full window still lets empty appends through, so that a lost response cannot stall replication forever.
   const isFull = progress.state === 'replicate' && progress.inflights.isFull
   const entries = isFull ? [] : machine.log.entriesFrom(progress.next, machine.settings.maxMessageBytes)
   if (entries === undefined) return sendSnapshot(machine, to, progress)

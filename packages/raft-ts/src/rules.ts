@@ -6,17 +6,17 @@ import type { ConfChange, ConfState, Entry, EntryId, LogIndex, NodeId, ProposedE
 import { NO_DATA } from './types.ts'
 
 /**
- * The decisions that make Raft safe, each as one small pure function. The machine asks them instead of deciding inline,
- * so that each can be read, tested and, by the simulator's planted bugs, broken on its own.
+ * The safety rules of Raft, each as a small pure function. They are separate from the handlers so that each can be read
+ * and tested alone, and so that the simulator can replace it with a planted bug.
  */
 export interface Rules {
   /** M1: a leader counts acknowledgements only for entries of its own term; older ones are committed with them. */
   mayCommit(log: RaftLog, index: LogIndex, term: Term): boolean
   /** M2: the entries that a new leader appends first. */
   entriesAtTermStart(): readonly ProposedEntry[]
-  /** Q3: how far the configuration agrees. */
+  /** Q3: the highest index that a quorum of the configuration has acknowledged. */
   committedIndex(conf: ConfState, acked: (id: NodeId) => LogIndex | undefined): LogIndex
-  /** Q4: how an election or a round of heartbeats stands. */
+  /** Q4: the result of an election or of a round of heartbeats. */
   voteResult(conf: ConfState, votes: ReadonlyMap<NodeId, boolean>): VoteResult
   /** E11: the configurations in which a candidate must win. */
   electorates(conf: ConfState, changesInLog: readonly ConfChange[]): readonly ConfState[]
@@ -24,13 +24,13 @@ export interface Rules {
   isReadConfirmed(result: VoteResult): boolean
   /** R2: rounds only grow, so that a late answer never confirms a newer read. */
   nextReadRound(previous: number): number
-  /** E4: a pre-vote is a question; its term is not adopted. */
+  /** E4: whether a node adopts the term of a pre-vote. It must not. */
   adoptsPreVoteTerm(type: 'MsgPreVote' | 'MsgPreVoteResp'): boolean
   /** E6: a node that had contact with a leader within the election time-out refuses to vote. */
   refusesVotesInLease(): boolean
-  /** E10: a node that learns that the leader is gone asks first whether it would be elected. */
+  /** E10: a node that learns of the leader's exit starts with a pre-vote. */
   asksBeforeHastenedElection(): boolean
-  /** L3: where the log first differs from what the leader sent; 0: nowhere. */
+  /** L3: the first index at which the log conflicts with the leader's entries, or 0. */
   firstConflict(log: RaftLog, entries: readonly Entry[]): LogIndex
   /** D5: a write is acknowledged only for the entry that is still there. */
   isStableAckCurrent(log: RaftLog, id: EntryId): boolean
@@ -48,7 +48,7 @@ export interface ConfChangeState {
   readonly wantsLeave: boolean
 }
 
-/** The rules of Raft as they must be. */
+/** The correct rules, which production uses. */
 export const RULES: Rules = {
   mayCommit: (log, index, term) => log.term(index) === term,
   entriesAtTermStart: () => [{ kind: 'normal', data: NO_DATA }],

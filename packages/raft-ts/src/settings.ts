@@ -12,7 +12,7 @@ export interface RaftOptions {
   readonly electionTicks?: number
   /** Ticks between heartbeats. */
   readonly heartbeatTicks?: number
-  /** Ask before an election whether it could be won: a node that comes back does not disturb (rule E4). */
+  /** Runs a pre-vote before each election, so that a rejoining node does not disrupt the leader (rule E4). */
   readonly preVote?: boolean
   /** A leader that does not reach a quorum steps down; nodes that have a leader refuse votes (rules E5, E6). */
   readonly checkQuorum?: boolean
@@ -22,20 +22,23 @@ export interface RaftOptions {
   readonly maxApplyBytes?: number
   /** Payload bytes a leader takes before they are committed; further proposals are dropped (rule F2). */
   readonly maxUncommittedBytes?: number
-  /** Append messages on their way to one follower. */
+  /** The maximum number of append messages in flight to one follower. */
   readonly maxInflightMessages?: number
-  /** Payload bytes on their way to one follower. */
+  /** The maximum payload bytes in flight to one follower. */
   readonly maxInflightBytes?: number
   /** Reads that wait for a confirmed leadership; further ones are dropped. */
   readonly maxPendingReads?: number
-  /** A follower passes proposals on to the leader. Off by default: the proposer then knows that nothing happened. */
+  /**
+   * Lets a follower forward proposals to the leader. Off by default, so the proposer knows that its proposal was
+   * dropped.
+   */
   readonly forwardProposals?: boolean
   /** A leader that is no longer a voter steps down once that is applied (rule C8). */
   readonly stepDownOnRemoval?: boolean
   /** Refuse changes that must wait for another (rule C5). Off only for conformance scripts. */
   readonly validateConfChanges?: boolean
   /**
-   * The driver writes and applies beside the machine: a Ready carries `MsgStorageAppend` and `MsgStorageApply` messages
+   * The driver writes and applies asynchronously: a Ready carries `MsgStorageAppend` and `MsgStorageApply` messages
    * whose responses are stepped when done, and there is no `advance()`.
    */
   readonly asyncStorageWrites?: boolean
@@ -44,13 +47,13 @@ export interface RaftOptions {
    * alike and answers at once as long as check-quorum has not failed. The second is for conformance scripts.
    */
   readonly readOnly?: 'safe' | 'leaseBased'
-  /** Reads that come before a round's heartbeats have left share the round (rule R2). */
+  /** Lets reads share a round until its heartbeats are sent (rule R2). */
   readonly sharesReadRounds?: boolean
-  /** Answers to votes tell how far the voter knows the log to be committed (rule E9). */
+  /** Makes vote responses carry the voter's commit index (rule E9). */
   readonly votesTellCommit?: boolean
   /** A snapshot is sent only to nodes in its configuration. Other nodes would ignore it (rule S6). */
   readonly snapshotsToMembersOnly?: boolean
-  /** A membership change is applied only when the disk knows that it is committed (rule D6). */
+  /** Applies a membership change only once its commit index is durable (rule D6). */
   readonly syncsMembershipCommits?: boolean
   /** The index that the state machine has already applied, according to its own durable storage. */
   readonly applied?: LogIndex
@@ -88,10 +91,7 @@ export const DEFAULTS: Omit<Settings, 'id' | 'random'> = {
   syncsMembershipCommits: true,
 }
 
-/**
- * What etcd's raft does where it differs from these defaults: for conformance scripts written in its terms. See
- * conformance.md.
- */
+/** The options that make this library behave like etcd's raft, for its conformance scripts. See conformance.md. */
 export const ETCD_OPTIONS: Partial<RaftOptions> = {
   preVote: false,
   checkQuorum: false,

@@ -5,7 +5,7 @@ import type { MsgSnap, MsgSnapStatus } from './message.ts'
 import type { Progress } from './progress.ts'
 import { NONE, type Snapshot } from './types.ts'
 
-/** A follower is sent a snapshot (rules S1–S4). */
+/** Handles a snapshot on a follower (rules S1–S4). */
 export function onSnapshot(machine: Machine, message: MsgSnap): void {
   const { snapshot } = message
   const isRestored = restore(machine, snapshot)
@@ -14,9 +14,7 @@ export function onSnapshot(machine: Machine, message: MsgSnap): void {
   machine.send({ type: 'MsgAppResp', to: message.from, index, reject: false, rejectHint: 0, logTerm: 0 })
 }
 
-/**
- * A leader learns what became of a snapshot it sent. Either way the follower is probed, after its next sign of life.
- */
+/** Handles the result of a snapshot transfer. In either case the follower is probed after its next response. */
 export function onSnapshotStatus(_machine: Machine, message: MsgSnapStatus, progress: Progress): void {
   if (progress.state !== 'snapshot') return
   if (message.reject) progress.pendingSnapshot = 0
@@ -32,10 +30,10 @@ function restore(machine: Machine, snapshot: Snapshot): boolean {
     machine.becomeFollower(machine.term + 1, NONE)
     return false
   }
-  // Not a member there: taking it would make this node forget a configuration that counts on it.
+  // Reject a snapshot that excludes this node, or it would lose a configuration that relies on it.
   if (!isMember(snapshot.conf, machine.id)) return false
   if (log.matches(snapshot)) {
-    // All of it is here already: only the commit index is news.
+    // The log already has all these entries, so only the commit index advances.
     log.commitTo(snapshot.index)
     return false
   }

@@ -29,7 +29,7 @@ export interface Status {
   readonly transferee: NodeId
   readonly pendingConfIndex: LogIndex
   readonly electionElapsed: number
-  /** Ticks after which this node campaigns, as drawn last. */
+  /** The current randomized election timeout, in ticks. */
   readonly randomizedElectionTicks: number
   readonly uncommittedBytes: number
   /** By member, sorted; empty unless this node leads. */

@@ -30,7 +30,7 @@ import { NO_DATA, NONE } from './types.ts'
 /** The immediate answer of a step. Undefined for messages that are not requests. */
 export type StepAnswer = ProposeOutcome | ReadOutcome | undefined
 
-/** Feeds one message to the machine: first its term, then what it says. */
+/** Processes one message: first its term, then its content. */
 export function step(machine: Machine, message: Message): StepAnswer {
   if (message.type === 'MsgVoteResp' || message.type === 'MsgPreVoteResp') learnCommit(machine, message)
   if (message.term !== 0 && !isTermSettled(machine, message)) return undefined
@@ -67,7 +67,7 @@ function tickLeader(machine: Machine): void {
   if (machine.electionElapsed >= machine.settings.electionTicks) {
     machine.electionElapsed = 0
     if (machine.settings.checkQuorum) onCheckQuorum(machine)
-    // A transfer that has not ended by now never will (rule T3). It may have kept a joint configuration from being left.
+    // Abort a transfer that has timed out (rule T3). It may have delayed leaving a joint configuration.
     if (machine.role === 'leader') {
       machine.abortTransfer()
       maybeLeaveJoint(machine)
@@ -108,8 +108,8 @@ function isNewerTermSettled(machine: Machine, message: Message): boolean {
 function onOlderTerm(machine: Machine, message: Message): void {
   const { checkQuorum, preVote } = machine.settings
   if ((checkQuorum || preVote) && (message.type === 'MsgHeartbeat' || message.type === 'MsgApp')) {
-    // A leader that cannot be unseated by our votes (others still follow it) must learn of the higher term from us, or
-    // this node could neither follow it nor be followed (rule E7).
+    // A stale leader that the other nodes still follow must learn the higher term from this node. Otherwise this node
+    // could neither follow it nor win an election (rule E7).
     machine.send({ type: 'MsgAppResp', to: message.from, index: 0, reject: false, rejectHint: 0, logTerm: 0 })
   } else if (message.type === 'MsgPreVote') {
     machine.send({ type: 'MsgPreVoteResp', to: message.from, reject: true, ...tellCommit(machine) })
@@ -120,7 +120,7 @@ function onOlderTerm(machine: Machine, message: Message): void {
   }
 }
 
-// A flat switch over the protocol: one line per message, the logic is in the handlers.
+// Dispatches a message on the leader. The logic is in the handlers.
 function stepLeader(machine: Machine, message: Message): StepAnswer {
   switch (message.type) {
     case 'MsgBeat':
@@ -239,7 +239,7 @@ function onStorageApplied(machine: Machine, message: MsgStorageApplyResp): void 
   maybeLeaveJoint(machine)
 }
 
-// The configuration that asked for it is applied: the leader ends the joint phase by an empty change (rule C4).
+// Proposes the empty change that leaves an applied joint configuration with `autoLeave` (rule C4).
 function maybeLeaveJoint(machine: Machine): void {
   const { conf } = machine.tracker
   if (!conf.autoLeave || !isJoint(conf) || machine.role !== 'leader') return

@@ -7,7 +7,7 @@ export interface InflightLimits {
   readonly maxInflightBytes: number
 }
 
-/** The members with what the leader believes about each, and the votes of a running election. */
+/** Tracks the members, their replication progress, and the votes of the current election. */
 export class Tracker {
   conf: ConfState = EMPTY_CONF
   readonly progressById: Map<NodeId, Progress> = new Map()
@@ -24,7 +24,7 @@ export class Tracker {
     return this.#ids
   }
 
-  /** Takes over a new configuration: newcomers start one entry back, so that the first probe is cheap to answer. */
+  /** Switches to a new configuration. New members start one entry back, so that the first probe is cheap to answer. */
   switchTo(conf: ConfState, lastIndex: LogIndex): void {
     this.conf = conf
     const learners = new Set(conf.learners)

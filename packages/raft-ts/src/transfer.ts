@@ -4,7 +4,9 @@ import type { Progress } from './progress.ts'
 import { sendAppend } from './replication.ts'
 import { NONE, type NodeId } from './types.ts'
 
-/** A leader is asked to hand over (rules T1–T4). The successor first catches up; an election time-out aborts. */
+/**
+ * Handles a leadership transfer on the leader (rules T1–T4). The target catches up first, within one election timeout.
+ */
 export function leaderOnTransfer(machine: Machine, message: MsgTransferLeader, progress: Progress): void {
   const to = message.from
   if (progress.isLearner || machine.transferee === to) return
@@ -17,13 +19,13 @@ export function leaderOnTransfer(machine: Machine, message: MsgTransferLeader, p
   else sendAppend(machine, to, true)
 }
 
-/** A follower passes the wish on to the leader. */
+/** Forwards a leadership transfer request to the leader. */
 export function followerOnTransfer(machine: Machine, message: MsgTransferLeader): void {
   if (machine.leader === NONE) return
   machine.send({ ...message, to: machine.leader, term: machine.term })
 }
 
-/** The successor has everything: it may campaign at once, and nodes that have a leader vote nevertheless (rule T2). */
+/** Tells an up-to-date target to campaign immediately. Nodes grant its votes even if they have a leader (rule T2). */
 export function sendTimeoutNow(machine: Machine, to: NodeId): void {
   machine.send({ type: 'MsgTimeoutNow', to })
 }

@@ -70,7 +70,7 @@ export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 export interface ConfState {
   readonly voters: readonly NodeId[]
   readonly votersOutgoing: readonly NodeId[]
-  /** Receive the log but never count. */
+  /** The members that receive the log but never count toward a quorum. */
   readonly learners: readonly NodeId[]
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
   readonly learnersNext: readonly NodeId[]
@@ -95,12 +95,14 @@ export interface ConfChange {
   /** Opaque to Raft: an address book entry, for example. */
   readonly context: Uint8Array
   /**
-   * The members before the change, as the leader that took the change knows: a newcomer that is fed from the first
-   * entry on learns it only here. Not on the wire: a group of `RaftNode`s begins with a snapshot, which says it.
+   * The configuration before the change, as the proposing leader knew it. A new member that replays the log from the
+   * first entry has no other source for it. It is not sent on the wire, because a `RaftNode` group starts with a
+   * snapshot.
    */
   readonly before?: ConfState
   /**
-   * Only used in descriptions: it was asked for in etcd's older form, which knows a single change without joint phase.
+   * Whether the change uses etcd's older format, which has a single change and no joint phase. Only used in
+   * descriptions.
    */
   readonly isV1?: boolean
 }

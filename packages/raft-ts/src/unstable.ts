@@ -38,7 +38,7 @@ export class Unstable {
     return this.isSnapshotInProgress ? undefined : this.snapshot
   }
 
-  /** Everything there is has been handed to the disk. */
+  /** Marks all entries and the snapshot as being written. */
   accept(): void {
     if (this.entries.length > 0) this.offsetInProgress = this.offset + this.entries.length
     if (this.snapshot !== undefined) this.isSnapshotInProgress = true

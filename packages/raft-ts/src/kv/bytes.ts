@@ -1,6 +1,6 @@
 import { assert } from '@waiter/base'
 
-// Web globals that every JavaScript engine with an event loop has; declared here because pure packages know no platform.
+// These globals exist in every JavaScript runtime. They are declared here because pure packages have no platform types.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array }
 declare const TextDecoder: new (label: string, options: { fatal: boolean }) => { decode(bytes: Uint8Array): string }
 
@@ -26,7 +26,7 @@ export class ByteWriter {
     return this.#length
   }
 
-  /** A safe integer >= 0 as base-128 groups, low first. */
+  /** Writes a non-negative safe integer in base 128, least significant group first. */
   varint(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, `not an unsigned safe integer: ${value}`)
     this.#reserve(8)
@@ -39,12 +39,12 @@ export class ByteWriter {
     return this
   }
 
-  /** Length, then the bytes. */
+  /** Writes the length, then the bytes. */
   bytes(bytes: Uint8Array): this {
     return this.varint(bytes.length).raw(bytes)
   }
 
-  /** The bytes alone. */
+  /** Writes the bytes without a length. */
   raw(bytes: Uint8Array): this {
     this.#reserve(bytes.length)
     this.#buffer.set(bytes, this.#length)
@@ -52,21 +52,21 @@ export class ByteWriter {
     return this
   }
 
-  /** Length in bytes, then UTF-8. */
+  /** Writes the length in bytes, then the text as UTF-8. */
   text(text: string): this {
     return this.bytes(encoder.encode(text))
   }
 
   /** Returns the bytes written so far. */
   finish(): Uint8Array {
-    // Whatever is written after a full buffer goes to another one.
+    // A full buffer needs no copy, because any later write allocates a new one.
     return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.slice(0, this.#length)
   }
 
   #reserve(bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#buffer.length) return
-    // A long value is often the last one: it gets the room that it needs, and `finish` copies nothing.
+    // A long value is often the last one. It then fits exactly, and `finish` needs no copy.
     const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2))
     larger.set(this.#buffer.subarray(0, this.#length))
     this.#buffer = larger
@@ -78,7 +78,7 @@ export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes'
 }
 
-/** They end too early: more of them may make sense. */
+/** The error for truncated input, which more bytes may complete. */
 export class BytesCutOff extends MalformedBytes {}
 
 /** Reads what a `ByteWriter` wrote; never past the end. */

@@ -27,7 +27,7 @@ export interface WriteAllCommand extends SessionCommand {
 
 /** The session data that makes a command safe to retry. */
 interface SessionCommand {
-  /** 0: not protected against being applied twice; never retry it then. */
+  /** The session, or 0 for none. A command without a session could be applied twice, so it must not be retried. */
   readonly session: SessionId
   /** Unique in its session. A retry repeats it. */
   readonly sequence: number
@@ -38,9 +38,9 @@ interface SessionCommand {
 /** A write of one key. */
 export interface KeyWrite {
   readonly key: string
-  /** The version the key must have (0: must not exist); undefined: whatever it has. */
+  /** The version that the key must have. 0 means that it must not exist, and undefined accepts any version. */
   readonly expected: number | undefined
-  /** undefined deletes. */
+  /** The new value, or undefined to delete the key. */
   readonly value: string | undefined
 }
 

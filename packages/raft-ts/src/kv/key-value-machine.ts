@@ -28,11 +28,11 @@ export type KeyValueResult =
 export interface Applied {
   readonly result: KeyValueResult
   readonly change: KeyValueChange | undefined
-  /** All of them, of a command that writes several keys. */
+  /** All changes, if the command wrote several keys. */
   readonly changes?: readonly KeyValueChange[]
 }
 
-/** Bounds of the replicated state. The first two decide results: they must be equal on all nodes. */
+/** The limits of the replicated state. The first two affect results, so they must be equal on all nodes. */
 export interface KeyValueLimits {
   readonly maxSessions: number
   readonly maxResultsPerSession: number
@@ -47,7 +47,7 @@ export const DEFAULT_KEY_VALUE_LIMITS: KeyValueLimits = {
   maxRecentChanges: 8192,
 }
 
-/** How the machine is made; `remembersWrites` is false only in the test that proves sessions to be needed. */
+/** The options of the state machine. `remembersWrites` is false only in the test that shows why sessions are needed. */
 export interface KeyValueOptions {
   readonly limits?: Partial<KeyValueLimits>
   readonly remembersWrites?: boolean
@@ -64,7 +64,7 @@ export class KeyValueMachine {
   #entries = new Map<string, KeyValueEntry>()
   #sessions: SessionTable
   #changes: RecentChanges
-  /** Keys in order; rebuilt when listed after keys came or went. */
+  /** The sorted keys. They are rebuilt by the next listing after a key was added or removed. */
   #sortedKeys: string[] | undefined = []
   #applied: LogIndex = 0
   #version = 0
@@ -132,14 +132,14 @@ export class KeyValueMachine {
     return applied
   }
 
-  /** An entry that is not for this machine, like a membership change, moves only the applied index. */
+  /** Advances the applied index past an entry that is not for this machine, such as a membership change. */
   skip(index: LogIndex): void {
     if (index > this.#applied) this.apply(index, EMPTY)
   }
 
   /**
-   * Begins with entries from elsewhere instead of empty (rule K9): before anything is applied, and the same on every first
-   * member of a group.
+   * Loads initial entries (rule K9). Call it before anything is applied, and with the same entries on every initial
+   * member of the group.
    */
   seed(entries: Iterable<KeyValueEntry>, version: number): void {
     assert(this.#applied === 0 && this.#entries.size === 0, 'only a machine that has applied nothing can be seeded')
@@ -160,8 +160,8 @@ export class KeyValueMachine {
   }
 
   /**
-   * The same bytes in pieces of some hundred kilobytes, each made when it is asked for: a large state never keeps others
-   * waiting. It is the state as of this call, whatever is applied before the last piece is taken.
+   * Encodes the state lazily, in pieces of a few hundred kilobytes, so that a large state does not block the event
+   * loop. The result is the state at the time of this call, even if more entries are applied meanwhile.
    */
   capture(): Iterable<Uint8Array> {
     const head = new ByteWriter()
@@ -169,12 +169,12 @@ export class KeyValueMachine {
     head.varint(this.#entries.size)
     const sessions = new ByteWriter()
     this.#sessions.encode(sessions)
-    // Entries are never changed, only replaced: to remember which ones there are is enough.
+    // Entries are immutable, so a shallow copy captures the state.
     return encodeEntries(head, [...this.#entries.values()], sessions.finish())
   }
 
   /**
-   * Replaces the whole state by an encoded one. Watchers that were behind find themselves lagged.
+   * Replaces the whole state by an encoded one. Watchers that were behind get `lagged`.
    *
    * @throws {MalformedBytes} when the bytes are damaged; the machine must not be used then
    */
@@ -184,7 +184,7 @@ export class KeyValueMachine {
     this.#replace(decoder.finish())
   }
 
-  /** The same of bytes that come in pieces. The state changes all at once, when the last one is here. */
+  /** Like `restore`, for bytes that arrive in pieces. The state changes atomically after the last piece. */
   async restoreFrom(pieces: AsyncIterable<Uint8Array>): Promise<void> {
     const decoder = this.#decoder()
     for await (const piece of pieces) decoder.push(piece)
@@ -247,7 +247,7 @@ export class KeyValueMachine {
     const version = ++this.#version
     const change: KeyValueChange =
       value === undefined ? { kind: 'delete', key, version } : { kind: 'put', key, value, version }
-    // A key came or went: a put where nothing was, a delete where something was.
+    // The key was added or removed, so the sorted keys are stale.
     if ((value === undefined) !== (current === undefined)) this.#sortedKeys = undefined
     if (value === undefined) this.#entries.delete(key)
     else this.#entries.set(key, { key, value, version })

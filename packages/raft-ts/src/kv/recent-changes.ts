@@ -6,7 +6,7 @@ export type KeyValueChange =
 /** The changes since a version. */
 export type ChangesSince =
   | { readonly kind: 'changes'; readonly changes: readonly KeyValueChange[]; readonly version: number }
-  /** Too long ago: list everything and watch from there. */
+  /** The changes are no longer available. List all entries and watch from there. */
   | { readonly kind: 'lagged' }
 
 /** A bounded list of the newest changes, for watchers (rule K7). It is not part of the replicated state. */
@@ -23,7 +23,7 @@ export class RecentChanges {
 
   add(change: KeyValueChange): void {
     this.#changes.push(change)
-    // Dropping a half at a time keeps the cost of a change constant.
+    // Dropping half of the list at a time keeps the amortized cost of a change constant.
     if (this.#changes.length <= this.#maxChanges * 2) return
     this.#floor = this.#changes[this.#changes.length - this.#maxChanges - 1]!.version
     this.#changes = this.#changes.slice(-this.#maxChanges)
@@ -36,7 +36,7 @@ export class RecentChanges {
   ): ChangesSince {
     if (version < this.#floor) return { kind: 'lagged' }
     const found: KeyValueChange[] = []
-    // Every change has its own version and none is missing: the first one wanted is at a known place.
+    // Versions are consecutive, so the position of the first requested change can be computed.
     for (let at = version - this.#floor; at < this.#changes.length; at++) {
       const change = this.#changes[at]!
       if (!change.key.startsWith(options.prefix)) continue

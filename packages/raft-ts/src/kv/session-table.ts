@@ -5,7 +5,7 @@ import type { SessionId } from './command.ts'
 /** The part of a write's result that is needed to answer a retry. */
 export type RememberedResult =
   | { readonly kind: 'written'; readonly version: number }
-  /** The value in the way is read again at the retry. */
+  /** The conflicting value is not stored. A retry reads it again. */
   | { readonly kind: 'conflict' }
 
 interface Session {
@@ -22,9 +22,9 @@ export type Admission =
 
 /** Why a session refuses a command; nothing was changed. */
 export type SessionFault =
-  /** Never opened, closed, or evicted because too many others were used since. */
+  /** The session was never opened, is closed, or was evicted as the least recently used. */
   | 'unknownSession'
-  /** The client had promised not to retry it. */
+  /** The client had declared that it would not retry this command. */
   | 'alreadyForgotten'
   /** The client has too many unacknowledged results. */
   | 'tooManyPending'
@@ -36,7 +36,7 @@ export type SessionFault =
 export class SessionTable {
   readonly #maxSessions: number
   readonly #maxResultsPerSession: number
-  /** In order of last use: a Map keeps insertion order, and every use inserts anew. */
+  /** The sessions in order of last use. A Map keeps insertion order, and every use reinserts the session. */
   readonly #sessions = new Map<SessionId, Session>()
 
   constructor(limits: { readonly maxSessions: number; readonly maxResultsPerSession: number }) {
@@ -61,7 +61,7 @@ export class SessionTable {
     this.#sessions.delete(id)
   }
 
-  /** Asks whether a command is new. */
+  /** Checks whether a command is new or a retry. */
   admit(
     id: SessionId,
     sequence: number,
@@ -91,7 +91,7 @@ export class SessionTable {
     writer.varint(this.#sessions.size)
     for (const [id, { lastUsed, firstPending, results }] of this.#sessions) {
       writer.varint(id).varint(lastUsed).varint(firstPending).varint(results.size)
-      // 0 is a conflict: versions start at 1.
+      // 0 encodes a conflict, because versions start at 1.
       for (const [sequence, result] of results)
         writer.varint(sequence).varint(result.kind === 'written' ? result.version : 0)
     }

@@ -2,7 +2,7 @@ import { crc32c, err, ok, type Result } from '@waiter/base'
 
 /** One chunk of a snapshot transfer. */
 export interface SnapshotChunk {
-  /** Where these bytes belong. */
+  /** The offset of these bytes in the snapshot. */
   readonly offset: number
   readonly bytes: Uint8Array
   /** CRC-32C of `bytes`. */
@@ -20,18 +20,18 @@ export function* cutSnapshot(bytes: Uint8Array, maxChunkBytes: number): Generato
   } while (offset < bytes.length)
 }
 
-/** Puts the pieces together again. Pieces come in order; one that comes twice is ignored, any other fault ends it. */
+/** Reassembles a snapshot from chunks in order. Duplicates are ignored, and any other error aborts the transfer. */
 export class SnapshotAssembler {
   readonly #maxBytes: number
   #buffer: Uint8Array | undefined
   #length = 0
 
-  /** @param maxBytes refuses larger snapshots before taking memory for them */
+  /** @param maxBytes larger snapshots are rejected before memory is allocated */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
   }
 
-  /** Takes one piece. The value is the whole snapshot once all of it is here, undefined before. */
+  /** Adds one chunk. The result is the whole snapshot once it is complete, and undefined until then. */
   push(chunk: SnapshotChunk): Result<Uint8Array | undefined, string> {
     if (chunk.totalBytes > this.#maxBytes) {
       return err(`a snapshot of ${chunk.totalBytes} bytes exceeds the limit of ${this.#maxBytes}`)

@@ -11,12 +11,12 @@ import type { SessionTable } from './session-table.ts'
 /** The format number at the start of an encoded state. */
 export const SNAPSHOT_FORMAT = 1
 
-/** A piece is handed out when it is as long. */
+/** A piece is emitted when it reaches this size. */
 const PIECE_BYTES = 256 * 1024
 /** A longer value becomes a separate piece, which saves one copy. */
 const OWN_PIECE_BYTES = 64 * 1024
 
-/** The head as written, then entries and sessions, encoded as they are asked for. */
+/** Yields the already encoded head, then the entries and sessions. Entries are encoded lazily. */
 export function* encodeEntries(
   head: ByteWriter,
   entries: readonly KeyValueEntry[],
@@ -48,13 +48,13 @@ export interface DecodedState {
   readonly sessions: SessionTable
 }
 
-/** Reads an encoded state from pieces that were cut anywhere, and holds no more of them than one entry needs. */
+/** Decodes a state from pieces of any size. It buffers no more input than one entry needs. */
 export class SnapshotDecoder {
   readonly #createSessions: () => SessionTable
   readonly #entries = new Map<string, KeyValueEntry>()
   #head: Pick<DecodedState, 'applied' | 'version' | 'digest'> | undefined
   #entriesLeft = 0
-  /** Not understood yet: the beginning of something. */
+  /** The input that has not been decoded yet, because its item is incomplete. */
   #rest: Uint8Array = new Uint8Array(0)
 
   constructor(createSessions: () => SessionTable) {
@@ -86,7 +86,7 @@ export class SnapshotDecoder {
     return { ...this.#head, entries: this.#entries, sessions }
   }
 
-  /** False: the piece ends before it does. */
+  /** Decodes the next item. Returns false if the input ends before the item does. */
   #readNext(reader: ByteReader): boolean {
     try {
       this.#readOne(reader)

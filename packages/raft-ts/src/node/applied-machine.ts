@@ -25,13 +25,15 @@ export interface AppliedMachineOptions<R> {
   readonly limits: Pick<RaftNodeLimits, 'snapshotEveryBytes' | 'snapshotEveryEntries' | 'trailingEntries'>
   readonly metrics: RaftNodeMetrics
   readonly tell: (event: RaftNodeEvent) => void
-  /** 0 to 1, another one on each member: large snapshots are not taken by all of them at once. */
+  /**
+   * A number from 0 to 1 that differs between members, so that they do not all take large snapshots at the same time.
+   */
   readonly spread: number
 }
 
 /**
- * The state machine with what it contains: entries up to an index, and the members as of it. Begins from a snapshot or its own
- * durable state, and takes snapshots as the log grows (rules D6, D9, S6).
+ * Wraps the state machine and tracks its applied index and configuration. It starts from a snapshot or from the
+ * machine's own durable state, and takes snapshots as the log grows (rules D6, D9, S6).
  */
 export class AppliedMachine<R> {
   readonly #options: AppliedMachineOptions<R>
@@ -47,17 +49,17 @@ export class AppliedMachine<R> {
     this.#options = options
   }
 
-  /** The last entry in it. */
+  /** The index of the last applied entry. */
   get applied(): LogIndex {
     return this.#applied
   }
 
-  /** The members as of that entry. */
+  /** The configuration as of the last applied entry. */
   get conf(): ConfState {
     return this.#conf
   }
 
-  /** The durable log, with the machine's members, not the snapshot's: it may have applied changes since. */
+  /** Reads the durable log, but reports the state machine's configuration, which may be newer than the snapshot's. */
   get reader(): LogReader {
     const { reader } = this.#options.storage
     const conf = this.#conf
@@ -72,7 +74,7 @@ export class AppliedMachine<R> {
   }
 
   /**
-   * All first members begin with the same state at index 1. A later member gets it, and so learns the first members.
+   * Gives all initial members the same state at index 1. A later member learns the initial members from that snapshot.
    */
   async bootstrap(members: readonly NodeId[] | undefined, term: number): Promise<void> {
     const { storage, machine } = this.#options
@@ -135,7 +137,7 @@ export class AppliedMachine<R> {
     return !this.#isSnapshotRunning && this.#applied > (newest?.index ?? 0)
   }
 
-  /** Takes a snapshot, and forgets the log before it but for the trailing entries. One at a time; another is taken after it. */
+  /** Takes a snapshot and compacts the log, except for the trailing entries. If one is running, schedules another. */
   async takeSnapshot(): Promise<void> {
     const { storage, machine, metrics, tell } = this.#options
     const index = this.#applied
@@ -196,7 +198,7 @@ export class AppliedMachine<R> {
 /** How much log is kept before the snapshot of a large state, as a share of the state's size. */
 const TRAILING_SHARE = 0.25
 
-/** The same pieces, counting their bytes as they are taken. */
+/** Wraps the pieces to count their bytes as they are consumed. */
 function counted(content: Iterable<Uint8Array>): Iterable<Uint8Array> & { readonly bytes: number } {
   let bytes = 0
   return {

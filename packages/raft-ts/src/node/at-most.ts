@@ -1,4 +1,7 @@
-/** Waits for work that may never end, at most so long. A rejection ends the wait; the owner of the work handles it. */
+/**
+ * Waits at most `timeoutMs` for work that may never finish. A rejection also ends the wait; the work's owner handles
+ * it.
+ */
 export async function atMost(work: Promise<unknown>, timeoutMs: number): Promise<void> {
   const { promise: passed, resolve } = Promise.withResolvers<void>()
   // A disk that hangs must not keep a process from ending.

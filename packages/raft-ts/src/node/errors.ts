@@ -3,21 +3,23 @@ import type { LogIndex, NodeId } from '../index.ts'
 
 /** The error codes of the driver, the storage and the transport. */
 export type RaftNodeErrorCode =
-  /** The log's files do not hold what was durable once. The node must not vote again with them. */
+  /** The log has lost data that was durable. The node must not vote again with these files. */
   | 'RAFT_LOG_CORRUPT'
-  /** Another process has the directory. */
+  /** Another process has locked the directory. */
   | 'RAFT_LOG_IN_USE'
   /** A disk call failed. The content of the disk is unknown until the log is opened again. */
   | 'RAFT_LOG_FAILED'
-  /** This node does not lead; nothing happened. */
+  /** This node is not the leader. The request had no effect. */
   | 'RAFT_NOT_LEADER'
-  /** Nothing happened: a limit is reached, leadership is being handed over, or a membership change must wait. */
+  /**
+   * The request had no effect: a limit is reached, leadership is being handed over, or a membership change must wait.
+   */
   | 'RAFT_DROPPED'
-  /** Another leader's entry stands in the proposal's place: it did not happen. */
+  /** Another leader's entry replaced the proposal, so it was not committed. */
   | 'RAFT_OVERWRITTEN'
-  /** The deadline passed or the caller cancelled. A proposal may still happen. */
+  /** The deadline passed or the caller cancelled. A proposal may still be committed. */
   | 'RAFT_TIMEOUT'
-  /** A snapshot covered the proposal's place before its result was known here. */
+  /** A snapshot covered the proposal's index before this node learned its result. */
   | 'RAFT_OUTCOME_UNKNOWN'
   /** The node is stopping or has ended. */
   | 'RAFT_STOPPED'
@@ -30,7 +32,7 @@ export type RaftNodeErrorCode =
   /** A snapshot could not be sent, received or restored. */
   | 'RAFT_SNAPSHOT_FAILED'
 
-/** Whether a proposal that failed may have happened nevertheless. */
+/** Whether a failed proposal may still have been committed. */
 export type Outcome = 'notHappened' | 'unknown'
 
 /** The details of a `RaftNodeError`, apart from its message. */
@@ -43,7 +45,7 @@ export interface RaftNodeErrorOptions {
   readonly details?: Readonly<Record<string, unknown>>
 }
 
-/** An operational failure of a node. `outcome` says whether trying again could do something twice. */
+/** An operational failure of a node. `outcome` says whether a retry could apply a proposal twice. */
 export class RaftNodeError extends WaiterError {
   override readonly name: string = 'RaftNodeError'
   readonly outcome: Outcome
@@ -76,7 +78,7 @@ export function logTooNew(file: string, format: number): RaftNodeError {
   })
 }
 
-/** Two processes on one directory would vote twice. */
+/** The error for a directory that is in use. Two processes with one directory could vote twice. */
 export function logInUse(directory: string, by: string | undefined): RaftNodeError {
   return new RaftNodeError(
     `The raft log in ${directory} is in use by ${by ?? 'another process'}. Two nodes on one directory would break each ` +
@@ -86,7 +88,7 @@ export function logInUse(directory: string, by: string | undefined): RaftNodeErr
   )
 }
 
-/** More callers wait than a node keeps in mind. */
+/** The error for exceeding the limit on pending requests. */
 export function tooManyRequests(count: number): RaftNodeError {
   const message = `This node has ${count} requests open and takes no more now; try again later.`
   return new RaftNodeError(message, { code: 'RAFT_DROPPED' })
@@ -97,7 +99,7 @@ export function badProposal(what: string): RaftNodeError {
   return new RaftNodeError(`The proposal was refused: ${what}`, { code: 'RAFT_BAD_PROPOSAL' })
 }
 
-/** A call of the disk failed. */
+/** The error for a failed disk operation. */
 export function logFailed(directory: string, cause: unknown): RaftNodeError {
   const reason = cause instanceof Error ? cause.message : String(cause)
   return new RaftNodeError(
@@ -107,7 +109,7 @@ export function logFailed(directory: string, cause: unknown): RaftNodeError {
   )
 }
 
-/** The log ends before its own commit index. */
+/** The error for a log that ends before its own commit index. */
 export function logTooShort(
   directory: string,
   { commit, lastIndex }: { readonly commit: LogIndex; readonly lastIndex: LogIndex },

@@ -3,12 +3,12 @@ import type { RaftNodeError } from './errors.ts'
 
 /** The events of a node, in order, for logs, metrics and checkers. */
 export type RaftNodeEvent =
-  /** Something inside the protocol. */
+  /** An internal event of the Raft core. */
   | { readonly kind: 'core'; readonly event: TraceEvent }
   /** `leader` is the leader that this node knows, or 0. */
   | { readonly kind: 'leaderChanged'; readonly leader: NodeId; readonly role: Role; readonly term: number }
   | { readonly kind: 'confApplied'; readonly index: LogIndex; readonly conf: ConfState }
-  /** A write has not come back within an election time-out: this node cannot lead until it does. */
+  /** A write has not completed within an election timeout. This node cannot lead until it does. */
   | { readonly kind: 'storageStalled'; readonly sinceMs: number }
   | { readonly kind: 'storageRecovered'; readonly afterMs: number }
   | { readonly kind: 'snapshotCreated' | 'snapshotReceived' | 'snapshotIgnored'; readonly index: LogIndex }

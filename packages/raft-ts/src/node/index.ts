@@ -11,19 +11,19 @@
  * ```
  *
  * ## What it promises
- * - A proposal resolves when it is durable on a quorum and applied here. One that fails says whether it may have
- *   happened nevertheless (`RaftNodeError.outcome`).
- * - Votes and acknowledgements leave after the sync of what they promise. A failed sync ends the node; nothing is tried
- *   again on the same file (rule D8).
+ * - A proposal resolves when it is durable on a quorum and applied here. If it fails, the error says whether it may
+ *   still be committed (`RaftNodeError.outcome`).
+ * - Votes and acknowledgements are sent only after their state is synced. A failed sync stops the node, and is never
+ *   retried on the same file (rule D8).
  * - A torn last write is cut off at the next start, with a line in the log. Damage in what was durable stops the node
  *   with a message that names file and byte and says how to fix it.
  * - Every queue is bounded, every promise settles: by its result, its deadline, its signal or the node's end.
  *
- * ## What it asks for
- * - A directory that belongs to one node alone, on a disk whose fsync can be believed.
+ * ## What it requires
+ * - A directory that belongs to one node alone, on a disk whose fsync is reliable.
  * - A state machine that is deterministic and answers at once. One that keeps its own files stores its applied index in
  *   the same atomic write as its data (rule D6).
- * - An event loop that turns: a process that is busy for an election time-out loses leadership. Keep raft in a process
+ * - A responsive event loop: a process that is busy for an election time-out loses leadership. Keep raft in a process
  *   (or worker) of its own, apart from heavy work.
  *
  * ## What it does not do

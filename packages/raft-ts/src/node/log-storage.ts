@@ -1,6 +1,6 @@
 import type { ConfState, Entry, EntryId, HardState, LogIndex, LogReader } from '../index.ts'
 
-/** Which state a snapshot holds, without its bytes. */
+/** Identifies a snapshot, without its content. */
 export interface SnapshotId extends EntryId {
   /** The members as of that entry. */
   readonly conf: ConfState
@@ -9,7 +9,7 @@ export interface SnapshotId extends EntryId {
 /** The data that one `Ready` needs on disk. To the caller, the write is atomic. */
 export interface LogBatch {
   readonly hardState: HardState | undefined
-  /** A snapshot that was received and finished: it takes the log's place (rule D4). Its content is here already. */
+  /** A completely received snapshot that replaces the log (rule D4). Its content is already stored. */
   readonly snapshot: SnapshotId | undefined
   /** Writing entry i discards what was at i and after (rule D3). */
   readonly entries: readonly Entry[]
@@ -30,17 +30,17 @@ export interface LogStorage {
   /** Resolves when all of it is durable. Calls may overlap: they are written in call order and may share one sync. */
   write(batch: LogBatch): Promise<void>
   /**
-   * Notes a commit index that a crash may take back: the next batch holds it again. Never synced for its own sake. A
-   * failure shows in the next call.
+   * Records a commit index without a sync, so a crash may lose it. The next batch includes it again. A failure is
+   * reported by the next call.
    */
   noteCommit(commit: LogIndex): void
   /** Saves a snapshot of this node's own state machine. Resolves when durable; the log stays until `compact`. */
   saveSnapshot(id: SnapshotId, content: Iterable<Uint8Array>): Promise<void>
-  /** Takes the content of a snapshot that comes from elsewhere; it counts once a batch names it. One at a time. */
+  /** Stores the content of a snapshot from another node, one at a time. It takes effect when a batch refers to it. */
   receiveSnapshot(id: SnapshotId): Promise<SnapshotSink>
-  /** Reads a snapshot; undefined when it is not the newest any more. An open one stays readable whatever comes after it. */
+  /** Opens a snapshot, or returns undefined if it has been superseded. An open snapshot stays readable. */
   openSnapshot(id: EntryId): Promise<SnapshotSource | undefined>
-  /** Forgets entries up to and including `through`, which the newest snapshot must cover. */
+  /** Discards entries up to and including `through`, which the newest snapshot must cover. */
   compact(through: LogIndex): Promise<void>
   /** Closes the storage. Completed writes are kept. No call may follow. */
   close(): Promise<void>

@@ -7,18 +7,18 @@ export interface LogWriterOptions {
   readonly storage: LogStorage
   readonly metrics: RaftNodeMetrics
   readonly tickMs: number
-  /** A write that is out for so long stalls. */
+  /** A write that is pending for this many ticks is reported as stalled. */
   readonly stallTicks: number
   readonly tell: (event: RaftNodeEvent) => void
 }
 
-/** Writes to the disk, one at a time, and says when it does not answer. */
+/** Performs one disk write at a time, and reports writes that stall. */
 export class LogWriter {
   readonly #options: LogWriterOptions
-  /** Tick in which the write that is out began; undefined: none is out. */
+  /** The tick at which the pending write began, or undefined if there is none. */
   #sinceTick: number | undefined
   #isStallTold = false
-  /** Newer than what the last write held, by its commit index only. */
+  /** A hard state that differs from the last written one only in its commit index. */
   #unwritten: HardState | undefined
   #isNoted = false
 
@@ -26,7 +26,7 @@ export class LogWriter {
     this.#options = options
   }
 
-  /** Resolves when it is durable. */
+  /** Writes the state of a Ready, and resolves when it is durable. */
   async write(ready: Ready): Promise<void> {
     const { storage, metrics, tickMs, tell } = this.#options
     const { snapshot, entries } = ready
@@ -44,7 +44,7 @@ export class LogWriter {
     tell({ kind: 'storageRecovered', afterMs: ticks * tickMs })
   }
 
-  /** How far the log is committed, which on its own can wait for the next tick or the next write. */
+  /** Defers a change of only the commit index until the next tick or write. */
   noteLater(hardState: HardState): void {
     this.#unwritten = hardState
     this.#isNoted = false

@@ -10,7 +10,7 @@ import { LogMirror, type MirrorContent } from './mirror.ts'
 export class MemoryDisk {
   #hardState: HardState = EMPTY_HARD_STATE
   #snapshot: SnapshotId | undefined
-  /** Right after the snapshot, without gaps. */
+  /** The contiguous entries that follow the snapshot. */
   #entries: Entry[] = []
   #snapshotBytes: Uint8Array = new Uint8Array(0)
   #pending: LogBatch[] = []
@@ -25,14 +25,14 @@ export class MemoryDisk {
     return this.#snapshotBytes
   }
 
-  /** Received and not yet named by a batch. */
+  /** A received snapshot that no batch refers to yet. */
   incoming: { readonly id: SnapshotId; readonly bytes: Uint8Array } | undefined
 
   begin(batch: LogBatch): void {
     this.#pending.push(batch)
   }
 
-  /** Everything begun is durable. */
+  /** Makes all pending writes durable. */
   finish(): readonly LogBatch[] {
     const batches = this.#pending
     this.#pending = []
@@ -175,7 +175,7 @@ export class MemoryLogStorage implements LogStorage {
     this.#running = undefined
   }
 
-  /** Ends when others had their turn; never, when the process this belongs to has died meanwhile. */
+  /** Yields to the event loop. It never resolves if the simulated process has crashed meanwhile. */
   async #turn(): Promise<void> {
     await undefined
     if (this.#epoch !== this.#disk.epoch) await new Promise<never>(() => undefined)

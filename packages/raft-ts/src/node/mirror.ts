@@ -18,7 +18,7 @@ export interface MirrorContent {
   readonly entries: readonly Entry[]
 }
 
-/** The durable log in memory, for the core to read. Changed only after the disk has been. */
+/** An in-memory copy of the durable log, which the core reads. It is updated only after the disk. */
 export class LogMirror {
   readonly #log: MemoryStorage
   #hardState: HardState
@@ -78,7 +78,7 @@ export class LogMirror {
   }
 }
 
-// The core sees a handle; the content is read when it is sent.
+// Returns a snapshot without content for the core. The content is read only when the snapshot is sent.
 function withoutData({ index, term, conf }: SnapshotId): Snapshot {
   return { index, term, conf, data: NO_DATA }
 }

@@ -29,14 +29,14 @@ export interface ProposalLimits {
 }
 
 /**
- * Proposals on their way: first queued, so that all of one turn enter the log as one batch, then waiting for their
- * place in the log to be applied.
+ * The pending proposals. They are first queued, so that those of one event loop turn are appended as one batch. Then
+ * they wait until their log index is applied.
  */
 export class ProposalQueue<R> {
   readonly #limits: ProposalLimits
   #queue: Queued<R>[] = []
   #queuedBytes = 0
-  /** By index; several leaderships may have put something there. */
+  /** The waiting proposals by log index. One index may have proposals from several terms. */
   readonly #waiting = new Map<LogIndex, Waiting<R>[]>()
 
   constructor(limits: ProposalLimits) {

@@ -7,22 +7,22 @@ import type { StateMachine } from './state-machine.ts'
 import { createIntervalTicker, type Ticker } from './ticker.ts'
 import type { Transport } from './transport.ts'
 
-/** Everything a node is made of. */
+/** The dependencies and settings of a node. */
 export interface RaftNodeOptions<R> {
   readonly id: NodeId
-  /** Opened; the node closes it. */
+  /** An open storage. The node closes it. */
   readonly storage: LogStorage
-  /** Not started; the node starts and stops it. */
+  /** A transport that has not been started. The node starts and stops it. */
   readonly transport: Transport
   readonly machine: StateMachine<R>
   /**
-   * The first members of a new group, the same on each of them. Used only when the storage is empty; without it an
-   * empty node waits until a leader of a group that added it sends it everything (rule D9).
+   * The initial members of a new group, identical on each of them. It is used only if the storage is empty. Without it,
+   * an empty node waits until it is added to a group and the leader sends it the state (rule D9).
    */
   readonly bootstrap?: readonly NodeId[]
   /**
-   * The term that a new group begins in, the same on each of its first members; 1 unless given. For applications that
-   * use terms to fence something that has seen terms of an earlier group.
+   * The initial term of a new group, identical on all initial members. Defaults to 1. Set it if terms serve as fencing
+   * tokens for a system that has seen the terms of an earlier group.
    */
   readonly bootstrapTerm?: number
   /** How the protocol behaves; see `RaftOptions`. */
@@ -31,11 +31,11 @@ export interface RaftNodeOptions<R> {
   /** Identifies this start of the node, and must never be reused. Default: a random value. */
   readonly incarnation?: string
   readonly limits?: Partial<RaftNodeLimits>
-  /** Gets all events from the first moment on; `subscribe` comes too late for what happens while starting. */
+  /** Receives all events, including those during startup, which `subscribe` would miss. */
   readonly onEvent?: (event: RaftNodeEvent) => void
 }
 
-/** The bounds of a node. */
+/** The limits of a node. */
 export interface RaftNodeLimits {
   /** How many callers may wait. Further ones are refused and may retry. */
   readonly maxOpenRequests: number
@@ -43,28 +43,28 @@ export interface RaftNodeLimits {
   readonly maxQueuedBytes: number
   /** A larger proposal is refused: it would have to travel in one frame, and be written by one call. */
   readonly maxProposalBytes: number
-  /** Data bytes that enter the log together. */
+  /** The maximum data bytes that are appended as one batch. */
   readonly maxBatchBytes: number
-  /** For requests that name no time-out. */
+  /** The default timeout of a request. */
   readonly requestTimeoutMs: number
   /**
-   * A snapshot is taken when so much has been applied since the last one, and no less than that one had: it bounds the log and
-   * the time to restart.
+   * A snapshot is taken once this many bytes have been applied since the last one, and at least as many as that
+   * snapshot had. This limits the log's size and the restart time.
    */
   readonly snapshotEveryBytes: number
   readonly snapshotEveryEntries: number
   /**
-   * Entries kept before a snapshot, for followers that are a little behind: fewer when they have more than `snapshotEveryBytes`
-   * and a quarter of the snapshot's size.
+   * The number of entries kept before a snapshot, for slightly lagging followers. Fewer are kept if their size exceeds
+   * both `snapshotEveryBytes` and a quarter of the snapshot.
    */
   readonly trailingEntries: number
   /** Larger snapshots are refused. */
   readonly maxSnapshotBytes: number
   /** A snapshot transfer is aborted after this time. */
   readonly snapshotTimeoutMs: number
-  /** It is also aborted when no piece has moved for this long, because the peer may be gone. */
+  /** A snapshot transfer is also aborted if it makes no progress for this long, because the peer may be gone. */
   readonly snapshotStallTimeoutMs: number
-  /** How long `stop` waits for a write that does not come back. */
+  /** How long `stop` waits for a stalled write. */
   readonly stopTimeoutMs: number
 }
 
@@ -77,7 +77,7 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   maxQueuedBytes: 64 * MEBIBYTE,
   maxProposalBytes: 16 * MEBIBYTE,
   maxBatchBytes: MEBIBYTE,
-  // Several elections fit into it.
+  // This is long enough for several elections.
   requestTimeoutMs: 10_000,
   snapshotEveryBytes: 64 * MEBIBYTE,
   snapshotEveryEntries: 200_000,
@@ -87,7 +87,7 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   snapshotTimeoutMs: 600_000,
   // A piece has 256 KiB; a disk that syncs a large snapshot at the end may take a while.
   snapshotStallTimeoutMs: 30_000,
-  // A disk that has not answered by then will not.
+  // A disk that has not responded by then is assumed to be stuck.
   stopTimeoutMs: 5000,
 }
 

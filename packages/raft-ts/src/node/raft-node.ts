@@ -31,7 +31,7 @@ import { SnapshotTransfers } from './snapshot-transfers.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Transport } from './transport.ts'
 
-/** Groups have three members mostly. */
+/** Most groups have three members. */
 const SPREAD_STEPS = 3
 
 /**
@@ -103,7 +103,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return node
   }
 
-  /** Resolves when the node has ended: undefined after `stop`, else why it could not go on. Never rejects. */
+  /** Resolves when the node has stopped: with undefined after `stop`, otherwise with the fatal error. Never rejects. */
   get ended(): Promise<RaftNodeError | undefined> {
     return this.#ended.promise
   }
@@ -117,7 +117,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return this.#leader
   }
 
-  /** The last entry in the state machine. */
+  /** The index of the last applied entry. */
   get applied(): LogIndex {
     return this.#machine.applied
   }
@@ -135,7 +135,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return this.#raw.status()
   }
 
-  /** Tells everything that happens from now on. The listener must not throw. Call the returned function to end it. */
+  /** Subscribes to all future events, and returns a function that unsubscribes. The listener must not throw. */
   subscribe(listener: (event: RaftNodeEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -145,10 +145,10 @@ export class RaftNode<R> implements AsyncDisposable {
    * Puts data into the replicated log. Resolves with the state machine's result once it is durable on a quorum and
    * applied here.
    *
-   * @throws {RaftNodeError} whose `outcome` says whether it may have happened nevertheless
+   * @throws {RaftNodeError} whose `outcome` says whether the proposal may still be committed
    */
   async propose(data: Uint8Array, options: RequestOptions = {}): Promise<Committed<R>> {
-    // Empty data is what a new leader writes; a machine never sees it as a command.
+    // Empty data is reserved for the no-op entry of a new leader, so it cannot be a command.
     const fault = data.length === 0 ? 'it is empty' : this.#faultOf?.(data)
     if (fault !== undefined) throw badProposal(`${fault}.`)
     const committed = await this.#propose({ kind: 'normal', data }, options)
@@ -172,7 +172,7 @@ export class RaftNode<R> implements AsyncDisposable {
     return request.promise
   }
 
-  /** Hands leadership to a voter. Resolves when this node sees it lead. */
+  /** Transfers leadership to a voter. Resolves when this node sees that voter as the leader. */
   async transferLeader(to: NodeId, options: RequestOptions = {}): Promise<void> {
     const request = this.#request<void>(options)
     if (this.#leader === to) request.resolve()
@@ -188,7 +188,7 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#guard(() => this.#raw.campaign())
   }
 
-  /** Takes a snapshot of the state machine now and forgets the log before it, but for the trailing entries. */
+  /** Takes a snapshot of the state machine now, and compacts the log except for the trailing entries. */
   async takeSnapshot(): Promise<LogIndex> {
     this.#checkRunning()
     try {
@@ -238,7 +238,7 @@ export class RaftNode<R> implements AsyncDisposable {
       this.#reads.flush(this.#raw)
       if (this.#raw.hasReady()) await this.#carryOut(this.#raw.ready())
       else await new Promise<void>(resolve => (this.#wake = resolve))
-      // Whatever else has arrived in this turn is handled together.
+      // Yield, so that all input of this event loop turn is handled in one batch.
       await new Promise<void>(resolve => setImmediate(resolve))
     }
   }
@@ -262,7 +262,7 @@ export class RaftNode<R> implements AsyncDisposable {
     if (this.#machine.isSnapshotDue) this.#supervise(this.#machine.takeSnapshot())
   }
 
-  // Not beyond a membership change: that one waits for its turn after the write.
+  // Applies the entries that are already durable. It stops at a membership change, which must wait for the write.
   #applyDurable(committed: readonly Entry[]): number {
     const durable = this.#storage.reader.lastIndex()
     let count = 0
@@ -314,13 +314,13 @@ export class RaftNode<R> implements AsyncDisposable {
   async #onSnapshot(message: MsgSnap, chunks: AsyncIterable<SnapshotChunk>): Promise<void> {
     this.#checkRunning()
     const { index } = message.snapshot
-    // Not wanted: the core answers where this node is, and nothing need be taken.
+    // The snapshot is stale, so its content is not needed. The core responds with this node's position.
     if (index <= this.#raw.status().hardState.commit) {
       this.#guard(() => this.#raw.step(message))
       return
     }
     const received = await this.#snapshots.receive(message, chunks).catch(error => {
-      // The sender may try again; a disk that has failed may not (rule D8).
+      // The sender may retry, but a disk failure is fatal (rule D8).
       if (error instanceof RaftNodeError && error.code === 'RAFT_LOG_FAILED') this.#fail(error)
       throw error
     })
@@ -353,7 +353,7 @@ export class RaftNode<R> implements AsyncDisposable {
   #onTrace(event: TraceEvent): void {
     if (event.kind === 'campaigned') this.#metrics.campaigns++
     this.#tell({ kind: 'core', event })
-    // Losing leadership is known at once, also while the disk is busy and no Ready can say so.
+    // Report a lost leadership immediately, even while a pending write delays the next Ready.
     if (event.kind === 'roleChanged' && this.#role === 'leader' && event.role !== 'leader') {
       this.#onLeader(event.leader, event.role)
     }
@@ -400,7 +400,7 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#wake = undefined
   }
 
-  /** Feeds the core. A broken invariant ends the node: it has lost its footing. */
+  /** Runs a call into the core. A broken invariant stops the node, because its state can no longer be trusted. */
   #guard(run: () => void): void {
     if (this.#isStopping) return
     try {
@@ -412,7 +412,7 @@ export class RaftNode<R> implements AsyncDisposable {
     }
   }
 
-  /** Owns a promise: its failure is the node's. */
+  /** Tracks a background task. If it fails, the node fails. */
   #supervise(task: Promise<void>): void {
     const owned = task.catch(error => this.#fail(error)).finally(() => this.#tasks.delete(owned))
     this.#tasks.add(owned)

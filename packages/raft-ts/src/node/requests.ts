@@ -1,6 +1,6 @@
 import { RaftNodeError } from './errors.ts'
 
-/** How long a caller waits, and how it may give up. */
+/** The timeout and the cancellation of a request. */
 export interface RequestOptions {
   /** Measured in whole ticks, rounded up. */
   readonly timeoutMs?: number
@@ -11,7 +11,7 @@ export interface RequestOptions {
 export class Request<T> {
   readonly promise: Promise<T>
   readonly deadlineTick: number
-  /** Handed to the protocol: from here on a failure no longer means that nothing happened. */
+  /** Whether the core has the request. From then on, a failed request may still take effect. */
   isUnderWay = false
   #isSettled = false
   readonly #resolve: (value: T) => void
@@ -50,7 +50,7 @@ export class Request<T> {
 /** The part of any request that is needed to end it. */
 export type OpenRequest = Pick<Request<never>, 'deadlineTick' | 'isUnderWay' | 'reject'>
 
-/** All requests of a node that are not settled: every one of them ends by its result, its deadline, or the node's end. */
+/** The pending requests of a node. Each one settles with its result, at its deadline, or when the node stops. */
 export class Requests {
   readonly #tickMs: number
   readonly #open = new Set<OpenRequest>()

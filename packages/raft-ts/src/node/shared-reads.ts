@@ -2,12 +2,14 @@ import type { LogIndex, RawNode } from '../index.ts'
 import { RaftNodeError } from './errors.ts'
 import type { Request } from './requests.ts'
 
-/** Reads that wait: those of one turn share one round of the protocol, which is asked for after all of them. */
+/**
+ * The pending reads. Those of one event loop turn share one ReadIndex request, which is sent after all have arrived.
+ */
 export class SharedReads {
   readonly #idPrefix: string
   #counter = 0
   #queue: Request<LogIndex>[] = []
-  /** Asked for, by the id of their round. */
+  /** The reads that wait for confirmation, by the id of their round. */
   readonly #asked = new Map<string, Request<LogIndex>[]>()
   /** Confirmed, waiting for an index to be applied. */
   #confirmed: { readonly index: LogIndex; readonly requests: readonly Request<LogIndex>[] }[] = []
@@ -43,7 +45,7 @@ export class SharedReads {
     this.#asked.delete(readId)
   }
 
-  /** Answers what the state machine is ready for. Returns how many. */
+  /** Resolves the reads whose index has been applied, and returns their number. */
   serve(applied: LogIndex): number {
     if (this.#confirmed.length === 0) return 0
     let served = 0
@@ -56,7 +58,7 @@ export class SharedReads {
     return served
   }
 
-  /** Forgets rounds whose callers have all cancelled: an answer may never come. */
+  /** Drops the rounds whose callers have all cancelled, because their response may never arrive. */
   sweep(): void {
     for (const [readId, requests] of this.#asked) {
       if (requests.every(request => request.isSettled)) this.#asked.delete(readId)

@@ -10,23 +10,23 @@ export interface TransferContext {
   readonly transport: Transport
   /** A transfer that takes longer is aborted. */
   readonly timeoutTicks: number
-  /** So is one in which nothing moves for so long: the other side may be gone without a word. */
+  /** A transfer that makes no progress for this long is aborted, because the peer may have failed silently. */
   readonly stallTicks: number
-  /** Refuses larger ones before taking disk for them. */
+  /** Larger snapshots are rejected before they use disk space. */
   readonly maxSnapshotBytes: number
 }
 
 interface Transfer {
   readonly abort: AbortController
   readonly deadlineTick: number
-  /** When a piece moved last. */
+  /** The tick of the last progress. */
   movedTick: number
 }
 
-/** Snapshots on their way out and in. At most one to each peer (the core sees to it), and one in at a time. */
+/** The running snapshot transfers: at most one to each peer, which the core ensures, and at most one incoming. */
 export class SnapshotTransfers {
   readonly #context: TransferContext
-  /** Those in which pieces still move, in and out. */
+  /** The active transfers in both directions. */
   readonly #moving = new Set<Transfer>()
   #incoming: SnapshotId | undefined
   #tick = 0
@@ -63,9 +63,10 @@ export class SnapshotTransfers {
   }
 
   /**
-   * Takes a snapshot to disk. Until `done` no other is taken: the core may be about to install this one.
+   * Writes an incoming snapshot to disk. No other is accepted until `done`, because the core may be about to install
+   * it.
    *
-   * @returns how to drop it, should the core not want it
+   * @returns a handle that discards the snapshot if the core rejects it
    */
   async receive(message: MsgSnap, chunks: AsyncIterable<SnapshotChunk>): Promise<{ discard(): Promise<void> }> {
     if (this.#incoming !== undefined) throw failed('Another one is being received.')
@@ -91,7 +92,7 @@ export class SnapshotTransfers {
     }
   }
 
-  /** The received one has been installed or dropped. */
+  /** Called when the received snapshot has been installed or discarded. */
   done(): void {
     this.#incoming = undefined
   }
@@ -103,7 +104,7 @@ export class SnapshotTransfers {
     return transfer
   }
 
-  // Notes every piece, and does not wait for one that never comes once the transfer has been aborted.
+  // Records the progress of each chunk, and stops waiting for chunks once the transfer is aborted.
   async *#watched(chunks: AsyncIterable<SnapshotChunk>, transfer: Transfer): AsyncGenerator<SnapshotChunk> {
     const { signal } = transfer.abort
     const iterator = chunks[Symbol.asyncIterator]()
@@ -137,7 +138,7 @@ async function* chunksOf(source: SnapshotSource): AsyncGenerator<SnapshotChunk> 
   if (offset === 0) yield { offset: 0, bytes: NO_DATA, crc32c: crc32c(NO_DATA), totalBytes: 0 }
 }
 
-// Pieces come in order, whole, and add up; or it fails.
+// Passes the chunks on, and throws unless they are in order, intact and complete.
 async function* checked(chunks: AsyncIterable<SnapshotChunk>, maxBytes: number): AsyncGenerator<Uint8Array> {
   let offset = 0
   let total: number | undefined

@@ -28,7 +28,7 @@ export interface StateMachine<R> {
   apply(index: LogIndex, data: Uint8Array): R
   /** An entry that only changes the members. */
   applyConf(index: LogIndex, conf: ConfState): void
-  /** The state as of now, as bytes. May be consumed later: it must not change with what is applied meanwhile. */
+  /** Captures the current state as bytes. The result may be consumed later, and later entries must not affect it. */
   capture(): Iterable<Uint8Array>
   /** Replaces the whole state by a captured one. After a rejection the machine is not used any more. */
   restore(content: AsyncIterable<Uint8Array>): Promise<void>

@@ -13,7 +13,7 @@ export function createIntervalTicker(tickMs: number): Ticker {
   return {
     tickMs,
     start: onTick => {
-      // The heartbeat of the protocol: every time-out is a multiple of it.
+      // This timer drives the protocol. Every timeout is a multiple of its interval.
       const timer = setInterval(onTick, tickMs)
       return () => clearInterval(timer)
     },

@@ -1,14 +1,14 @@
 import type { Message, MsgSnap, NodeId, SnapshotChunk } from '../index.ts'
 
 /**
- * How messages get to other nodes. Messages may be lost, never altered, and never overtake each other between two
- * nodes; `createTransportContract` in the tests says it in detail. A transport never blocks and never grows: what does
- * not fit its bounded queue is dropped and reported.
+ * Delivers messages to other nodes. Messages may be lost, but are never altered or reordered between two nodes;
+ * `createTransportContract` in the tests has the details. A transport never blocks and uses bounded memory: messages
+ * that do not fit its queue are dropped and reported.
  */
 export interface Transport {
   /** Begins to receive. Called once, before anything is sent. */
   start(handler: TransportHandler): Promise<void>
-  /** Sends in order, to whomever each message names. Never throws for a peer's sake. */
+  /** Sends each message to its recipient, in order. A peer's failure never makes it throw. */
   send(messages: readonly Message[]): void
   /**
    * Sends a snapshot on a stream of its own, so that it does not hold up heartbeats. Resolves when the receiver has
@@ -29,6 +29,6 @@ export interface TransportHandler {
    * silent, or whose connections break, is not gone.
    */
   onGone(peer: NodeId): void
-  /** Resolves when the snapshot has been taken; rejects when it is not wanted or damaged. */
+  /** Receives a snapshot. Resolves when it is accepted, and rejects if it is unwanted or corrupt. */
   onSnapshot(message: MsgSnap, chunks: AsyncIterable<SnapshotChunk>): Promise<void>
 }

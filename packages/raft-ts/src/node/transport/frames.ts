@@ -1,8 +1,8 @@
 import { RaftNodeError } from '../errors.ts'
 
-/*
- * A connection carries frames: [payload's length u32][type u8][payload], little-endian. The connection's first frame is
- * a hello. TCP sees to order and damage.
+/**
+ * A connection carries frames: [payload length u32][type u8][payload], little-endian. The first frame is a hello. TCP
+ * provides ordering and integrity.
  */
 
 const HEAD_BYTES = 5
@@ -11,18 +11,18 @@ const HEAD_BYTES = 5
 export const FRAME = {
   hello: 1,
   messages: 2,
-  /** From the receiver of messages: I am alive. */
+  /** A keep-alive from the receiver of messages. */
   alive: 3,
   snapshotHead: 4,
   snapshotPiece: 5,
   snapshotEnd: 6,
-  /** From the receiver of a snapshot: taken. */
+  /** The receiver has accepted a snapshot. */
   accepted: 7,
-  /** From the receiver of a snapshot: not taken, and why. */
+  /** The receiver has rejected a snapshot. The payload gives the reason. */
   refused: 8,
 } as const
 
-/** One frame as it came. */
+/** A received frame. */
 export interface Frame {
   readonly type: number
   readonly payload: Buffer
@@ -41,7 +41,7 @@ export class FrameReader {
   #maxBytes: number
   #parts: Buffer[] = []
   #bytes = 0
-  /** Bytes that must be there before it is worth looking again. */
+  /** The number of buffered bytes that the next parsing attempt needs. */
   #needed = HEAD_BYTES
 
   /** @param maxBytes longer frames end the connection */
@@ -55,7 +55,7 @@ export class FrameReader {
   }
 
   /**
-   * Takes bytes and hands on the frames that are whole now, one by one: each may change what is allowed next.
+   * Buffers a chunk and delivers the complete frames one at a time, because each may change the size limit.
    *
    * @throws {RaftNodeError} `RAFT_BAD_PEER` when a frame is too long
    */

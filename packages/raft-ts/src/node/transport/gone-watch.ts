@@ -2,16 +2,16 @@ import { connect, type Socket } from 'node:net'
 import type { NodeId } from '../../index.ts'
 import type { PeerAddress } from './tcp-options.ts'
 
-/** A dying process may still have its port when its connections end: it is asked for so often. */
+/** The maximum number of probes. An exiting process may still hold its port when its connections close. */
 const ASKED_MAX = 3
-/** Before it is asked for again. */
+/** The delay between two probes. */
 const ASK_AGAIN_MS = 30
 
 /** The inputs and callbacks of the watch. */
 export interface GoneWatchOptions {
   readonly timeoutMs: number
   addressOf(peer: NodeId): PeerAddress | undefined
-  /** True while a connection from it stands. */
+  /** Whether a connection from the peer is open. */
   isConnected(peer: NodeId): boolean
   onGone(peer: NodeId): void
 }
@@ -31,7 +31,7 @@ export class GoneWatch {
     this.#options = options
   }
 
-  /** A connection with it has ended, whichever side began it. */
+  /** Called when a connection to or from the peer has closed. */
   onLost(peer: NodeId): void {
     this.#ask(peer, 1)
   }

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, type NodeId } from '../../index.ts'
 import { RaftNodeError } from '../errors.ts'
 
-/** How a connection introduces itself. */
+/** The first frame of a connection, which identifies the group and both nodes. */
 export interface Hello {
   readonly group: string
   readonly from: NodeId

@@ -12,17 +12,19 @@ export interface OutboundPeerOptions {
   readonly limits: TcpTransportLimits
   /** Messages in flight are lost. `wasConnected` is true if the peer was connected until now. */
   readonly onLost: (wasConnected: boolean) => void
-  /** Why it is lost, if there is more to say than that the peer went away. */
+  /** Reports why the connection was lost, unless the peer simply closed it. */
   readonly onError: (error: Error) => void
 }
 
-/** The one connection that carries this node's messages to one peer. Made when needed, and again when it breaks. */
+/**
+ * The connection that carries this node's messages to one peer. It is opened on demand and reopened after a failure.
+ */
 export class OutboundPeer {
   readonly #options: OutboundPeerOptions
   #socket: Socket | undefined
-  /** No new attempt before this time of the process's clock. */
+  /** The earliest time of the next connection attempt, on the process's clock. */
   #retryAtMs = 0
-  /** When something was sent that the peer has not reacted to; undefined: it has. */
+  /** When the oldest unanswered data was sent, or undefined if there is none. */
   #unansweredSinceMs: number | undefined
   #isEnded = false
 
@@ -30,7 +32,7 @@ export class OutboundPeer {
     this.#options = options
   }
 
-  /** Queues a batch of messages. False: it is dropped. */
+  /** Queues a batch of messages. Returns false if it is dropped. */
   send(payload: Uint8Array): boolean {
     const nowMs = performance.now()
     const { maxQueuedBytes, silentMsMax } = this.#options.limits

@@ -35,13 +35,13 @@ export type TransportSecurity =
 
 /** Bytes of a shared key. Shorter ones can be guessed. */
 const KEY_BYTES_MIN = 32
-/** With its own key for every connection, so that a key that is lost later opens nothing that was recorded. */
+/** ECDHE gives forward secrecy: a key that leaks later cannot decrypt recorded traffic. */
 const PSK_CIPHERS = 'ECDHE-PSK-CHACHA20-POLY1305'
 const IDENTITY = 'raft-ts'
 const KEEP_ALIVE_MS = 30_000
 
 /**
- * Refuses what cannot be safe.
+ * Rejects missing or unsafe security settings.
  *
  * @throws {RaftNodeError} `RAFT_BAD_OPTIONS`
  */
@@ -95,19 +95,19 @@ export function readyEvent(security: TransportSecurity): 'connect' | 'secureConn
   return security.kind === 'trustedNetwork' ? 'connect' : 'secureConnect'
 }
 
-/** A server whose connections have proved what `security` asks for. */
+/** The options of a server that authenticates its connections according to `security`. */
 export interface SecureServerOptions {
   readonly group: string
   readonly security: TransportSecurity
   readonly handshakeTimeoutMs: number
-  /** Connections that have not said a valid hello; the oldest goes when there are more. */
+  /** The limit on connections without a valid hello. Above it, the oldest is closed. */
   readonly maxPending: number
   readonly maxConnections: number
 }
 
 /**
- * Listens, and hands on connections whose peer has proved to belong here. Strangers cost a bounded number of sockets for
- * a bounded time, and cannot crowd out members that are connected already.
+ * Accepts connections and passes on the authenticated ones. Unauthenticated peers hold a limited number of sockets for
+ * a limited time, and cannot displace connected members.
  */
 export class SecureServer {
   readonly raw: Server
@@ -121,13 +121,13 @@ export class SecureServer {
   ) {
     this.#options = options
     const { security } = options
-    // A host that vanished without a word is noticed by the system's probes.
+    // TCP keep-alive detects a host that disappears without closing its connections.
     const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
     if (security.kind === 'trustedNetwork') {
       this.raw = createServer(socketOptions, socket => this.#admit(socket) && told.onConnection(socket))
     } else {
       const secure = createTlsServer(serverOptions(options), socket => told.onConnection(socket))
-      // A stranger, or a version of TLS that is not spoken here: its socket is closed already or is closed now.
+      // The peer failed to authenticate, or uses an unsupported TLS version. Close its socket if it is still open.
       secure.on('tlsClientError', (error, socket) => {
         told.onStranger(error, socket)
         socket.destroy()
@@ -137,7 +137,7 @@ export class SecureServer {
     this.raw.maxConnections = options.maxConnections
   }
 
-  /** Its hello was accepted: it is a member. */
+  /** Marks a connection as a member's after its hello was accepted. */
   settle(socket: Socket): void {
     this.#pending.delete(nameOf(socket))
   }
@@ -183,7 +183,7 @@ function serverOptions({ group, security, handshakeTimeoutMs }: SecureServerOpti
   }
 }
 
-// The group is part of the key: one key for several groups does not let them speak to each other.
+// Derives the key from the group's name too, so that groups that share a secret cannot connect to each other.
 function pskOf(key: Uint8Array, group: string): Buffer {
   return Buffer.from(hkdfSync('sha256', key, 'raft-ts transport', group, KEY_BYTES_MIN))
 }

@@ -9,7 +9,7 @@ import { writeFrame } from './outbound-peer.ts'
 import { connectSecurely, readyEvent, type TransportSecurity } from './security.ts'
 import type { PeerAddress, TcpTransportLimits } from './tcp-options.ts'
 
-/** Taken, or why not, in words. */
+/** The size limit of the receiver's response, which accepts the snapshot or gives a reason. */
 const ANSWER_BYTES_MAX = 64 * 1024
 
 /** A live sender reads the verdict within this time. */
@@ -53,7 +53,7 @@ export function receiveSnapshot(
 ): (frame: Frame) => void {
   const pieces = new PieceQueue(socket)
   let isBegun = false
-  // A snapshot may take its time; the sender has a deadline.
+  // A snapshot transfer may be slow. The sender enforces the deadline.
   socket.setTimeout(0)
   socket.on('close', () => pieces.end(new RaftNodeError('The sender went away.', { code: 'RAFT_SNAPSHOT_FAILED' })))
   const begin = (payload: Buffer): void => {
@@ -64,7 +64,7 @@ export function receiveSnapshot(
     isBegun = true
     const answer = (type: number, payload: Uint8Array): void => {
       writeFrame(socket, type, payload)
-      // The sender closes it when it has received this; one that is gone never will.
+      // The sender closes the connection after this response. The timeout covers a sender that has died.
       socket.setTimeout(VERDICT_MS_MAX, () => socket.destroy())
     }
     handler.onSnapshot(message, pieces).then(
@@ -88,7 +88,7 @@ async function sendPieces(socket: Socket, chunks: AsyncIterable<SnapshotChunk>):
   writeFrame(socket, FRAME.snapshotEnd, new Uint8Array(0))
 }
 
-// Until there is room again, or the connection has ended.
+// Waits until the socket has drained or closed.
 async function drained(socket: Socket): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   socket.once('drain', resolve)
@@ -125,7 +125,7 @@ function awaitVerdict(socket: Socket, ready: string, limits: TcpTransportLimits)
   return promise
 }
 
-/** Pieces between the socket and the code that writes them to disk; stops the socket while the disk is behind. */
+/** Queues chunks between the socket and the disk writer, and pauses the socket while the disk is behind. */
 class PieceQueue implements AsyncIterable<SnapshotChunk> {
   readonly #socket: Socket
   readonly #pieces: SnapshotChunk[] = []

@@ -17,26 +17,26 @@ export interface TcpTransportOptions {
   readonly security: TransportSecurity
   /** Reports peers that are refused or cannot be reached, and why; at most once a second. */
   readonly log?: Logger
-  /** Port 0 takes any; see `TcpTransport.port`. */
+  /** The address to listen on. Port 0 selects a free port; see `TcpTransport.port`. */
   readonly listen: PeerAddress
-  /** The others; more can be added later by `setPeer`. */
+  /** The addresses of the other members. `setPeer` can add more later. */
   readonly peers?: ReadonlyMap<NodeId, PeerAddress>
   readonly limits?: Partial<TcpTransportLimits>
 }
 
-/** The bounds of a transport. */
+/** The limits of a transport. */
 export interface TcpTransportLimits {
   /** The size of the queue for one peer. Further messages are dropped and reported. */
   readonly maxQueuedBytes: number
   /** A longer frame ends the connection. */
   readonly maxFrameBytes: number
   readonly maxConnections: number
-  /** Connections that have not proved to be a member's; the oldest is closed when there are more. */
+  /** The limit on unauthenticated connections. Above it, the oldest is closed. */
   readonly maxPendingConnections: number
   readonly connectTimeoutMs: number
-  /** Before a lost connection is made again. */
+  /** The delay before reconnecting. */
   readonly reconnectMs: number
-  /** A peer that says nothing for so long after it was sent something has lost the connection. */
+  /** The connection counts as lost if the peer does not respond to sent data within this time. */
   readonly silentMsMax: number
 }
 

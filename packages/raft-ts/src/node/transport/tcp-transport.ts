@@ -21,15 +21,15 @@ const HELLO_BYTES_MAX = 4096
 /** Messages that a node may send on behalf of another: forwarded requests, and requests for a leadership transfer. */
 const PASSED_ON: ReadonlySet<Message['type']> = new Set(['MsgProp', 'MsgReadIndex', 'MsgTransferLeader'])
 
-/** Further complaints within this time are not reported. */
+/** The minimum interval between two logged warnings. */
 const COMPLAIN_EVERY_MS = 1000
 
-/** A receiver says that it is alive so many times, at most, within the sender's patience (`silentMsMax`). */
+/** The maximum number of keep-alives that a receiver sends within `silentMsMax`. */
 const ALIVE_SIGNS = 4
 
 /**
  * Messages over TCP: one connection to each peer for messages, one for each snapshot, protected as `security` says. A
- * peer speaks in its own name only, and has one connection of each kind: a newer one takes the place of the older.
+ * peer may send only under its own id, and has one connection of each kind: a newer one replaces the older.
  */
 export class TcpTransport implements Transport {
   readonly #options: TcpTransportOptions
@@ -82,7 +82,7 @@ export class TcpTransport implements Transport {
     return typeof address === 'object' && address !== null ? address.port : 0
   }
 
-  /** Tells or changes where a peer listens. */
+  /** Sets or changes the address of a peer. */
   setPeer(id: NodeId, address: PeerAddress): void {
     this.#addresses.set(id, address)
     this.#peers.get(id)?.end()
@@ -168,7 +168,7 @@ export class TcpTransport implements Transport {
           reader.allow(this.#limits.maxFrameBytes)
         })
       } catch (error) {
-        // Not a peer, or one that lost its way: it may connect again.
+        // The sender is not a peer, or has broken the protocol. It may reconnect.
         this.#complain('a connection was refused', error, nameOf(socket))
         socket.destroy()
       }
@@ -191,7 +191,7 @@ export class TcpTransport implements Transport {
     return this.#receiveMessages(socket, isAllowed, handler)
   }
 
-  // Strangers must not fill the log.
+  // Warnings are rate-limited, so that unauthenticated clients cannot flood the log.
   #complain(what: string, error: unknown, peer: string): void {
     const nowMs = performance.now()
     if (this.#isStopped || nowMs - this.#complainedAtMs < COMPLAIN_EVERY_MS) return

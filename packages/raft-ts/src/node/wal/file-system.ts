@@ -8,24 +8,24 @@ export interface FileSystem {
   makeDirectory(path: string): Promise<void>
   /** The names in a directory. */
   list(directory: string): Promise<readonly string[]>
-  /** Opens for appending: `create` empties or makes it. */
+  /** Opens a file for appending. The mode `create` truncates or creates it. */
   open(path: string, mode: 'append' | 'create'): Promise<AppendFile>
   /** Opens a file for reading, or returns undefined if it is missing. An open file stays readable after its removal. */
   openRead(path: string): Promise<ReadFile | undefined>
   /** Renames atomically, and replaces an existing file. */
   rename(from: string, to: string): Promise<void>
-  /** No failure if it is gone. */
+  /** Removes a file. A missing file is not an error. */
   remove(path: string): Promise<void>
   /**
-   * Takes a lock on a file, which is made if missing. One holder among all processes of the machine; the system gives it
-   * back when the process ends, however it ends, so that there are no stale locks.
+   * Locks a file exclusively, and creates it if it is missing. The kernel releases the lock when the process exits for
+   * any reason, so there are no stale locks.
    */
   lock(path: string): Promise<LockOutcome>
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(directory: string): Promise<void>
 }
 
-/** Either the lock, or who has it as far as is known. */
+/** The acquired lock, or its current holder if that is known. */
 export type LockOutcome =
   | { readonly kind: 'locked'; release(): void }
   | { readonly kind: 'held'; readonly by: string | undefined }

@@ -3,22 +3,22 @@ import { ByteReader, ByteWriter, type Entry, type HardState } from '../../index.
 import { readEntry, writeEntry } from '../wire/entry-codec.ts'
 
 /*
- * A file of the log is a row of records:
+ * A file of the log is a sequence of records:
  *
  *   [payload's length u32][crc32c u32][type u8][payload]     little-endian
  *
  * The checksum covers length, type and payload, and starts from the file's salt (0 for the head itself). The salt is
- * random for each file: nobody who chooses values can make bytes that look like a record.
+ * random for each file: a client cannot craft a value that looks like a record.
  *
- * One batch is a `state` record and then what belongs to it, written by one call and made durable by one sync. The
- * state comes first, so that of a torn batch term and vote survive before any entry does (rule D2). Its commit index is
+ * One batch is a `state` record followed by its other records, written by one call and made durable by one sync. The
+ * state comes first, so that a torn batch keeps term and vote if it keeps any entry (rule D2). Its commit index is
  * at most the last entry before it, so that no prefix of a batch claims more than is there; a further `state` record
- * behind the entries, and before a membership change, says how far these are committed (rule D6).
+ * after the entries, and before a membership change, says how far these are committed (rule D6).
  */
 
 /** Bytes before a payload. */
 export const RECORD_HEAD_BYTES = 9
-/** Longer payloads are damage: one entry, or one piece of a snapshot. */
+/** A longer payload means corruption, because a payload is only one entry or one piece of a snapshot. */
 export const PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024
 
 /** The record types. Their numbers must never change. */
@@ -59,7 +59,7 @@ export interface SegmentHead extends HardState {
   readonly salt: number
 }
 
-/** Grows with every incompatible change; older ones stay readable. */
+/** The format version. It increases with every incompatible change, and older formats stay readable. */
 export const LOG_FORMAT = 1
 
 /** Puts records one after another into one buffer. */
@@ -91,7 +91,7 @@ export class RecordWriter {
   }
 }
 
-/** The record at an offset; undefined when there is no sound one. */
+/** Reads the record at an offset. Returns undefined if there is no valid one. */
 export function readRecord(file: Buffer, at: number, salt: number): RawRecord | undefined {
   if (at + RECORD_HEAD_BYTES > file.length) return undefined
   const length = file.readUInt32LE(at)

@@ -27,7 +27,7 @@ import { openSnapshotFile, parseSnapshotName } from './snapshot-file.ts'
 
 const SEGMENT_NAME = /^([0-9]{16})\.wal$/
 
-/** A state record's payload is a few varints; looking for one need not look at longer ones. */
+/** A state record holds only a few varints, so a search for one can skip longer payloads. */
 const STATE_BYTES_MAX = 64
 
 /** The name of a segment; sorts by sequence. */
@@ -39,7 +39,7 @@ export function segmentName(sequence: number): string {
 export interface Segment {
   readonly sequence: number
   readonly salt: number
-  /** The highest entry in it that may still matter; 0: none. */
+  /** The highest index in the segment that may still be needed, or 0. */
   lastIndex: LogIndex
 }
 
@@ -47,17 +47,17 @@ export interface Segment {
 export interface Recovered {
   readonly hardState: HardState
   readonly snapshot: SnapshotId | undefined
-  /** Right after the snapshot, without gaps. */
+  /** The contiguous entries that follow the snapshot. */
   readonly entries: readonly Entry[]
-  /** In order; the last one is written on. */
+  /** The segments in order. New records go to the last one. */
   readonly segments: readonly Segment[]
-  /** Sound bytes of the last segment. */
+  /** The length of the valid part of the last segment. */
   readonly lastSegmentBytes: number
-  /** The last segment is longer than that: cut it. */
+  /** Whether the last segment has an invalid tail that must be truncated. */
   readonly isTorn: boolean
   /**
-   * The last segment ends with a promise that no later record says to be durable. It was read, but perhaps from the memory of a
-   * system whose disk had refused it, and which never writes it again.
+   * Whether the last segment ends with critical state that no later record confirms as durable. It may have been read
+   * from the page cache after a failed sync, in which case the kernel never writes it again.
    */
   readonly isDoubtful: boolean
   /** The log does not continue from the snapshot. This must be recorded in the log before the next append. */
@@ -91,7 +91,7 @@ export async function recover(fileSystem: FileSystem, directory: string, log: Lo
   if (replay.isTorn) {
     const file = join(directory, segmentName(sequences.at(-1)!))
     const where = { file, offset: replay.soundBytes, droppedBytes: replay.fileBytes - replay.soundBytes }
-    log.warn(where, 'cut off an unfinished write at the end of the raft log; nobody was promised it')
+    log.warn(where, 'cut off an unfinished write at the end of the raft log; it was never acknowledged')
   }
   const snapshot = await readNewestSnapshot(fileSystem, directory, snapshotIds)
   const older = snapshotIds.slice(0, -1).map(id => names.find(name => isNamed(name, id))!)
@@ -132,12 +132,12 @@ interface SegmentFile {
   readonly isLast: boolean
 }
 
-/** Carries out the records in order. */
+/** Replays the records in order. */
 class Replay {
   readonly #directory: string
   readonly #segments: Segment[] = []
   #hardState: HardState = { term: 0, vote: NONE, commit: 0 }
-  /** Without gaps, from wherever the oldest segment begins. */
+  /** The contiguous entries from the start of the oldest segment. */
   #entries: Entry[] = []
   /** The newest snapshot the log says was installed. */
   #installed: EntryId = { index: 0, term: 0 }
@@ -188,7 +188,7 @@ class Replay {
     const lastIndex = base.index + entries.length
     const { term, vote, commit } = this.#hardState
     if (commit > lastIndex) throw logTooShort(directory, { commit, lastIndex })
-    // A snapshot is proof of its term and of what it holds, even when the record that names it was not written.
+    // A snapshot proves its term and that its entries are committed, even if the record that refers to it is missing.
     const isSnapshotNewer = base.term > term
     const hardState = {
       term: isSnapshotNewer ? base.term : term,
@@ -236,7 +236,7 @@ class Replay {
     }
   }
 
-  // A commit index is one where it covers a membership change (rule D6).
+  // Whether a hard state must survive a crash. A commit index must if it covers a membership change (rule D6).
   #isPromise({ term, vote, commit }: HardState): boolean {
     const before = this.#hardState
     if (term !== before.term || vote !== before.vote) return true

@@ -5,7 +5,7 @@ import type { AppendFile, FileSystem } from './file-system.ts'
 import { encodeSegmentHead, LOG_FORMAT, RECORD, RecordWriter } from './records.ts'
 import { type Recovered, type Segment, segmentName } from './recovery.ts'
 
-/** Held in memory while a file is copied. */
+/** The buffer size for copying a file. */
 const COPY_BYTES: number = 4 * 1024 * 1024
 
 /** The options of a log's segment files. */
@@ -16,7 +16,9 @@ export interface SegmentsOptions {
   readonly newSalt: () => number
 }
 
-/** The files of one log: the last one is written, the others wait to be dropped. One caller at a time. */
+/**
+ * The segment files of one log. Only the last is written; the others are kept until compaction. Calls must not overlap.
+ */
 export class Segments {
   readonly #options: SegmentsOptions
   readonly #segments: Segment[]
@@ -94,7 +96,7 @@ export class Segments {
     this.#file = copy
   }
 
-  /** Appends what was made with the present `salt`. */
+  /** Appends records that were encoded with the current `salt`. */
   async append(bytes: Uint8Array, lastIndex: LogIndex): Promise<void> {
     assert(this.#file !== undefined, 'the log is not open')
     await this.#file.append(bytes)
@@ -110,8 +112,8 @@ export class Segments {
   }
 
   /**
-   * Begins a new file. The old one is durable before; the new one gets its name when its head is durable, so that a
-   * file with a name always has a head.
+   * Starts a new file after the old one is durable. The new file gets its final name only once its header is durable,
+   * so every named file has a header.
    */
   async rotate(hardState: HardState): Promise<void> {
     const { directory, fileSystem, newSalt } = this.#options
@@ -135,17 +137,17 @@ export class Segments {
     this.#durableBytes = head.length
   }
 
-  /** A snapshot took the log's place: nothing in the files so far matters. */
+  /** Marks all existing entries as obsolete, because a snapshot has replaced the log. */
   forgetAll(): void {
     for (const segment of this.#segments) segment.lastIndex = 0
   }
 
-  /** Drops the oldest files as long as they hold nothing after `through`; never the one that is written. */
+  /** Deletes the oldest files that hold no entry after `through`, but never the current file. */
   async dropThrough(through: LogIndex): Promise<void> {
     while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= through) {
       const [oldest] = this.#segments.splice(0, 1)
       await this.#options.fileSystem.remove(this.#path(oldest!))
-      // One by one: a hole in the middle of the row would look like damage.
+      // Sync each removal separately, because a gap in the sequence would look like corruption.
       await this.#options.fileSystem.syncDirectory(this.#options.directory)
     }
   }

@@ -6,16 +6,15 @@ import { readConf, writeConf } from '../wire/entry-codec.ts'
 import type { AppendFile, FileSystem, ReadFile } from './file-system.ts'
 import { PAYLOAD_BYTES_MAX, RECORD, RECORD_HEAD_BYTES, RecordWriter, readRecord } from './records.ts'
 
-/*
- * A snapshot is one file: head (which state, which members), pieces, end (how many bytes in all). It is written under
- * a temporary name, synced and renamed: a file with a final name is whole, and so damage in it is damage.
+/**
+ * A snapshot file has a header (entry id and configuration), the pieces, and an end record with the total size. It is
+ * written under a temporary name, synced and renamed. So any damage in a file with a final name is corruption.
  */
 
 /** The size of one piece. One piece is in memory at a time. */
 const PIECE_BYTES_MAX: number = 256 * 1024
 /**
- * Bytes that may wait for the disk. With all of a large snapshot left to its end, one sync of that would hold up those of the log,
- * which others wait for.
+ * The limit on unsynced bytes. One sync of a whole large snapshot would delay the log's syncs, which requests wait for.
  */
 const UNSYNCED_BYTES_MAX: number = 4 * 1024 * 1024
 /** The end record holds the total as 8 fixed bytes, so that it is found from the file's end. */
@@ -29,7 +28,7 @@ export function snapshotName({ index, term }: EntryId): string {
   return `${String(index).padStart(16, '0')}-${String(term).padStart(16, '0')}.snapshot`
 }
 
-/** Which state a file holds, by its name; undefined for other files. */
+/** Parses the entry id from a snapshot's file name. Returns undefined for other files. */
 export function parseSnapshotName(name: string): EntryId | undefined {
   const match = NAME.exec(name)
   return match === null ? undefined : { index: Number(match[1]), term: Number(match[2]) }

@@ -14,7 +14,7 @@ import { openSnapshotFile, SnapshotWriter, snapshotName } from './snapshot-file.
 
 /** The location of a log, and the parts that tests replace. */
 export interface WalOptions {
-  /** Made if missing. Belongs to this node alone. */
+  /** The log's directory, which is created if it is missing. Only this node may use it. */
   readonly directory: string
   readonly fileSystem?: FileSystem
   readonly log?: Logger
@@ -34,7 +34,7 @@ type HeldLock = Extract<LockOutcome, { kind: 'locked' }>
 
 type WalParts = Required<Pick<WalOptions, 'directory' | 'fileSystem' | 'segmentBytesMax'>> & { readonly lock: HeldLock }
 
-/** How the disk is doing. */
+/** The metrics of the log's disk operations. */
 export interface WalMetrics {
   readonly batches: number
   readonly syncs: number
@@ -77,7 +77,7 @@ async function openLocked(options: WalOptions, lock: HeldLock): Promise<WalLogSt
 }
 
 interface Job {
-  /** undefined: only a commit index, which waits for no sync. */
+  /** Undefined for a write of only the commit index, which needs no sync. */
   readonly batch: LogBatch | undefined
   resolve(): void
   reject(error: unknown): void
@@ -123,7 +123,7 @@ export class WalLogStorage implements LogStorage {
     const { hardState } = this.#mirror
     if (commit <= hardState.commit || this.#failure !== undefined || this.#isClosed) return
     this.#mirror.setHardState({ ...hardState, commit })
-    // A failure is kept, and shows in the next call.
+    // A failure is stored and reported by the next call.
     this.#enqueue(undefined).catch(() => undefined)
   }
 
@@ -213,7 +213,7 @@ export class WalLogStorage implements LogStorage {
     const batches = jobs.flatMap(({ batch }) => batch ?? [])
     for (const { snapshot } of batches) if (snapshot !== undefined) await this.#nameSnapshot(snapshot)
     if (this.#segments.bytes >= this.#options.segmentBytesMax) await this.#segments.rotate(this.#writtenState)
-    // A commit index on its own rides along with a batch, if there is one.
+    // A separate commit index is written only if there is no batch to include it.
     if (batches.length === 0)
       await this.#append({ hardState: this.#mirror.hardState, snapshot: undefined, entries: [] })
     for (const batch of batches) await this.#append(batch)
@@ -239,7 +239,8 @@ export class WalLogStorage implements LogStorage {
       this.#segments.forgetAll()
     }
     for (const entry of entries) {
-      // No beginning of the batch holds a membership change without saying that the one before is committed (rule D6).
+      // Every prefix of the batch that holds a membership change must record that the previous change is committed
+      // (rule D6).
       if (entry.kind === 'confChange' && this.#writtenState.commit < state.commit) addState(entry.index - 1)
       writer.add(RECORD.entry, encodeEntry(entry))
     }
@@ -262,14 +263,14 @@ export class WalLogStorage implements LogStorage {
   }
 
   async #nameSnapshot(id: SnapshotId): Promise<void> {
-    // The one there is has its name already.
+    // This snapshot is already stored under its final name.
     if (isSame(this.#mirror.snapshot, id)) return
     const { directory, fileSystem } = this.#options
     await fileSystem.rename(this.#temporaryPath(id), join(directory, snapshotName(id)))
     await fileSystem.syncDirectory(directory)
   }
 
-  // Only after a newer one is durable. Its removal need not be: a restart removes it again.
+  // Removes a snapshot once a newer one is durable. The removal needs no sync, because a restart repeats it.
   async #removeIfSuperseded(id: SnapshotId | undefined): Promise<void> {
     if (id === undefined || isSame(this.#mirror.snapshot, id)) return
     await this.#options.fileSystem.remove(join(this.#options.directory, snapshotName(id)))

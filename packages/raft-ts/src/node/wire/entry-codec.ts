@@ -19,7 +19,7 @@ const NORMAL = 0
 const CONF_CHANGE = 1
 const CHANGE_KINDS = ['addVoter', 'addLearner', 'remove', 'update'] as const
 const TRANSITIONS = ['auto', 'implicit', 'explicit'] as const
-/** A configuration with more members than this is damage. */
+/** A configuration with more members is treated as corrupt. */
 const MEMBERS_MAX = 10_000
 
 /** Writes an entry. */

@@ -2,9 +2,9 @@ import { assert } from '@waiter/base'
 import { ByteReader, ByteWriter, MalformedBytes, type Message, type MsgAppResp, NO_DATA } from '../../index.ts'
 import { readConf, readEntry, readProposed, writeConf, writeEntry, writeProposed } from './entry-codec.ts'
 
-/*
- * A message is: tag, from, to, term, and then the fields of its type in the order of `message.ts`. Tags are for ever;
- * a new field means a new tag.
+/**
+ * A message consists of a tag, from, to, term, and then the fields of its type in the order of `message.ts`. Tags never
+ * change, so a new field needs a new tag.
  */
 
 const TAGS = {
@@ -31,10 +31,10 @@ const TYPE_BY_TAG: ReadonlyMap<number, WireType> = new Map(
   Object.entries(TAGS).map(([type, tag]) => [tag, type as WireType]),
 )
 
-/** Entries a message may announce: more is damage. */
+/** A message that declares more entries is treated as corrupt. */
 const ENTRIES_MAX = 10_000_000
 
-/** True for messages that travel; the others are local. */
+/** True for messages that are sent over the network. The others are local. */
 export function isWireMessage(message: Message): message is WireMessage {
   return message.type in TAGS
 }
@@ -62,7 +62,7 @@ export function decodeMessages(bytes: Uint8Array): Message[] {
   return messages
 }
 
-// A flat switch over the protocol.
+// Writes the fields that are specific to the message's type.
 function writeBody(writer: ByteWriter, message: WireMessage): void {
   switch (message.type) {
     case 'MsgProp':
@@ -127,7 +127,7 @@ function readMessage(reader: ByteReader): Message {
 
 type Envelope = Pick<Message, 'from' | 'to' | 'term'>
 
-// A flat switch over the protocol. Fields are read in the order in which the object literal names them.
+// Reads the fields that are specific to the type, in the order in which the object literal names them.
 function readBody(reader: ByteReader, type: WireType, envelope: Envelope): Message {
   const flag = (): boolean => reader.varint() === 1
   switch (type) {
