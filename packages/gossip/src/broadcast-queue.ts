@@ -7,8 +7,8 @@ interface Queued {
 }
 
 /**
- * B1–B3: the updates that ride on packets. Least sent first, then newest; each is dropped when it has been sent often
- * enough, and replaced by a newer one of the same member. Never holds more than one claim per member.
+ * B1–B3: the updates that are piggybacked on packets, least sent first and then newest first. An update is dropped at
+ * the retransmit limit, or replaced by a newer one about the same member. So there is at most one claim per member.
  */
 export class BroadcastQueue {
   readonly #queued = new Map<MemberId, Queued>()
@@ -26,12 +26,12 @@ export class BroadcastQueue {
     this.#queued.delete(id)
   }
 
-  /** B4: there are no peers. A later one gets the state by a full exchange. */
+  /** B4: clears the queue when there are no peers. A later peer gets the state by a full exchange. */
   clear(): void {
     this.#queued.clear()
   }
 
-  /** Takes what fits into `bytes`, in order of urgency; counts it as sent. */
+  /** Returns the most urgent claims that fit into `bytes`, and counts them as sent. */
   take(terms: { readonly bytes: number; readonly sizeOf: (claim: Claim) => number; readonly limit: number }): Claim[] {
     const taken: Claim[] = []
     if (this.#queued.size === 0) return taken

@@ -17,7 +17,7 @@ export function sample<T>(items: readonly T[], count: number, random: Prng): T[]
   return items.length <= count ? [...items] : shuffled(items, random).slice(0, count)
 }
 
-/** Somewhere between 0.9 and 1.1 times the interval, so that members do not fall into step. */
+/** Returns 0.9 to 1.1 times the interval, so that members do not synchronize. */
 export function jittered(intervalMs: number, random: Prng): number {
   return intervalMs * (0.9 + random.next() * 0.2)
 }

@@ -17,9 +17,12 @@ import { DEFAULT_SETTINGS, type GossipSettings, pushPullInterval, retransmitLimi
 /** The identity and the initial state of this process. */
 export interface GossipOptions {
   readonly id: MemberId
-  /** Where the others reach it. */
+  /** The address at which other members reach this one. */
   readonly address: Address
-  /** Higher than in any earlier life under this id: wall-clock milliseconds at the start. Never 0. */
+  /**
+   * Must be higher than that of any earlier process with this id, and never 0. Use the start time in epoch
+   * milliseconds.
+   */
   readonly incarnation: number
   readonly random: Prng
   readonly nowMs: number
@@ -44,13 +47,13 @@ export interface GossipStatus {
   readonly viewMismatches: number
 }
 
-/** Alone, seeds are tried so often. */
+/** The interval at which a member without peers retries the seeds. */
 const JOIN_RETRY_MS = 1_000
 /** D7: the minimum time between full exchanges that are caused by views that differ with no update in flight. */
 const MISMATCH_SYNC_GAP_MS = 2_000
-/** S3: a lost member that speaks again is asked once more after so long, when its side has refuted its death. */
+/** S3: a lost member that responds is contacted again after this delay, when its side has refuted its death. */
 const HEAL_FOLLOW_UP_MS = 1_000
-/** S2: about so many members of the group try to reconnect in every period. */
+/** S2: about this many members of the group try to reconnect in each period. */
 const HEALERS_WANTED = 3
 /** Several dead members are tried, because many of them may never return. */
 const HEAL_TARGETS = 3
@@ -59,8 +62,8 @@ const REAP_CHECK_MS = 5_000
 const LEAVE_ROUNDS_MAX = 5
 
 /**
- * One member of a gossip group: a deterministic machine. Feed it time, packets and stream messages; carry out what
- * `takeEffects` hands over; call `tick` at `nextAtMs` at the latest.
+ * One member of a gossip group, as a deterministic state machine. Pass it the time, packets and stream messages,
+ * perform the effects from `takeEffects`, and call `tick` no later than `nextAtMs`.
  */
 export class Gossip {
   readonly settings: GossipSettings
@@ -126,7 +129,7 @@ export class Gossip {
     this.#queue.push(this.#membership.selfClaim())
   }
 
-  /** When `tick` has something to do. */
+  /** Returns the time at which `tick` must be called next. */
   nextAtMs(): number {
     const isLeaving = this.#membership.hasLeft && this.#leaveRoundsLeft > 0
     const hasNews = isLeaving || (this.#queue.size > 0 && this.#membership.table.size > 0)
@@ -155,7 +158,7 @@ export class Gossip {
     if (nowMs >= this.#nextHealAtMs) this.#heal(nowMs)
   }
 
-  /** @param from where the packet came from; answers go there */
+  /** @param from the packet's source address, to which replies are sent */
   receivePacket(packet: Packet, from: Address, nowMs: number): void {
     this.#noticeTime(nowMs)
     for (const claim of packet.claims) this.#membership.apply(claim, nowMs)
@@ -207,7 +210,7 @@ export class Gossip {
     this.#seeds = seeds
   }
 
-  /** H2 */
+  /** H2: reports the event loop's delay to the local health score. */
   noteLoopDelay(delayMs: number): void {
     this.#health.noteLoopDelay(delayMs)
   }
@@ -225,7 +228,7 @@ export class Gossip {
     if (this.#rows.delete(key, nowMs)) this.#spreader.isDirty = true
   }
 
-  /** M8: says goodbye; `hasLeft` follows when the others had the chance to receive it. */
+  /** M8: announces that this member is leaving. `hasLeft` follows once the others have had time to receive that. */
   leave(nowMs: number): void {
     this.#noticeTime(nowMs)
     const others = this.#membership.presentCount - 1
@@ -245,13 +248,13 @@ export class Gossip {
     return this.#rows.values(id, nowMs)
   }
 
-  /** The same with how much longer each value holds; for those whose key begins so. */
+  /** Returns the entries of a member's row whose keys start with `prefix`, with their remaining TTLs. */
   entries(id: MemberId, prefix: string, nowMs: number): readonly RowEntry[] {
     if (id !== this.id && !isPresent(this.#membership.table.get(id)?.state ?? 'dead')) return []
     return this.#rows.entries(id, prefix, nowMs)
   }
 
-  /** How far a row is known, for tests and displays. */
+  /** Returns the known generation and version of a row, for tests and displays. */
   rowPosition(id: MemberId): { readonly generation: number; readonly version: number } | undefined {
     return this.#rows.position(id)
   }
@@ -320,7 +323,7 @@ export class Gossip {
     this.#emit({ kind: 'stream', to, message: this.#syncMessage(false) })
   }
 
-  /** B1–B4: tells a few members the news; the dead too for a while, so that they can object. */
+  /** B1–B4: sends updates to a few members, including recently dead ones so that they can refute their death. */
   #gossip(nowMs: number): void {
     const { settings } = this
     if (this.#membership.hasLeft && this.#leaveRoundsLeft > 0) {
@@ -338,7 +341,7 @@ export class Gossip {
     }
   }
 
-  /** D6 */
+  /** D6: starts a periodic full exchange with a random member. */
   #pushPull(nowMs: number): void {
     const interval = pushPullInterval(this.settings, this.#membership.presentCount)
     this.#nextPushPullAtMs = nowMs + jittered(interval, this.#random)
@@ -377,7 +380,7 @@ export class Gossip {
     this.#membership.reap(nowMs)
   }
 
-  /** B2: fills the room that is left with the most urgent news. */
+  /** B2: sends a packet, and fills its remaining space with the most urgent updates. */
   #send(to: Address, body: PacketBody, first?: Claim): void {
     const bare = { ...body, from: this.id, claims: first === undefined ? [] : [first] } as Packet
     const limit = retransmitLimit(this.settings, this.#membership.presentCount)
@@ -394,7 +397,7 @@ export class Gossip {
     for (const effect of effects) this.#emit(effect)
   }
 
-  /** D1: a newcomer is sent our row. D8: its own may have come before it did. */
+  /** D1: sends our row to a new member. D8: requests its row if that arrived too early and was refused. */
   #greet(id: MemberId): void {
     this.#spreader.isDirty = true
     const message = this.#spreader.wantRefused(id)
@@ -406,7 +409,7 @@ export class Gossip {
     this.#effects.push(effect)
     if (effect.kind !== 'member') return
     const { id, state } = effect
-    // The dead and the gone keep no row.
+    // The rows of members that are dead or have left are dropped.
     if (state === 'alive') this.#greet(id)
     else if (state === 'dead' || state === 'left') this.#spreader.forget(id)
     else if (state === 'reaped') this.#rows.drop(id)

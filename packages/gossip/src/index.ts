@@ -1,7 +1,7 @@
 /**
- * Gossip: membership (SWIM with Lifeguard), and what each member sees right now (one row per member, written by its
- * owner alone). It never decides anything: a wrong or slow view makes routing less even, never unsafe. Pure: time,
- * chance, packets and streams are the caller's. `@waiter/gossip/node` is a caller with UDP and TLS.
+ * Gossip provides membership (SWIM with Lifeguard) and shares each member's current state, as one row that only its
+ * owner writes. It makes no decisions: a wrong or stale view makes routing less even, but never unsafe. The core is
+ * pure: the caller supplies time, randomness, packets and streams. `@waiter/gossip/node` runs it over UDP and TLS.
  */
 export { Gossip, type GossipOptions, type GossipStatus } from './gossip.ts'
 export type { Address, Claim, Member, MemberId, MemberState } from './member.ts'

@@ -1,6 +1,7 @@
 /**
- * H1: how well this process itself is doing, 0 (well) to `max − 1`. A member that misses answers, or had to refute its
- * own death, doubts itself before it doubts others: all its time-outs are multiplied by score + 1.
+ * H1: Lifeguard's local health score, from 0 (healthy) to `max − 1`. It rises when this member misses acknowledgements
+ * or has to refute its own death. All timeouts are multiplied by score + 1, so an unhealthy member is slower to suspect
+ * others.
  */
 export class LocalHealth {
   readonly #max: number
@@ -25,7 +26,7 @@ export class LocalHealth {
     this.#earned = Math.max(0, this.#earned - 1)
   }
 
-  /** H2: an event loop that runs late answers late. Replaces the previous measurement. */
+  /** H2: records the event loop's delay, which makes responses late. It replaces the previous measurement. */
   noteLoopDelay(delayMs: number): void {
     const steps = delayMs / this.#loopDelayStepMs
     this.#loopPenalty = steps < 1 ? 0 : Math.min(this.#max, 1 + Math.floor(Math.log2(steps)))

@@ -19,7 +19,7 @@ export class MemberTable {
     return this.#members.values()
   }
 
-  /** The alive and the suspect. */
+  /** Returns the members that are alive or suspect. */
   present(): readonly Member[] {
     this.#present ??= [...this.#members.values()].filter(member => isPresent(member.state))
     return this.#present
@@ -45,7 +45,7 @@ export class MemberTable {
     return undefined
   }
 
-  /** D7: equal for equal sets of present (id, incarnation); whether one of them is suspected does not matter. */
+  /** D7: hashes the ids and incarnations of the present members. Suspicion does not affect the hash. */
   hash(): number {
     if (this.#hash === undefined) {
       this.#hash = 0

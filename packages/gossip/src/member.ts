@@ -13,7 +13,7 @@ export interface Claim {
   readonly address: Address
   readonly incarnation: number
   readonly state: MemberState
-  /** The accuser. Suspicions of different accusers confirm each other (F2). */
+  /** The member that made the claim. Suspicions from different members confirm each other (F2). */
   readonly from: MemberId
 }
 
@@ -29,7 +29,7 @@ export interface Member {
 /** At equal incarnation the higher rank wins (M1). */
 const RANKS: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
 
-/** M1: whether a claim is news compared with what is known. */
+/** M1: whether a claim supersedes the known state. */
 export function supersedes(
   claim: Pick<Claim, 'incarnation' | 'state'>,
   known: Pick<Claim, 'incarnation' | 'state'>,
@@ -38,7 +38,7 @@ export function supersedes(
   return RANKS[claim.state] > RANKS[known.state]
 }
 
-/** Still counted: a suspect is a member until it is dead. */
+/** Whether a member still counts as part of the group. A suspect does until it is declared dead. */
 export function isPresent(state: MemberState): boolean {
   return state === 'alive' || state === 'suspect'
 }

@@ -39,7 +39,7 @@ export class Membership {
     return this.#hasLeft
   }
 
-  /** Oneself included. */
+  /** The number of present members, including this one. */
   get presentCount(): number {
     return this.table.present().length + 1
   }
@@ -59,13 +59,13 @@ export class Membership {
     return { id, address, incarnation, state, from: this.#context.self.id }
   }
 
-  /** D7 */
+  /** D7: returns the hash by which members compare their views. */
   viewHash(): number {
     const own = this.#hasLeft ? 0 : viewTerm(this.#context.self.id, this.#incarnation)
     return (this.table.hash() + own) >>> 0
   }
 
-  /** M1, M2, M6: takes a claim over when it is news, and passes it on. */
+  /** M1, M2, M6: applies a claim if it supersedes the known state, and gossips it. */
   apply(claim: Claim, nowMs: number): void {
     if (claim.id === this.#context.self.id) this.#hearOfSelf(claim)
     else this.#hearOfOther(claim, nowMs)
@@ -90,7 +90,7 @@ export class Membership {
   /** M5: merges a peer's list of members. */
   applyAll(claims: readonly Claim[], from: MemberId, nowMs: number): void {
     for (const claim of claims) {
-      // M6: not even as a suspicion.
+      // M6: the death of an unknown member is not even accepted as a suspicion.
       const isStranger = claim.id !== this.#context.self.id && this.table.get(claim.id) === undefined
       if (isStranger && !isPresent(claim.state)) continue
       const state = this.#context.rules.stateBySync(claim)
@@ -98,7 +98,7 @@ export class Membership {
     }
   }
 
-  /** F1: one's own probe failed. */
+  /** F1: suspects a member after a failed probe. */
   accuse(member: Member, nowMs: number): void {
     this.apply({ ...this.claimOf(member), state: 'suspect' }, nowMs)
   }
@@ -113,7 +113,7 @@ export class Membership {
     }
   }
 
-  /** M7 */
+  /** M7: removes members that have been gone for `reapAfterMs`. */
   reap(nowMs: number): void {
     const { settings, queue, emit } = this.#context
     for (const { id, state, sinceMs } of [...this.table.all()]) {
@@ -124,12 +124,12 @@ export class Membership {
     }
   }
 
-  /** H3 */
+  /** H3: extends all suspicions by the time for which this process was paused. */
   postponeSuspicions(byMs: number): void {
     for (const suspicion of this.#suspicions.values()) suspicion.postpone(byMs)
   }
 
-  /** M8 */
+  /** M8: marks this member as having left, and gossips that. */
   leave(): void {
     if (this.#hasLeft) return
     this.#hasLeft = true
@@ -158,7 +158,7 @@ export class Membership {
     queue.push(this.selfClaim())
   }
 
-  /** F2: another accuser shortens the time; that is passed on as far as it counts. */
+  /** F2: a confirmation shortens the suspicion, and is gossiped only if it counted. */
   #confirm(claim: Claim, known: Member): void {
     if (claim.state !== 'suspect' || known.state !== 'suspect' || claim.incarnation !== known.incarnation) return
     if (this.#suspicions.get(claim.id)?.confirm(claim.from)) this.#context.queue.push(claim)
@@ -169,7 +169,7 @@ export class Membership {
     const members = this.presentCount
     const bounds = suspicionBounds(settings, members)
     const wanted = settings.suspicionMultiplier - 2
-    // F2: without enough others who could confirm, the shortest time counts from the start.
+    // F2: if too few members could confirm, the minimum timeout applies from the start.
     const confirmationsWanted = members - 2 < wanted ? 0 : wanted
     this.#suspicions.set(member.id, new Suspicion(nowMs, accuser, { ...bounds, confirmationsWanted }))
   }

@@ -31,7 +31,7 @@ export type StreamMessage =
       readonly digest: Digest
     }
   | { readonly kind: 'rows'; readonly from: MemberId; readonly rows: readonly RowDelta[] }
-  /** A delta did not connect: these are the rows wanted, and how far each is known. */
+  /** Requests rows after a gap in their versions. The digest has the known position of each. */
   | { readonly kind: 'want'; readonly from: MemberId; readonly digest: Digest }
   | { readonly kind: 'ping'; readonly from: MemberId; readonly to: MemberId; readonly sequence: number }
   | { readonly kind: 'pong'; readonly from: MemberId; readonly sequence: number }

@@ -10,7 +10,7 @@ import {
   parseJsonList,
 } from './parse.ts'
 
-/** More fit into no packet. */
+/** No packet has room for more claims. */
 const CLAIMS_MAX = 128
 const UINT32_MAX = 0xffff_ffff
 

@@ -3,7 +3,7 @@ import type { Address, Claim, MemberId, MemberState } from './member.ts'
 const ID = /^[\x21-\x7e]{1,128}$/
 const ADDRESS = /^(?:\[[0-9A-Fa-f:.%\w]{2,64}\]|[\w.-]{1,253}):\d{1,5}$/
 const PORT_MAX = 65_535
-/** Leaves room above: a member can always raise its own. */
+/** The limit is below the largest safe integer, so a member can always raise its incarnation. */
 const INCARNATION_MAX = 2 ** 52
 
 const LETTERS: Readonly<Record<MemberState, string>> = { alive: 'a', suspect: 's', dead: 'd', left: 'l' }
@@ -11,7 +11,7 @@ const STATES: ReadonlyMap<unknown, MemberState> = new Map(
   Object.entries(LETTERS).map(([state, letter]) => [letter, state as MemberState]),
 )
 
-/** Something that does not follow the format. The whole message is dropped (W2). */
+/** The error for a malformed message, which is dropped whole (W2). */
 export class MalformedMessage extends Error {
   override readonly name: string = 'MalformedMessage'
 }
@@ -43,7 +43,7 @@ export function parseId(value: unknown): MemberId {
   return value
 }
 
-/** Whether a member can be named so. */
+/** Whether the text is a valid member id. */
 export function isMemberId(text: string): boolean {
   return ID.test(text)
 }

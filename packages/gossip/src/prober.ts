@@ -22,18 +22,18 @@ interface Relay {
   hasNacked: boolean
 }
 
-/** Probes made for others at a time; more are not answered, and the asker asks two others as well. */
+/** The limit on concurrent indirect probes. Further requests are ignored; the requester also asks two other members. */
 const RELAYS_MAX = 64
 /** A relay reports a missing answer after this share of the time-out, so that the report arrives in time. */
 const NACK_SHARE = 0.8
 
-/** Sends a packet with claims in the room that is left; `first` in any case (the buddy rule). */
+/** Sends a packet and fills its remaining space with claims. `first` is always included (the buddy rule). */
 export type SendPacket = (to: Address, packet: PacketBody, first?: Claim) => void
 
 /** A packet before claims are added. */
 export type PacketBody = Packet extends infer P ? (P extends Packet ? Omit<P, 'claims' | 'from'> : never) : never
 
-/** P1–P6: finds out who answers, one member in every period. */
+/** P1–P6: the failure detector. It probes one member in each period. */
 export class Prober {
   readonly #context: MembershipContext
   readonly #membership: Membership
@@ -101,7 +101,7 @@ export class Prober {
     this.#send(relay.requester, { kind: 'ack', sequence: relay.sequence, view: this.#membership.viewHash() })
   }
 
-  /** P4: a relay that works but gets no answer either: this process's own network is in order. */
+  /** P4: handles a nack. The relay got no response either, which shows that this process's own network works. */
   onNack(sequence: number): void {
     if (this.#probe?.sequence === sequence) this.#probe.nacksWanted = Math.max(0, this.#probe.nacksWanted - 1)
   }
@@ -138,7 +138,7 @@ export class Prober {
       relays: 0,
       nacksWanted: 0,
     }
-    // P6, the buddy rule: a suspect learns first that it is one.
+    // P6, the buddy rule: a ping to a suspect always carries the suspicion, so that it can refute it.
     const first = target.state === 'suspect' ? this.#membership.claimOf(target) : undefined
     this.#send(target.address, { kind: 'ping', sequence, to: target.id, view: this.#membership.viewHash() }, first)
   }
@@ -158,7 +158,7 @@ export class Prober {
     return undefined
   }
 
-  /** P2, P3: others try, and a stream does, in case only packets are lost. */
+  /** P2, P3: probes indirectly through other members, and over a stream in case only UDP is lost. */
   #askOthers(probe: Probe): void {
     const { settings, rules, emit, self } = this.#context
     probe.hasAskedOthers = true
@@ -182,7 +182,7 @@ export class Prober {
     const member = this.#membership.table.get(probe.target.id)
     if (member?.incarnation !== probe.target.incarnation) return
     this.#membership.accuse(member, nowMs)
-    // P6: packets do not seem to reach it; a stream may.
+    // P6: packets do not seem to reach the member, so try a stream.
     this.#sync(member.address)
   }
 

@@ -3,33 +3,33 @@ import { supersedes } from './member.ts'
 import type { RowPosition } from './rows/row-types.ts'
 
 /**
- * The decisions that make gossip correct, each as one small pure function. The machine asks them instead of deciding
- * inline, so that each can be read, tested and, by the simulator's planted bugs, broken on its own.
+ * The correctness rules of gossip, each as a small pure function. They are separate from the state machine so that each
+ * can be read and tested alone, and so that the simulator can replace it with a planted bug.
  */
 export interface Rules {
-  /** M1 */
+  /** M1: whether a claim supersedes the known state of a member. */
   isNews(claim: Claim, known: Member): boolean
-  /** M3: a member refutes what is wrongly said of it. */
+  /** M3: a member refutes false claims about itself. */
   refutes(): boolean
   /** M5: a death learned by full exchange is only a suspicion. */
   stateBySync(claim: Claim): Claim['state']
   /** P2: whether others are asked before a member is suspected. */
   asksOthers(): boolean
-  /** H3: time in which this process was away is not held against others. */
+  /** H3: time in which this process was paused does not count toward other members' timeouts. */
   forgivesOwnAbsence(): boolean
-  /** S2: seeds and the lost are tried again and again. */
+  /** S2: seeds and lost members are retried periodically. */
   heals(): boolean
-  /** R4: a delta applies only where it connects. */
+  /** R4: a delta applies only if it leaves no gap in the versions. */
   connects(delta: { readonly base: number }, known: RowPosition): boolean
   /** R2: a later generation replaces the row, whatever the version. */
   isLater(a: RowPosition, b: RowPosition): boolean
   /** R3: after a restart, a row continues above the position that other members know. */
   goesAboveEarlierLife(): boolean
-  /** B1 */
+  /** B1: an update is sent only a limited number of times. */
   sendsLimited(): boolean
 }
 
-/** How it should be. */
+/** The correct rules, which production uses. */
 export const RULES: Rules = {
   isNews: supersedes,
   refutes: () => true,

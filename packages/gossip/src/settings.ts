@@ -1,4 +1,4 @@
-/** How a group gossips. All members of a cluster should use the same. Times in milliseconds. */
+/** The gossip settings, which should be the same on all members of a cluster. Times are in milliseconds. */
 export interface GossipSettings {
   /** One member is probed in every such period (times local health + 1). */
   readonly probeIntervalMs: number
@@ -9,24 +9,24 @@ export interface GossipSettings {
   readonly retransmitMultiplier: number
   /** Shortest suspicion: `suspicionMultiplier × max(1, log10 n) × probeIntervalMs`. */
   readonly suspicionMultiplier: number
-  /** The longest, without confirmation: so many times the shortest. */
+  /** The longest suspicion, which applies without confirmations, as a multiple of the shortest. */
   readonly suspicionMaxFactor: number
   readonly gossipIntervalMs: number
   readonly gossipFanOut: number
   /** Dead members are notified of their death for this long, so that they can refute it. */
   readonly gossipToDeadMs: number
-  /** Full exchange with a random member; longer above 32 members. */
+  /** The interval of full exchanges with a random member. It grows above 32 members. */
   readonly pushPullIntervalMs: number
   /** In each such interval, about three members of the group try a seed or a lost member. */
   readonly healIntervalMs: number
-  /** The dead are remembered for so long, then reaped. */
+  /** How long dead members are kept before they are reaped. */
   readonly reapAfterMs: number
   readonly awarenessMax: number
-  /** An input that comes so much later than due means that this process itself was away (H3). */
+  /** An input that is this late means that this process itself was paused (H3). */
   readonly stallMs: number
   /** Event-loop delay that counts as one point of local health; every doubling counts one more. */
   readonly loopDelayStepMs: number
-  /** Bytes of a packet's body. The driver's envelope comes on top. */
+  /** The size limit of a packet's body, without the driver's envelope. */
   readonly packetBytesMax: number
   readonly membersMax: number
   readonly rowIntervalMs: number
@@ -37,7 +37,7 @@ export interface GossipSettings {
   readonly rowBytesMax: number
   readonly keyBytesMax: number
   readonly valueBytesMax: number
-  /** How long deletions are remembered. This spans more than two full exchanges. */
+  /** How long tombstones are kept. This spans more than two full exchanges. */
   readonly tombstoneMs: number
 }
 
@@ -81,7 +81,7 @@ export function suspicionBounds(settings: GossipSettings, members: number): { mi
   return { minMs, maxMs: minMs * settings.suspicionMaxFactor }
 }
 
-/** Above so many members full exchanges become rarer, with the logarithm of the size. */
+/** Above this many members, the interval of full exchanges grows with the logarithm of the group's size. */
 const PUSH_PULL_SCALE_FROM = 32
 
 /** D6: the period of full exchanges in a group of n. */

@@ -38,7 +38,7 @@ export function encodeStreamMessage(message: StreamMessage): string {
 }
 
 /**
- * W2, W3: strict, and bounded by the settings.
+ * W2, W3: parses a stream message strictly, within the limits of the settings.
  *
  * @throws {MalformedMessage}
  */

@@ -1,16 +1,16 @@
 import type { MemberId } from './member.ts'
 
-/** How long an accused member has. */
+/** The parameters of a suspicion's timeout. */
 export interface SuspicionTerms {
   readonly minMs: number
   readonly maxMs: number
-  /** So many independent confirmations shorten it to the minimum. */
+  /** This many independent confirmations reduce the timeout to the minimum. */
   readonly confirmationsWanted: number
 }
 
 /**
- * F2: the time an accused member has to speak up. It starts long and shrinks with every further accuser:
- * `max − log(c + 1) / log(k + 1) × (max − min)`.
+ * F2: the time in which a suspected member can refute the suspicion. It starts long and shrinks with every
+ * confirmation: `max − log(c + 1) / log(k + 1) × (max − min)`.
  */
 export class Suspicion {
   readonly #accusers: Set<MemberId>
@@ -23,14 +23,14 @@ export class Suspicion {
     this.#terms = terms
   }
 
-  /** Whether this accuser is news that should be passed on. */
+  /** Records a confirmation. Returns true if it is new and should be gossiped. */
   confirm(accuser: MemberId): boolean {
     if (this.#accusers.size > this.#terms.confirmationsWanted || this.#accusers.has(accuser)) return false
     this.#accusers.add(accuser)
     return true
   }
 
-  /** H3: the time in which this process was away does not count. */
+  /** H3: extends the timeout by the time for which this process was paused. */
   postpone(byMs: number): void {
     this.#startedAtMs += byMs
   }
@@ -40,7 +40,7 @@ export class Suspicion {
   }
 }
 
-/** F2, as a formula. */
+/** F2: computes the timeout of a suspicion. */
 export function suspicionTimeoutMs(
   confirmations: number,
   { minMs, maxMs, confirmationsWanted }: SuspicionTerms,

@@ -2,9 +2,9 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { type Clocks, SetClock } from '@waiter/base'
 import type { ClusterKey } from './keys.ts'
 
-/*
- * A packet: [version u8][key's name 4][sender's clock u48 ms][nonce 8][body][HMAC-SHA256 over all before, 32].
- * Proved before a byte of the body is looked at.
+/**
+ * A packet: [version u8][key name 4][sender's clock u48 ms][nonce 8][body][HMAC-SHA256 of all earlier bytes, 32].
+ * The HMAC is verified before the body is read.
  */
 const VERSION = 1
 const NAME_AT = 1
@@ -14,7 +14,7 @@ const BODY_AT = 19
 const MAC_BYTES = 32
 const NONCE_BYTES = BODY_AT - NONCE_AT
 
-/** Bytes that a packet has beside its body. */
+/** The overhead of a packet in addition to its body. */
 export const ENVELOPE_BYTES: number = BODY_AT + MAC_BYTES
 /**
  * The largest packet that is sent. With IPv6 and UDP headers it fits an MTU of 1,280 bytes, which is the minimum of
@@ -23,9 +23,9 @@ export const ENVELOPE_BYTES: number = BODY_AT + MAC_BYTES
 export const SENT_BYTES_MAX = 1_232
 /** Earlier releases send packets of up to this size. */
 const TAKEN_BYTES_MAX = 1_400
-/** A packet counts so long before and after the receiver's clock. */
+/** The maximum difference between a packet's timestamp and the receiver's clock, in either direction. */
 const AGE_MS_MAX = 60_000
-/** Nonces remembered at a time; with more, only what is newer than the forgotten ones counts. */
+/** The limit on stored nonces. After an eviction, only packets newer than the evicted ones are accepted. */
 const NONCES_MAX = 65_536
 
 /** Why a packet was dropped. */
@@ -39,21 +39,21 @@ export class Envelope {
   readonly #setClock: SetClock
   #seen = new Set<string>()
   #seenBefore = new Set<string>()
-  /** The latest clock among the packets in each set. */
+  /** The latest packet timestamp in each set of nonces. */
   #latestMs = 0
   #latestBeforeMs = 0
   /** Packets up to this time may have been seen and then forgotten. */
   #floorMs = 0
   readonly #noncesMax: number
 
-  /** @param keys the first seals; all open */
+  /** @param keys the first key signs packets, and all keys verify them */
   constructor(keys: readonly [ClusterKey, ...ClusterKey[]], clocks: Clocks, noncesMax: number = NONCES_MAX) {
     this.#noncesMax = noncesMax
     this.#newest = keys[0]
     this.#keys = new Map(keys.map(key => [key.name, key]))
     this.#clocks = clocks
     this.#setClock = new SetClock(clocks)
-    // An earlier life of this process may have seen what was sent before.
+    // An earlier process may have received older packets, so they could be replays.
     this.#floorMs = clocks.wallMs() - 1
   }
 
@@ -96,7 +96,10 @@ export class Envelope {
     this.#latestBeforeMs += jumpMs
   }
 
-  /** Remembers in two halves: when one is full the older one goes, and with it everything that is as old. */
+  /**
+   * Detects replays. Nonces are kept in two sets. When the newer is full the older is dropped, and packets as old as
+   * its packets are refused.
+   */
   #isFirst(nonce: string, sentAtMs: number): boolean {
     if (this.#seen.has(nonce) || this.#seenBefore.has(nonce)) return false
     if (this.#seen.size >= this.#noncesMax / 2) {
@@ -109,7 +112,7 @@ export class Envelope {
   }
 
   #forgetHalf(): void {
-    // Whatever of it would still be young enough to count again is kept out by its time instead.
+    // Packets whose nonces were evicted are rejected by their timestamp instead.
     this.#floorMs = Math.max(this.#floorMs, this.#latestBeforeMs)
     this.#seenBefore = this.#seen
     this.#latestBeforeMs = this.#latestMs

@@ -3,7 +3,7 @@ const HEAD_BYTES = 4
 /** Longer frames end the connection. Two full rows fit, in any alphabet. */
 export const FRAME_BYTES_MAX = 4_194_304
 
-/** `[length u32][UTF-8 text]`. TLS sees to order and damage. */
+/** Encodes a frame as `[length u32][UTF-8 text]`. TLS provides ordering and integrity. */
 export function encodeFrame(text: string): Buffer {
   const bytes = Buffer.byteLength(text)
   const frame = Buffer.allocUnsafe(HEAD_BYTES + bytes)
@@ -18,7 +18,7 @@ export class FrameReader {
   #bytes = 0
   #needed = HEAD_BYTES
 
-  /** Hands on the frames that are whole now; false: one is too long. */
+  /** Buffers a chunk and delivers the complete frames. Returns false if a frame is too long. */
   push(chunk: Buffer, onFrame: (text: string) => void): boolean {
     this.#parts.push(chunk)
     this.#bytes += chunk.length

@@ -50,7 +50,7 @@ export interface GossipNodeOptions {
   }) => void
 }
 
-/** The machine's numbers, and the network's. */
+/** The metrics of the state machine and of the network. */
 export interface GossipNodeStatus extends GossipStatus {
   readonly packetsSent: number
   readonly packetsReceived: number
@@ -61,18 +61,20 @@ export interface GossipNodeStatus extends GossipStatus {
   readonly streamFailures: number
   readonly strangers: number
   readonly loopDelayMs: number
-  /** Of the last half minute or so: how late nearly all of this member's timers were at most. */
+  /** The 99th percentile of this member's timer delay over about the last 30 seconds. */
   readonly loopDelayP99Ms: number
 }
 
-/** A source may send so many packets a second; more are dropped unseen. A member of a large group sends about 100. */
+/**
+ * The rate limit per source. Further packets are dropped unread. A member of a large group sends about 100 per second.
+ */
 const PACKETS_PER_SECOND_MAX = 2_000
-/** Ports are tried so often until one is free for packets and streams. */
+/** The number of attempts to find a port that is free for both UDP and TCP. */
 const PORT_TRIES = 20
 /** A name clash or the like is logged at most once in this time. */
 const COMPLAINT_GAP_MS = 60_000
 const TIMER_MS_MAX = 60_000
-/** Timers that are remembered for `loopDelayP99Ms`; an idle member has about four a second. */
+/** The number of samples kept for `loopDelayP99Ms`. An idle member takes about four per second. */
 const DELAYS_KEPT = 128
 const P99 = 0.99
 
@@ -95,7 +97,7 @@ export class GossipNode implements AsyncDisposable {
   #delaysCount = 0
   #sent = 0
   #received = 0
-  /** Bodies of packets and streams, without what the network adds. */
+  /** Counts the bodies of packets and streams, without network overhead. */
   readonly #traffic: Traffic
   #complainedAtMs = Number.NEGATIVE_INFINITY
   #onLeft: (() => void) | undefined
@@ -151,8 +153,8 @@ export class GossipNode implements AsyncDisposable {
     this.#gossip = new Gossip({
       id: options.id,
       address: this.address,
-      // By the wall clock, so that this start counts for more than the one before. Had the clock been set back in
-      // between, this one would receive the claims about it, and go above that.
+      // The wall clock makes this incarnation higher than the previous one. If the clock was set back, this member
+      // learns the old incarnation from other members' claims and raises its own above it.
       incarnation: Date.now(),
       random: createPrng(randomBytes(4).readUInt32LE()),
       nowMs: nowMs(),
@@ -160,7 +162,7 @@ export class GossipNode implements AsyncDisposable {
       settings: { ...options.settings, packetBytesMax: SENT_BYTES_MAX - ENVELOPE_BYTES },
     })
     this.#udp.on('message', (packet, from) => this.#receive(packet, from))
-    // A host that refuses packets is a matter of the probes.
+    // Send errors are only logged, because the probes detect unreachable hosts.
     this.#udp.on('error', error => this.#options.log.warn({ error: error.message }, 'gossip: a packet was not sent'))
     this.#settle()
   }
@@ -174,7 +176,7 @@ export class GossipNode implements AsyncDisposable {
     return this.#gossip.row(id, performance.now())
   }
 
-  /** The same with how much longer each value holds; for those whose key begins so. */
+  /** Returns the entries of a member's row whose keys start with `prefix`, with their remaining TTLs. */
   entries(id: MemberId, prefix: string): readonly RowEntry[] {
     return this.#gossip.entries(id, prefix, performance.now())
   }
@@ -212,7 +214,7 @@ export class GossipNode implements AsyncDisposable {
     }
   }
 
-  /** Says goodbye to the others; resolves when they had the chance to receive it. */
+  /** Announces that this member is leaving. Resolves once the others have had time to receive that. */
   async leave(): Promise<void> {
     if (this.#isStopped) return
     const left = Promise.withResolvers<void>()
@@ -221,7 +223,7 @@ export class GossipNode implements AsyncDisposable {
     await left.promise
   }
 
-  /** Falls silent at once, without goodbye. */
+  /** Stops immediately, without notifying the other members. */
   async stop(): Promise<void> {
     if (this.#isStopped) return
     this.#isStopped = true
@@ -237,7 +239,7 @@ export class GossipNode implements AsyncDisposable {
     await this.stop()
   }
 
-  /** Answers a frame of a peer that has proved itself. */
+  /** Returns the replies to a frame from an authenticated peer. */
   private answer(text: string): readonly string[] {
     if (this.#isStopped) return []
     this.#traffic.bytesReceived += text.length
@@ -276,7 +278,7 @@ export class GossipNode implements AsyncDisposable {
       this.#settle()
     } catch (error) {
       // The application works without gossip, so this failure must not end it.
-      this.#options.log.error({ err: error }, 'a bug: gossip ends here')
+      this.#options.log.error({ err: error }, 'a bug: gossip stopped after an internal error')
       void this.stop()
       this.#options.onFailed?.()
     }
@@ -336,7 +338,7 @@ export class GossipNode implements AsyncDisposable {
     }
   }
 
-  /** Should it come back, it knows nothing of the old connection, and TCP may take a minute to find that out. */
+  /** Closes the stream to a member. If it returns, the old connection is dead, and TCP may take a minute to notice. */
   #endStream(id: MemberId): void {
     const member = this.#gossip.members().find(other => other.id === id)
     if (member !== undefined) this.#clients.end(member.address)
@@ -347,7 +349,7 @@ export class GossipNode implements AsyncDisposable {
     if (nowMs - this.#complainedAtMs < COMPLAINT_GAP_MS) return
     this.#complainedAtMs = nowMs
     const { log, id } = this.#options
-    log.warn({ id, address }, 'gossip: somebody else has this name, or an earlier life of it is still remembered')
+    log.warn({ id, address }, 'gossip: member name conflict with another process or a stale record')
   }
 }
 

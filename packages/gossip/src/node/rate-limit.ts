@@ -1,4 +1,4 @@
-/** Sources with a count of their own; the rest shares one. */
+/** The number of sources with their own counter. All others share one. */
 const SOURCES_MAX = 1_024
 
 /** Limits the packets per second from each source address. It applies before all other checks. */

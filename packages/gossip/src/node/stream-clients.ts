@@ -11,7 +11,7 @@ const RETRY_AFTER_MS = 500
 /** The limit on open streams. Beyond it, a message that needs a new stream fails. */
 const STREAMS_MAX = 1_024
 
-/** Streams to peers, opened when there is something to say. */
+/** The outgoing streams to peers, which are opened on demand. */
 export class StreamClients {
   readonly #key: ClusterKey
   readonly #answer: AnswerFrame
@@ -56,7 +56,7 @@ export class StreamClients {
     if (socket.writableLength > BUFFERED_BYTES_MAX) socket.destroy()
   }
 
-  /** The next message makes a new connection. */
+  /** Closes the stream to an address. The next message opens a new one. */
   end(address: Address): void {
     this.#sockets.get(address)?.destroy()
   }

@@ -3,15 +3,15 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import { encodeFrame, FrameReader } from './frames.ts'
 import type { ClusterKey } from './keys.ts'
 
-/** With its own key for every connection, so that a secret that is lost later opens nothing that was recorded. */
+/** ECDHE gives forward secrecy: a secret that leaks later cannot decrypt recorded traffic. */
 export const PSK_CIPHERS = 'ECDHE-PSK-CHACHA20-POLY1305'
 const CONNECTIONS_MAX = 1_024
-/** Connections that have not proved themselves; the oldest goes when there are more. */
+/** The limit on unauthenticated connections. Above it, the oldest is closed. */
 const PENDING_MAX = 64
 const HANDSHAKE_MS_MAX = 2_000
 /** A stream is closed after this idle time. The peer may connect again. */
 export const IDLE_MS_MAX = 60_000
-/** Bytes that wait for a peer that does not read; with more it is cut off. */
+/** The limit on unsent bytes. A peer that lets more accumulate is disconnected. */
 export const BUFFERED_BYTES_MAX = 16_777_216
 
 /** Traffic counters for all packets and streams of a member. */
@@ -20,7 +20,7 @@ export interface Traffic {
   bytesReceived: number
 }
 
-/** Answers one frame with others. Throws when the frame makes no sense. */
+/** Returns the replies to a frame. Throws if the frame is malformed. */
 export type AnswerFrame = (text: string) => readonly string[]
 
 /** Takes streams from peers that know the cluster secret. */
@@ -75,7 +75,7 @@ export class StreamServer {
     if (this.#pending.size > PENDING_MAX) oldest?.destroy()
   }
 
-  /** It has proved itself: it cannot be crowded out any more. */
+  /** Removes an authenticated connection from the pending ones, so that it cannot be evicted. */
   #release(secure: TLSSocket): void {
     for (const socket of this.#pending) {
       const isSame = socket.remotePort === secure.remotePort && socket.remoteAddress === secure.remoteAddress
@@ -84,7 +84,7 @@ export class StreamServer {
   }
 }
 
-/** Reads frames until the peer goes, is silent for too long, or talks nonsense. */
+/** Reads frames until the peer disconnects, times out or sends a malformed frame. */
 export function serveFrames(socket: TLSSocket, answer: AnswerFrame, traffic: Traffic): void {
   const reader = new FrameReader()
   socket.setTimeout(IDLE_MS_MAX, () => socket.destroy())

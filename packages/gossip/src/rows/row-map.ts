@@ -12,7 +12,7 @@ type RowLimits = Pick<
 
 const GENERATION_STEP_MAX = 2 ** 20
 
-/** Whose row is written here, and under which limits. */
+/** The owner of the local row, and the limits on rows. */
 export interface RowMapOptions {
   readonly self: MemberId
   readonly generation: number
@@ -21,7 +21,7 @@ export interface RowMapOptions {
   readonly rules?: Rules
 }
 
-/** Why a value was not taken. */
+/** The result of a write, or why it was rejected. */
 export type WriteOutcome = 'written' | 'unchanged' | 'key-too-long' | 'value-too-long' | 'row-full'
 
 /** R1–R8: the rows of all members. Each row has one writer, so a merge keeps the newer version. */
@@ -79,11 +79,11 @@ export class RowMap {
 
   deltaSince(owner: MemberId, known: RowPosition | undefined, nowMs: number): RowDelta | undefined {
     const delta = this.#rows.get(owner)?.deltaSince(known, nowMs)
-    // A row that nothing was ever written to is no news.
+    // A row that has never been written need not be sent.
     return delta !== undefined && delta.version === 0 ? undefined : delta
   }
 
-  /** R2–R5. */
+  /** R2–R5: merges a delta into another member's row. */
   merge(delta: RowDelta, nowMs: number): MergeOutcome {
     if (delta.owner === this.#options.self) {
       this.noteOwn(delta)
@@ -130,19 +130,19 @@ export class RowMap {
     return this.#rows.get(owner)?.entries(prefix, nowMs) ?? []
   }
 
-  /** D7: equal when the same rows are known up to the same versions. */
+  /** D7: returns a hash that is equal on members that know the same versions of the same rows. */
   hash(): number {
     let hash = 0
     for (const row of this.#rows.values()) if (row.version > 0) hash = (hash + row.hash()) >>> 0
     return hash
   }
 
-  /** R8 */
+  /** R8: whether a delta stays within the size limits. */
   #fits(delta: RowDelta, row: Row | undefined): boolean {
     const { limits } = this.#options
     if (row === undefined && this.#rows.size >= limits.membersMax) return false
     const isWhole = delta.base === 0
-    // Twice: an entry that is replaced is counted on both sides, and deletions take room until they are forgotten.
+    // The limit is doubled, because a replaced entry is counted twice and tombstones take space until they expire.
     const bytes = deltaBytes(delta) + (isWhole ? 0 : (row?.bytes ?? 0))
     const entries = delta.entries.length + (isWhole ? 0 : (row?.size ?? 0))
     return bytes <= 2 * limits.rowBytesMax && entries <= 2 * limits.rowEntriesMax

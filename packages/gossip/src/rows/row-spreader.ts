@@ -10,7 +10,7 @@ import type { Digest, RowDelta, RowPosition } from './row-types.ts'
 /** One message carries rows up to about this size; the next one carries the rest. */
 const MESSAGE_BYTES_WANTED = 262_144
 const ROW_OVERHEAD_BYTES = 128
-/** Strangers whose rows came before they did, in a burst of newcomers. */
+/** The limit on tracked unknown members, whose rows may arrive first when many members join at once. */
 const STRANGERS_MAX = 1_024
 
 /** D1–D5, D8: sends rows to peers that lack them, and requests missing versions after a gap. */
@@ -20,7 +20,7 @@ export class RowSpreader {
   readonly #settings: GossipSettings
   readonly #random: Prng
   readonly #onRow: (id: MemberId) => void
-  /** How far each peer knows each row, as far as we know. */
+  /** The last known position of each peer in each row. */
   readonly #knownBy = new Map<MemberId, Map<MemberId, RowPosition>>()
   /** Unknown members whose rows were refused. */
   readonly #strangers = new Set<MemberId>()
@@ -65,21 +65,21 @@ export class RowSpreader {
     return effects
   }
 
-  /** D3: everything that a peer with this digest lacks. */
+  /** D3: returns all rows and versions that a peer with this digest lacks. */
   answer(peer: MemberId, digest: Digest, nowMs: number): StreamMessage[] {
     if (this.#rows.noteOwn(digest.get(this.#self))) this.isDirty = true
     this.#knownBy.set(peer, new Map(digest))
     return this.#messagesFor(peer, this.#rows.owners(), nowMs)
   }
 
-  /** D4: only the rows that were asked for. */
+  /** D4: returns only the requested rows. */
   answerWant(peer: MemberId, digest: Digest, nowMs: number): StreamMessage[] {
     const known = this.#knownOf(peer)
     for (const [owner, position] of digest) known.set(owner, position)
     return this.#messagesFor(peer, [...digest.keys()], nowMs)
   }
 
-  /** Takes rows over; rows of strangers are refused (R8). Returns the question for what does not connect. */
+  /** Merges received rows, and refuses those of unknown members (R8). Returns a request for any missing versions. */
   receive(
     message: Extract<StreamMessage, { kind: 'rows' }>,
     isMember: (id: MemberId) => boolean,

@@ -1,11 +1,11 @@
 import type { MemberId } from '../member.ts'
 
-/** One value of a row as it travels. No value: deleted. */
+/** A row entry on the wire. An entry without a value is a deletion. */
 export interface WireEntry {
   readonly key: string
   readonly value: string | undefined
   readonly version: number
-  /** How much longer it holds. Lifetimes travel, not times of day: members share no clock. */
+  /** The remaining TTL. Durations are sent instead of timestamps, because members share no clock. */
   readonly ttlMs: number | undefined
 }
 
@@ -13,7 +13,7 @@ export interface WireEntry {
 export interface RowEntry {
   readonly key: string
   readonly value: string
-  /** How much longer it holds; `Infinity`: until it is changed. */
+  /** The remaining TTL, or `Infinity` if the entry does not expire. */
   readonly ttlMs: number
 }
 
@@ -23,18 +23,18 @@ export interface RowDelta {
   readonly generation: number
   readonly base: number
   readonly version: number
-  /** Of a whole row: deltas can be made from here on. */
+  /** For a whole row, the oldest version from which deltas can be computed. */
   readonly floor: number
   readonly entries: readonly WireEntry[]
 }
 
-/** How far a row is known. */
+/** The known generation and version of a row. */
 export interface RowPosition {
   readonly generation: number
   readonly version: number
 }
 
-/** How far all rows are known. */
+/** The known position of every row. */
 export type Digest = ReadonlyMap<MemberId, RowPosition>
 
 /** The result of merging a delta. */

@@ -6,7 +6,7 @@ interface Entry {
   value: string | undefined
   readonly version: number
   readonly expiresAtMs: number
-  /** When it was deleted, here. */
+  /** The local time at which the entry was deleted. */
   readonly absentSinceMs: number | undefined
 }
 
@@ -40,7 +40,7 @@ export class Row {
     return { generation: this.generation, version: this.version }
   }
 
-  /** Writes one entry under the next version. Only the owner does. */
+  /** Writes one entry with the next version. Only the row's owner may call it. */
   write(key: string, value: string | undefined, when: { readonly nowMs: number; readonly ttlMs?: number }): void {
     this.version++
     const expiresAtMs = when.ttlMs === undefined ? Number.POSITIVE_INFINITY : when.nowMs + when.ttlMs
@@ -52,7 +52,7 @@ export class Row {
     })
   }
 
-  /** The value, unless it is deleted or over. */
+  /** Returns the value, unless it is deleted or expired. */
   get(key: string, nowMs: number): string | undefined {
     const entry = this.#entries.get(key)
     return entry === undefined || entry.expiresAtMs <= nowMs ? undefined : entry.value
@@ -63,7 +63,7 @@ export class Row {
     return this.#entries.get(key)?.value !== undefined
   }
 
-  /** All that holds now. */
+  /** Returns all values that are neither deleted nor expired. */
   values(nowMs: number): Map<string, string> {
     const values = new Map<string, string>()
     for (const [key, { value, expiresAtMs }] of this.#entries) {
@@ -98,7 +98,7 @@ export class Row {
     return { owner, generation, base, version, floor: this.#floor, entries }
   }
 
-  /** Takes over a delta that connects (R4). A whole row replaces this one. */
+  /** Applies a delta that has no gap (R4). A whole row replaces this one. */
   merge(delta: RowDelta, nowMs: number): void {
     const previous = this.#entries
     const isSame = delta.generation === this.generation
@@ -143,7 +143,7 @@ export class Row {
     const known = this.#entries.get(key)
     if (known !== undefined) {
       this.#bytes -= sizeOf(key, known)
-      // Kept in the order of versions.
+      // Reinserting the entry keeps the map in version order.
       this.#entries.delete(key)
     }
     this.#entries.set(key, entry)
