@@ -1,6 +1,5 @@
 /**
- * Crashes on a broken invariant. Assertions stay on in production: a process that has lost its footing
- * must not go on writing.
+ * Crashes on a broken invariant. Assertions stay on in production: a process with corrupt state must not keep writing.
  *
  * @throws {AssertionFailed} when the condition is false
  */

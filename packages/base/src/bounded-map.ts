@@ -1,4 +1,4 @@
-/** A map that forgets its oldest entries: what is remembered for a client must not grow with clients. */
+/** A map with a size limit that evicts its oldest entries, so that per-client state cannot grow without bound. */
 export class BoundedMap<Key, Value> {
   readonly #entries = new Map<Key, Value>()
   readonly #sizeMax: number
@@ -27,7 +27,7 @@ export class BoundedMap<Key, Value> {
     this.#entries.clear()
   }
 
-  /** From the oldest on. */
+  /** Returns the keys, oldest first. */
   keys(): IterableIterator<Key> {
     return this.#entries.keys()
   }

@@ -1,8 +1,8 @@
 import type { Millis } from './ids.ts'
 
 /**
- * A clock that nobody sets, to measure with, and the one on the wall, for what people and other processes read. The wall clock may jump
- * at any moment, in both directions.
+ * A monotonic clock for measuring durations, and the wall clock for times that people and other processes read. The
+ * wall clock may jump in either direction at any moment.
  */
 export interface Clocks {
   /** Never runs backwards, and never jumps. */
@@ -19,18 +19,18 @@ export function momentOf(wallMs: Millis, clocks: Clocks): Millis {
   return clocks.nowMs() - Math.max(0, clocks.wallMs() - wallMs)
 }
 
-/** What the wall clock would have shown then, had it been right as it is now. */
+/** Converts a monotonic time to wall-clock time, using the current offset between the clocks. */
 export function wallTimeOf(momentMs: Millis, clocks: Clocks): Millis {
   return clocks.wallMs() - (clocks.nowMs() - momentMs)
 }
 
-/** Smaller differences come from steering the wall clock, not from setting it. */
+/** Smaller differences come from slewing the wall clock, not from setting it. */
 const SET_MS_MIN = 1_000
 
 /** Detects when the wall clock is set, for code that keeps wall-clock times. */
 export class SetClock {
   readonly #clocks: Clocks
-  /** How far the wall clock is ahead of the other one. */
+  /** The offset of the wall clock from the monotonic clock. */
   #aheadMs: Millis
 
   constructor(clocks: Clocks) {
@@ -38,7 +38,9 @@ export class SetClock {
     this.#aheadMs = clocks.wallMs() - clocks.nowMs()
   }
 
-  /** By how much it was set since this was asked last; 0: it was not. A machine that has slept finds it set ahead. */
+  /**
+   * Returns how far the wall clock has jumped since the last call, or 0. A system suspend appears as a forward jump.
+   */
   takeJumpMs(): Millis {
     const aheadMs = this.#clocks.wallMs() - this.#clocks.nowMs()
     const jumpMs = aheadMs - this.#aheadMs

@@ -1,6 +1,6 @@
 /**
- * Does a cookie have one of some names? Judged as browsers read it: blanks around the name do not count, nor does `=` before
- * it, since a cookie without a name is sent back as its value alone.
+ * Tests a cookie's name as browsers read it. Whitespace around the name is ignored. So is a leading `=`, because a
+ * cookie without a name is sent back as its value alone.
  */
 export type CookieTest = (text: string, start?: number) => boolean
 
@@ -8,7 +8,7 @@ const BLANK = 0x20
 const TAB = 0x09
 const EQUALS = 0x3d
 
-/** @param prefixes beginnings of names; with `=` at the end, whole names */
+/** @param prefixes name prefixes; one that ends with `=` matches a whole name */
 export function createCookieTest(prefixes: readonly string[]): CookieTest {
   const names = prefixes.map(prefix => {
     const isWhole = prefix.endsWith('=')

@@ -1,7 +1,7 @@
 const POLYNOMIAL = 0x82f63b78
 const WORD_BYTES = 4
 const BLOCK_WORDS = 4
-/** Shorter pieces are not worth a view of their words. */
+/** Shorter input is processed byte by byte, because creating a word view would cost more than it saves. */
 const WORDS_FROM_BYTES = 64
 
 // T0[b]: what byte b contributes when it is the last one; T15[b]: when fifteen more bytes follow it.
@@ -11,10 +11,10 @@ const [T0, T1, T2, T3, T4, T5, T6, T7, T8, T9, T10, T11, T12, T13, T14, T15] = b
 ]
 
 /**
- * CRC-32C (Castagnoli), the checksum of iSCSI and ext4: what tells a torn or rotten record from a whole one. Takes sixteen bytes at
- * a time: a log is read at the speed of its checksum.
+ * CRC-32C (Castagnoli), the checksum of iSCSI and ext4, which detects torn and corrupt records. It processes sixteen
+ * bytes at a time, because the checksum limits how fast a log is read.
  *
- * @param start the checksum of what came before, to go on with; 0 at the beginning
+ * @param start the checksum of the preceding bytes, or 0 at the start
  * @example crc32c(Buffer.from('123456789')) // 0xe3069283
  */
 export function crc32c(bytes: Uint8Array, start: number = 0): number {
@@ -32,7 +32,7 @@ function addBytes(before: number, bytes: Uint8Array, from: number, to: number): 
   return crc
 }
 
-/** Little-endian, as every processor that Node runs on. */
+/** Reads the words as little-endian, and so assumes a little-endian processor. */
 function addWords(before: number, words: Int32Array, end: number): number {
   let crc = before
   for (let at = 0; at < end; at += BLOCK_WORDS) {

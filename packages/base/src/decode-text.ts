@@ -1,4 +1,4 @@
-/** Every JavaScript runtime has it, but the language's own types do not. */
+/** Every JavaScript runtime has `TextDecoder`, but the ECMAScript type definitions do not. */
 declare const TextDecoder: new (
   label: string,
   options?: { fatal: boolean },
@@ -26,7 +26,9 @@ export function decodeText(bytes: Uint8Array): string {
   )
 }
 
-/** The same for certificates and keys. PEM blocks are ASCII, and the comments between them may have any encoding. */
+/**
+ * Decodes a file of certificates or keys. PEM blocks are ASCII, and the comments between them may have any encoding.
+ */
 export function decodePem(bytes: Uint8Array): string {
   return normalize(new TextDecoder(encodingOf(bytes)).decode(bytes))
 }

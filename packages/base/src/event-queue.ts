@@ -5,7 +5,7 @@ export interface QueuedEvent {
   readonly run: () => void
 }
 
-/** For simulators: events by virtual time; equal times in the order they were scheduled. A binary heap. */
+/** A binary heap of simulator events, ordered by virtual time and then by the order in which they were scheduled. */
 export class EventQueue {
   readonly #heap: QueuedEvent[] = []
   #sequence = 0

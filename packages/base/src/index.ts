@@ -1,7 +1,7 @@
 /**
- * What every other package stands on: results, errors, ids, a checksum, seeded chance, misspelt words, names of cookies, the logging
- * port, the queue of the simulators.
- * Pure: no Node API, no clock, no randomness of its own.
+ * The basics that all other packages use: results, errors, ids, checksums, seeded random numbers, spelling suggestions,
+ * cookie name tests, the logger interface and the simulators' event queue. The code is pure: it uses no Node API, clock
+ * or randomness of its own.
  */
 export { AssertionFailed, assert, assertNever } from './assert.ts'
 export { type Clocks, momentOf, SetClock, wallTimeOf } from './clocks.ts'

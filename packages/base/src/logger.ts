@@ -1,4 +1,4 @@
-/** What shells log through. Fields first, then a sentence; implementations redact and bound. */
+/** The logging interface. Each method takes fields, then a message. Implementations redact secrets and limit sizes. */
 export interface Logger {
   debug(fields: Readonly<Record<string, unknown>>, message: string): void
   info(fields: Readonly<Record<string, unknown>>, message: string): void

@@ -1,7 +1,7 @@
 /**
  * MD5 of a string's UTF-8 bytes as 32 lower-case hex digits (RFC 1321).
  *
- * Names things (service ids, etags); never protects them. Lone surrogates count as U+FFFD, as in every UTF-8 encoder.
+ * It is used for service ids and etags, never for security. Lone surrogates count as U+FFFD, as in every UTF-8 encoder.
  * Pure code cannot use the runtime's hash, hence this one; about 1 µs per 100 characters.
  */
 export function md5(text: string): string {

@@ -1,6 +1,6 @@
-/** So many letters, and at most a third of them, may be wrong for a word to be taken for a misspelt one. */
+/** A word counts as a misspelling if at most this many letters, and at most a third of them, are wrong. */
 const MISSPELT_LETTERS_MAX = 2
-/** Longer words are not compared: no known one comes near. */
+/** Longer words are not compared, because all known words are much shorter. */
 const WORD_CHARS_MAX = 64
 
 /**
@@ -27,7 +27,7 @@ function normalise(word: string): string {
   return word.replaceAll(/[-_ .?]/g, '').toLowerCase()
 }
 
-/** How many letters must be added, removed or changed to make one of the other (Levenshtein). */
+/** Returns the Levenshtein distance: the number of insertions, deletions and substitutions between two words. */
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, index) => index)
   for (let i = 1; i <= from.length; i++) {

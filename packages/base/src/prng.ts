@@ -1,4 +1,4 @@
-/** A source of chance. Pure code takes one as a parameter so that equal seeds give equal runs. */
+/** A source of random numbers. Pure code takes one as a parameter, so that equal seeds give equal runs. */
 export interface Prng {
   /** Uniform in [0, 1). */
   next(): number

@@ -1,8 +1,8 @@
-/** What every operational failure carries; `cause` is logged, never sent to a user. */
+/** The properties of an operational failure. `cause` is logged, but never sent to a user. */
 export interface WaiterErrorOptions {
   /** Stable machine-readable code, for example `WTR_NO_LEADER`. */
   readonly code: string
-  /** HTTP status of the answer when this failure ends a request. */
+  /** The HTTP status of the response if this failure ends a request. */
   readonly status?: number
   /** True when the same call may succeed later without being changed. */
   readonly retryable?: boolean
