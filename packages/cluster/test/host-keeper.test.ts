@@ -9,10 +9,10 @@ import t, { type Test } from 'tap'
 import { HostKeeper } from '../src/leading/host-keeper.ts'
 
 /** Control processes of one host. */
-function createSeats(test: Test) {
+function createHost(test: Test) {
   const dataDir = mkdtempSync(join(tmpdir(), 'waiter-keeper-'))
   const opened: string[] = []
-  const seat = (name: string): HostKeeper => {
+  const createKeeper = (name: string): HostKeeper => {
     const open = (fence?: Fence) => {
       opened.push(name)
       return createProcessScheduler({ dataDir, ...(fence === undefined ? {} : { fence }) })
@@ -28,15 +28,15 @@ function createSeats(test: Test) {
     return keeper
   }
   test.teardown(() => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 }))
-  return { seat, opened }
+  return { createKeeper, opened }
 }
 
 const SLEEPS = createExampleDefinition('s', 'exec sleep 1000')
 const NOT_HERE = { code: 'WTR_NOT_HOST_KEEPER' }
 
 t.test('nothing is opened before a leader comes, and then once', async test => {
-  const { seat, opened } = createSeats(test)
-  const one = seat('one')
+  const { createKeeper, opened } = createHost(test)
+  const one = createKeeper('one')
   test.throws(() => one.current(), NOT_HERE)
   test.same(opened, [])
   const [kept, again] = await Promise.all([one.take({ term: 3 }), one.take({ term: 3 })])
@@ -47,8 +47,8 @@ t.test('nothing is opened before a leader comes, and then once', async test => {
 })
 
 t.test('the process that the leader goes to takes over; the other one notices and can have it back', async test => {
-  const { seat, opened } = createSeats(test)
-  const [one, two] = [seat('one'), seat('two')]
+  const { createKeeper, opened } = createHost(test)
+  const [one, two] = [createKeeper('one'), createKeeper('two')]
   const first = await one.take({ term: 3 })
   await first.scheduler.create(SLEEPS, 1, { term: 3 })
   const second = await two.take({ term: 3 })
@@ -61,8 +61,8 @@ t.test('the process that the leader goes to takes over; the other one notices an
 })
 
 t.test('a leader of an earlier term cannot take over', async test => {
-  const { seat } = createSeats(test)
-  const [one, two] = [seat('one'), seat('two')]
+  const { createKeeper } = createHost(test)
+  const [one, two] = [createKeeper('one'), createKeeper('two')]
   const { scheduler } = await one.take({ term: 5 })
   await test.rejects(two.take({ term: 4 }), { code: 'WTR_FENCED' })
   await test.rejects(one.take({ term: 4 }), { code: 'WTR_FENCED' })
@@ -70,8 +70,8 @@ t.test('a leader of an earlier term cannot take over', async test => {
 })
 
 t.test('a stopping host reports the end of its instances, and accepts no more orders', async test => {
-  const { seat } = createSeats(test)
-  const one = seat('one')
+  const { createKeeper } = createHost(test)
+  const one = createKeeper('one')
   const { scheduler } = await one.take({ term: 1 })
   await using view = new SchedulerView(scheduler)
   await scheduler.create(SLEEPS, 1, { term: 1 })

@@ -1,8 +1,8 @@
 import { silentLogger } from '@waiter/base'
 import t from 'tap'
-import { Leadership, type Reign } from '../src/leading/leadership.ts'
+import { Leadership, type LeaderSession } from '../src/leading/leadership.ts'
 
-interface FakeReign extends Reign {
+interface FakeSession extends LeaderSession {
   readonly term: number
   isHalted: boolean
   readonly gone: PromiseWithResolvers<void>
@@ -14,44 +14,44 @@ function createWorld() {
   const begun: {
     readonly term: number
     readonly signal: AbortSignal
-    readonly done: PromiseWithResolvers<FakeReign>
+    readonly done: PromiseWithResolvers<FakeSession>
   }[] = []
-  const leadership = new Leadership<FakeReign>({
+  const leadership = new Leadership<FakeSession>({
     begin: (term, signal) => {
-      const done = Promise.withResolvers<FakeReign>()
+      const done = Promise.withResolvers<FakeSession>()
       events.push(`begin ${term}`)
       begun.push({ term, signal, done })
       return done.promise
     },
-    onChange: reign => events.push(reign === undefined ? 'nobody' : `serves ${reign.term}`),
+    onChange: session => events.push(session === undefined ? 'nobody' : `serves ${session.term}`),
     log: silentLogger,
   })
-  const reignOf = (term: number): FakeReign => {
+  const sessionOf = (term: number): FakeSession => {
     const gone = Promise.withResolvers<void>()
-    const reign: FakeReign = {
+    const session: FakeSession = {
       term,
       gone,
       isHalted: false,
       halt: () => {
-        if (!reign.isHalted) events.push(`halt ${term}`)
-        reign.isHalted = true
+        if (!session.isHalted) events.push(`halt ${term}`)
+        session.isHalted = true
       },
       ended: () => gone.promise,
     }
-    return reign
+    return session
   }
   const settle = async (): Promise<void> => {
     const TURNS = 5
     for (let turn = 0; turn < TURNS; turn++) await new Promise(setImmediate)
   }
-  return { events, begun, leadership, reignOf, settle }
+  return { events, begun, leadership, sessionOf, settle }
 }
 
 t.test('it begins with the leadership and is halted within the turn in which that is lost', async t => {
-  const { events, begun, leadership, reignOf, settle } = createWorld()
+  const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
-  const reign = reignOf(3)
-  begun[0]?.done.resolve(reign)
+  const session = sessionOf(3)
+  begun[0]?.done.resolve(session)
   await settle()
   t.same(events, ['begin 3', 'serves 3'])
   leadership.set(undefined)
@@ -60,9 +60,9 @@ t.test('it begins with the leadership and is halted within the turn in which tha
 })
 
 t.test('the next one waits until nothing of the former acts any more', async t => {
-  const { events, begun, leadership, reignOf, settle } = createWorld()
+  const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
-  const former = reignOf(3)
+  const former = sessionOf(3)
   begun[0]?.done.resolve(former)
   await settle()
   leadership.set(undefined)
@@ -71,19 +71,19 @@ t.test('the next one waits until nothing of the former acts any more', async t =
   t.notOk(events.includes('begin 7'))
   former.gone.resolve()
   await settle()
-  begun[1]?.done.resolve(reignOf(7))
+  begun[1]?.done.resolve(sessionOf(7))
   await settle()
   t.same(events.slice(-2), ['begin 7', 'serves 7'])
   t.equal(leadership.current?.term, 7)
 })
 
 t.test('a leadership that is lost while it begins never serves', async t => {
-  const { events, begun, leadership, reignOf, settle } = createWorld()
+  const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   leadership.set(undefined)
-  const reign = reignOf(3)
-  begun[0]?.done.resolve(reign)
-  reign.gone.resolve()
+  const session = sessionOf(3)
+  begun[0]?.done.resolve(session)
+  session.gone.resolve()
   await settle()
   t.same(events, ['begin 3', 'halt 3'])
   t.equal(leadership.current, undefined)
@@ -93,37 +93,37 @@ t.test('a leadership that is lost while it begins never serves', async t => {
 })
 
 t.test('a beginning that fails is tried again while this node leads', async t => {
-  const { events, begun, leadership, reignOf, settle } = createWorld()
+  const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   begun[0]?.done.reject(new Error('no scheduler'))
   while (begun.length < 2) await settle()
-  begun[1]?.done.resolve(reignOf(3))
+  begun[1]?.done.resolve(sessionOf(3))
   await settle()
   t.same(events, ['begin 3', 'begin 3', 'serves 3'])
 })
 
 t.test('frozen, it keeps what runs, whatever becomes of the leadership', async t => {
-  const { events, begun, leadership, reignOf, settle } = createWorld()
+  const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
-  const reign = reignOf(3)
-  begun[0]?.done.resolve(reign)
+  const session = sessionOf(3)
+  begun[0]?.done.resolve(session)
   await settle()
-  t.equal(await leadership.freeze(), reign)
+  t.equal(await leadership.freeze(), session)
   leadership.set(undefined)
   leadership.set(9)
   await settle()
   t.same(events, ['begin 3', 'serves 3'])
-  t.notOk(reign.isHalted)
+  t.notOk(session.isHalted)
 })
 
 t.test('frozen while it begins, nothing is left running', async t => {
-  const { begun, leadership, reignOf } = createWorld()
+  const { begun, leadership, sessionOf } = createWorld()
   leadership.set(3)
   const frozen = leadership.freeze()
   t.ok(begun[0]?.signal.aborted)
-  const reign = reignOf(3)
-  reign.gone.resolve()
-  begun[0]?.done.resolve(reign)
+  const session = sessionOf(3)
+  session.gone.resolve()
+  begun[0]?.done.resolve(session)
   t.equal(await frozen, undefined)
-  t.ok(reign.isHalted)
+  t.ok(session.isHalted)
 })

@@ -14,7 +14,7 @@ t.test('silence counts from the last contact with the current leader', async tes
   test.equal(silence.ofMember(2, 1_000), 900)
   silence.begin(2_000)
   silence.note(2_000, rows(1))
-  test.equal(silence.ofMember(2, 2_050), 50, 'what an earlier reign heard does not count')
+  test.equal(silence.ofMember(2, 2_050), 50, 'what an earlier leader heard does not count')
   silence.note(3_000, [{ id: 1, isRecentlyActive: true }])
   test.equal(silence.ofMember(2, 4_000), 0, 'it is none any more')
 })

@@ -18,7 +18,7 @@ import { findMembers, type ProcessTree } from '../src/process/process-tree.ts'
 import { Sandboxes } from '../src/process/sandboxes.ts'
 import { applyEnded, applyFailure, createServiceState } from '../src/process/service-state.ts'
 import { computeBackoffMs } from '../../schedulers/src/restart-backoff.ts'
-import { Tenancy } from '../src/process/tenancy.ts'
+import { DirectoryOwnership } from '../src/process/directory-ownership.ts'
 import { Turns } from '../src/process/turns.ts'
 import { portRange } from './support/ports.ts'
 
@@ -451,12 +451,12 @@ t.test('stderr: bytes that are no text stay within the limit', async t => {
   t.ok(Buffer.byteLength(readLastWords(directory).stderrTail) <= 2048)
 })
 
-t.test('tenancy: the last to open owns, and terms only grow, also across objects', async t => {
+t.test('ownership: the last to open owns, and terms only grow, also across objects', async t => {
   const directory = makeDir(t)
-  const first = new Tenancy(directory)
+  const first = new DirectoryOwnership(directory)
   first.checkFence({ term: 4 })
   t.ok(first.isOwner())
-  const second = new Tenancy(directory)
+  const second = new DirectoryOwnership(directory)
   t.notOk(first.isOwner())
   t.ok(second.isOwner())
   t.throws(() => second.checkFence({ term: 3 }), { code: 'WTR_FENCED', status: 409 })
@@ -489,11 +489,11 @@ t.test('working directories have short names, and those of 0.1.0 are found where
 
 t.test('a directory belongs to the highest term, even if a lower one opened it last', async t => {
   const directory = t.testdir()
-  const fifth = new Tenancy(directory, { term: 5 })
-  const seventh = new Tenancy(directory, { term: 7 })
+  const fifth = new DirectoryOwnership(directory, { term: 5 })
+  const seventh = new DirectoryOwnership(directory, { term: 7 })
   t.notOk(fifth.isOwner())
   t.ok(seventh.isOwner())
-  t.throws(() => new Tenancy(directory, { term: 6 }), { code: 'WTR_FENCED' })
+  t.throws(() => new DirectoryOwnership(directory, { term: 6 }), { code: 'WTR_FENCED' })
   t.ok(seventh.isOwner(), 'a refused one takes nothing')
   // A deposed leader that was held up right after it had looked at the fence.
   writeFileSync(join(directory, 'owner.json'), JSON.stringify({ nonce: 'late', pid: 1, term: 5 }))

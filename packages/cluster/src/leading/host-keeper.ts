@@ -1,6 +1,6 @@
 import { type Logger, WaiterError } from '@waiter/base'
 import type { Fence, HostCapacity, HostScheduler } from '@waiter/schedulers'
-import { type HostSeat, type KeptHost, notHostKeeper } from '../remote/host-scheduler-service.ts'
+import { type HostSchedulerProvider, type KeptHost, notHostKeeper } from '../remote/host-scheduler-service.ts'
 
 export interface HostKeeperOptions {
   readonly hostId: string
@@ -14,10 +14,10 @@ export interface HostKeeperOptions {
 
 /**
  * Runs this host's scheduler for a leader on another host. The keeper is the control process that the leader watches,
- * and it continues without a leader. If two claim the directory (`Tenancy`), the later term wins, then the later claim.
+ * and it continues without a leader. If two claim the directory (`DirectoryOwnership`), the later term wins, then the later claim.
  * The other process stops acting.
  */
-export class HostKeeper implements HostSeat {
+export class HostKeeper implements HostSchedulerProvider {
   readonly #options: HostKeeperOptions
   #kept: HostScheduler | undefined
   /** One after the other. */

@@ -4,18 +4,18 @@ import type { Logger, Term } from '@waiter/base'
 const RETRY_MS = 500
 
 /** The components that run while this node leads. */
-export interface Reign {
+export interface LeaderSession {
   /** At once: from here on it decides nothing more. Nothing that runs is touched. */
   halt(): void
   /** Resolves when nothing of it acts any more. */
   ended(): Promise<void>
 }
 
-export interface LeadershipOptions<R extends Reign> {
+export interface LeadershipOptions<R extends LeaderSession> {
   /** Starts what a leader runs; resolves when it can serve. */
   readonly begin: (term: Term, signal: AbortSignal) => Promise<R>
-  /** Called with the reign that serves now; undefined: this node does not lead, or not yet. */
-  readonly onChange: (reign: R | undefined) => void
+  /** Called with the session that serves now; undefined: this node does not lead, or not yet. */
+  readonly onChange: (session: R | undefined) => void
   /** The system's timer unless given. */
   readonly pause?: (ms: number) => Promise<void>
   readonly log: Logger
@@ -25,7 +25,7 @@ export interface LeadershipOptions<R extends Reign> {
  * Runs the leader while this node leads, one at a time: the next one begins when nothing of the former acts any more. Losing
  * the leadership halts it within the same turn.
  */
-export class Leadership<R extends Reign> {
+export class Leadership<R extends LeaderSession> {
   readonly #options: LeadershipOptions<R>
   #wanted: { readonly term: Term; readonly end: AbortController } | undefined
   #current: R | undefined
@@ -54,7 +54,7 @@ export class Leadership<R extends Reign> {
     })
   }
 
-  /** Ignores all further changes of leadership. @returns the running reign, if any */
+  /** Ignores all further changes of leadership. @returns the running session, if any */
   async freeze(): Promise<R | undefined> {
     this.#isFrozen = true
     if (this.#current === undefined) this.#wanted?.end.abort()
@@ -75,13 +75,13 @@ export class Leadership<R extends Reign> {
         continue
       }
       try {
-        const reign = await begin(wanted.term, wanted.end.signal)
-        this.#current = reign
+        const session = await begin(wanted.term, wanted.end.signal)
+        this.#current = session
         if (wanted === this.#wanted && !wanted.end.signal.aborted) {
-          onChange(reign)
+          onChange(session)
           return
         }
-        reign.halt()
+        session.halt()
       } catch (error) {
         if (wanted.end.signal.aborted) continue
         log.error({ err: error, term: wanted.term }, 'cannot start as leader; retrying')

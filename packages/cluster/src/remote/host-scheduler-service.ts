@@ -22,7 +22,7 @@ export interface KeptHost {
 }
 
 /** How a control process gets the scheduler of its host. */
-export interface HostSeat {
+export interface HostSchedulerProvider {
   /**
    * The leader of this term has come here to have the scheduler kept: this process takes it over, from whichever process
    * of the host had it.
@@ -49,7 +49,11 @@ export function notHostKeeper(hostId: string): WaiterError {
  *
  * @param hostId a call for another host is refused: addresses are used again
  */
-export function createHostSchedulerHandlers(hostId: string, seat: HostSeat, log: Logger): HostSchedulerServiceServer {
+export function createHostSchedulerHandlers(
+  hostId: string,
+  provider: HostSchedulerProvider,
+  log: Logger,
+): HostSchedulerServiceServer {
   const fenceOf = (order: HostOrder | undefined): Fence => {
     if (order === undefined || order.hostId !== hostId) throw notHostKeeper(order?.hostId ?? '')
     return { term: order.term }
@@ -62,14 +66,14 @@ export function createHostSchedulerHandlers(hostId: string, seat: HostSeat, log:
     (call: ServerUnaryCall<Request, Response>, callback: sendUnaryData<Response>): void =>
       void answer(callback, log, async () => {
         const fence = fenceOf(call.request.order)
-        return await work(seat.current().scheduler, call.request, fence)
+        return await work(provider.current().scheduler, call.request, fence)
       })
   const watchers = new Watchers()
   return {
     watchHost: (call: ServerWritableStream<WatchHostRequest, WatchHostResponse>) =>
       void serveStream(call, async function* (signal) {
         const fence = fenceOf(call.request.order)
-        const host = await seat.take(fence)
+        const host = await provider.take(fence)
         using watcher = watchers.admit(fence)
         yield* watchHost(host, call, AbortSignal.any([signal, watcher.signal]))
       }),

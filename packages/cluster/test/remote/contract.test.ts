@@ -7,7 +7,7 @@ import { fastKitchenCommand } from '@waiter/testkit'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import { RemoteHost } from '../../src/remote/remote-host.ts'
 import t from 'tap'
-import { openSeat } from '../support/host-world.ts'
+import { openControl } from '../support/host-world.ts'
 import { auth } from '../../../protocol/test/support/rpc-world.ts'
 
 const SERVER = 'require("node:http").createServer((q,r)=>r.end("ok")).listen(process.env.PORT0)'
@@ -33,8 +33,8 @@ async function openFleet(directories: readonly string[]) {
       const hostId = `host-${index}`
       const [scheduler, idle, keeper] = [
         await createProcessScheduler({ dataDir }),
-        await openSeat(hostId),
-        await openSeat(hostId),
+        await openControl(hostId),
+        await openControl(hostId),
       ]
       keeper.kept = scheduler
       const host = new RemoteHost({ hostId, term: TERM, auth, addresses: [idle.address, keeper.address] })

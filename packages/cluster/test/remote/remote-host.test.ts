@@ -8,7 +8,7 @@ import { createExampleDefinition, SchedulerView } from '@waiter/testkit/schedule
 import { RemoteHost } from '../../src/remote/remote-host.ts'
 import t, { type Test } from 'tap'
 import { FakeScheduler } from '../../../leader/test/support/fake-scheduler.ts'
-import { openSeat } from '../support/host-world.ts'
+import { openControl } from '../support/host-world.ts'
 import { auth, SECRET } from '../../../protocol/test/support/rpc-world.ts'
 
 const SERVICE = createExampleDefinition('s', 'true')
@@ -31,48 +31,48 @@ async function firstEvent(host: RemoteHost): Promise<SchedulerEvent | undefined>
 }
 
 t.test('the process that keeps the scheduler is found among those of the host, and found again', async test => {
-  const seats = [await openSeat('a'), await openSeat('a'), await openSeat('a')] as const
-  test.teardown(() => seats.map(seat => seat.close()))
+  const controls = [await openControl('a'), await openControl('a'), await openControl('a')] as const
+  test.teardown(() => controls.map(control => control.close()))
   const fleet = new FleetScheduler({ firstWordMsMax: 60_000 })
   test.teardown(() => fleet.stop())
   const host = openHost(
     test,
-    seats.map(seat => seat.address),
+    controls.map(control => control.address),
   )
   const scheduler = new FakeScheduler(Date.now)
-  seats[1].kept = scheduler
+  controls[1].kept = scheduler
   fleet.setHosts([host])
   await using view = new SchedulerView(fleet)
   await view.until('the host is found', () => fleet.describeHosts().every(one => one.contact === 'up'))
   await fleet.create(SERVICE, 1, FENCE)
   await view.until('it is known', () => view.services.has('s'))
   // It dies; another one of the host takes the scheduler over.
-  seats[1].close()
-  seats[2].kept = scheduler
+  controls[1].close()
+  controls[2].kept = scheduler
   await view.until('listed again', () => view.listings >= 2)
   await fleet.scale('s', 2, FENCE)
   test.equal(view.services.get('s')?.requested, 2)
 })
 
 t.test('a leader whose successor has been there is refused before it hears anything', async test => {
-  const seat = await openSeat('a')
-  test.teardown(() => seat.close())
+  const control = await openControl('a')
+  test.teardown(() => control.close())
   const scheduler = new FakeScheduler(Date.now)
-  seat.kept = scheduler
-  test.match(await firstEvent(openHost(test, [seat.address], 7)), { kind: 'listing' })
-  await test.rejects(firstEvent(openHost(test, [seat.address], 6)), { code: 'WTR_FENCED' })
+  control.kept = scheduler
+  test.match(await firstEvent(openHost(test, [control.address], 7)), { kind: 'listing' })
+  await test.rejects(firstEvent(openHost(test, [control.address], 6)), { code: 'WTR_FENCED' })
   test.equal(scheduler.machine.term, 7)
 })
 
 t.test('a leader that does not know of its successor hears nothing any more once that one watches', async test => {
-  const seat = await openSeat('a')
-  test.teardown(() => seat.close())
+  const control = await openControl('a')
+  test.teardown(() => control.close())
   const scheduler = new FakeScheduler(Date.now)
-  seat.kept = scheduler
+  control.kept = scheduler
   await scheduler.create(SERVICE, 1, FENCE)
   const abort = new AbortController()
   test.teardown(() => abort.abort())
-  const [deposed, leading] = [openHost(test, [seat.address], 6), openHost(test, [seat.address], 7)]
+  const [deposed, leading] = [openHost(test, [control.address], 6), openHost(test, [control.address], 7)]
   const heardBefore = deposed.watch(abort.signal)[Symbol.asyncIterator]()
   const heard = leading.watch(abort.signal)[Symbol.asyncIterator]()
   const nextHeard = async (): Promise<string> => {
@@ -91,8 +91,8 @@ t.test('a leader that does not know of its successor hears nothing any more once
 })
 
 t.test('a host hears what is used, many services at once, and of each only now and then', async test => {
-  const seat = await openSeat('a')
-  test.teardown(() => seat.close())
+  const control = await openControl('a')
+  test.teardown(() => control.close())
   const calls: string[] = []
   const [first, told] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const scheduler = Object.assign(new FakeScheduler(Date.now), {
@@ -102,8 +102,8 @@ t.test('a host hears what is used, many services at once, and of each only now a
       if (id === 'last') told.resolve()
     },
   })
-  seat.kept = scheduler
-  const host = openHost(test, [seat.address])
+  control.kept = scheduler
+  const host = openHost(test, [control.address])
   const abort = new AbortController()
   test.teardown(() => abort.abort())
   const events = host.watch(abort.signal)[Symbol.asyncIterator]()
@@ -116,13 +116,13 @@ t.test('a host hears what is used, many services at once, and of each only now a
 })
 
 t.test('what a host could not be told is said again', async test => {
-  const seat = await openSeat('a')
-  test.teardown(() => seat.close())
+  const control = await openControl('a')
+  test.teardown(() => control.close())
   const told = Promise.withResolvers<string>()
-  seat.kept = Object.assign(new FakeScheduler(Date.now), { noteUse: (id: string) => told.resolve(id) })
+  control.kept = Object.assign(new FakeScheduler(Date.now), { noteUse: (id: string) => told.resolve(id) })
   const failed = Promise.withResolvers<void>()
   const log = { ...silentLogger, debug: () => failed.resolve() }
-  const host = new RemoteHost({ hostId: 'a', term: FENCE.term, auth, addresses: [seat.address], log })
+  const host = new RemoteHost({ hostId: 'a', term: FENCE.term, auth, addresses: [control.address], log })
   test.teardown(() => host.close())
   host.noteUse('s')
   await within(failed.promise, 'the first attempt to fail')
@@ -134,19 +134,19 @@ t.test('what a host could not be told is said again', async test => {
 })
 
 t.test('a host is not mistaken for another one that has its former address', async test => {
-  const seat = await openSeat('b')
-  test.teardown(() => seat.close())
-  seat.kept = new FakeScheduler(Date.now)
-  await test.rejects(firstEvent(openHost(test, [seat.address])), { code: 'WTR_NOT_HOST_KEEPER' })
+  const control = await openControl('b')
+  test.teardown(() => control.close())
+  control.kept = new FakeScheduler(Date.now)
+  await test.rejects(firstEvent(openHost(test, [control.address])), { code: 'WTR_NOT_HOST_KEEPER' })
 })
 
 t.test('whoever is not of the cluster hears and orders nothing', async test => {
-  const seat = await openSeat('a')
-  test.teardown(() => seat.close())
+  const control = await openControl('a')
+  test.teardown(() => control.close())
   const scheduler = new FakeScheduler(Date.now)
-  seat.kept = scheduler
+  control.kept = scheduler
   const stranger = createNodeAuth({ secrets: [`not ${SECRET}`], nodeId: 'stranger' })
-  const host = new RemoteHost({ hostId: 'a', term: 9, auth: stranger, addresses: [seat.address] })
+  const host = new RemoteHost({ hostId: 'a', term: 9, auth: stranger, addresses: [control.address] })
   test.teardown(() => host.close())
   await test.rejects(firstEvent(host), { code: /^WTR_(NODE_REFUSED|HOST_UNREACHABLE)$/ })
   test.equal(scheduler.machine.term, 0)
@@ -175,13 +175,13 @@ for (const [release, isLowered] of [
   ['earlier', false],
 ] as const)
   t.test(`a host of ${release} release is asked to request less`, async test => {
-    const seat = await openSeat('a', release)
-    test.teardown(() => seat.close())
+    const control = await openControl('a', release)
+    test.teardown(() => control.close())
     const scheduler = new FakeScheduler(Date.now)
     scheduler.startFailure = {}
     await scheduler.create(SERVICE, 3, FENCE)
-    seat.kept = scheduler
-    const host = openHost(test, [seat.address])
+    control.kept = scheduler
+    const host = openHost(test, [control.address])
     const abort = new AbortController()
     test.teardown(() => abort.abort())
     await host.watch(abort.signal)[Symbol.asyncIterator]().next()
@@ -196,12 +196,12 @@ t.test('without anybody who keeps it, an order is refused at once', async test =
 })
 
 t.test('a leader that reads slowly gets a listing instead of everything it missed', async test => {
-  const seat = await openSeat('a')
-  test.teardown(() => seat.close())
+  const control = await openControl('a')
+  test.teardown(() => control.close())
   const services = [{ definition: SERVICE, requested: 1, instances: [] }]
   const hub = new EventHub(() => services)
-  seat.kept = Object.assign(new FakeScheduler(Date.now), { watch: (signal: AbortSignal) => hub.watch(signal) })
-  const host = openHost(test, [seat.address])
+  control.kept = Object.assign(new FakeScheduler(Date.now), { watch: (signal: AbortSignal) => hub.watch(signal) })
+  const host = openHost(test, [control.address])
   const abort = new AbortController()
   test.teardown(() => abort.abort())
   const events = host.watch(abort.signal)[Symbol.asyncIterator]()

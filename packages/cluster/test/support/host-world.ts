@@ -1,13 +1,17 @@
 import { silentLogger } from '@waiter/base'
 import { HostSchedulerServiceService, type RpcServer, startRpcServer } from '@waiter/protocol'
 import type { Fence, Scheduler } from '@waiter/schedulers'
-import { createHostSchedulerHandlers, type HostSeat, notHostKeeper } from '../../src/remote/host-scheduler-service.ts'
+import {
+  createHostSchedulerHandlers,
+  type HostSchedulerProvider,
+  notHostKeeper,
+} from '../../src/remote/host-scheduler-service.ts'
 import { auth } from '../../../protocol/test/support/rpc-world.ts'
 
 type Kept = Scheduler & { admit(fence: Fence): void }
 
 /** A control process of a host: it may keep the host's scheduler, or not. */
-export interface ControlSeat {
+export interface FakeControl {
   readonly address: string
   kept: Kept | undefined
   /** The host is about to stop. */
@@ -16,7 +20,7 @@ export interface ControlSeat {
 }
 
 /** Serves what `kept` is set to, on a port of its own; an earlier release knows no `lowerHosted`. */
-export async function openSeat(hostId: string, release: 'this' | 'earlier' = 'this'): Promise<ControlSeat> {
+export async function openControl(hostId: string, release: 'this' | 'earlier' = 'this'): Promise<FakeControl> {
   const own: { address: string; kept: Kept | undefined; drains: boolean; close(): void } = {
     address: '',
     kept: undefined,
@@ -28,14 +32,14 @@ export async function openSeat(hostId: string, release: 'this' | 'earlier' = 'th
     return own.kept
   }
   const capacity = { cpus: 8, memMb: 4096 }
-  const seat: HostSeat = {
+  const provider: HostSchedulerProvider = {
     take: async fence => {
       keptNow().admit(fence)
       return { capacity, scheduler: keptNow(), drains: () => own.drains }
     },
     current: () => ({ capacity, scheduler: keptNow(), drains: () => own.drains }),
   }
-  const { lowerHosted, ...known } = createHostSchedulerHandlers(hostId, seat, silentLogger)
+  const { lowerHosted, ...known } = createHostSchedulerHandlers(hostId, provider, silentLogger)
   const handlers = release === 'this' ? { ...known, lowerHosted } : known
   const server: RpcServer = await startRpcServer(
     { host: '127.0.0.1', port: 0 },

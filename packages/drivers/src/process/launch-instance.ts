@@ -5,7 +5,7 @@ import type { UserIdentity } from './accounts.ts'
 import type { Cgroup } from './cgroup.ts'
 import { endLaunch } from './end-orphans.ts'
 import { Instance, type InstanceContext } from './instance.ts'
-import { computeEnvironment, type InstanceSeat, type ResolvedProcessOptions } from './process-options.ts'
+import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 
 /** Instances pretend to run on ten hosts, so that "fails on distinct hosts" rules can be met on one machine. */
@@ -40,10 +40,10 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
     context.ports.releaseUnused(ports)
     return null
   }
-  const seat = chooseSeat(launch, ports)
+  const allocation = allocate(launch, ports)
   let instance: Instance | null = null
   try {
-    instance = await spawnInstance(launch, seat, identity)
+    instance = await spawnInstance(launch, allocation, identity)
     return instance
   } catch (cause) {
     throw schedulerError(
@@ -57,18 +57,18 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
   } finally {
     if (instance === null) {
       context.ports.releaseUnused(ports)
-      context.files.removeInstance(definition.id, seat.instanceId)
+      context.files.removeInstance(definition.id, allocation.instanceId)
     }
   }
 }
 
-function chooseSeat(launch: Launch, ports: readonly number[]): InstanceSeat {
+function allocate(launch: Launch, ports: readonly number[]): InstanceAllocation {
   const { context, options, definition } = launch
   const { prng, timers } = options
   const unique = `${Math.floor(timers.nowMs()).toString(36)}-${prng.below(ID_CHANCE).toString(36).padStart(6, '0')}`
   const instanceId = `${definition.id}.${unique}`
   const directory = context.files.sandboxes.find(definition.id, instanceId)
-  if (existsSync(directory)) return chooseSeat(launch, ports) // an instance of another service, by chance
+  if (existsSync(directory)) return allocate(launch, ports) // an instance of another service, by chance
   return {
     instanceId,
     host: options.network?.advertise ?? `127.0.0.${1 + prng.below(LOOPBACK_HOSTS)}`,
@@ -80,19 +80,19 @@ function chooseSeat(launch: Launch, ports: readonly number[]): InstanceSeat {
 
 async function spawnInstance(
   launch: Launch,
-  seat: InstanceSeat,
+  allocation: InstanceAllocation,
   identity: UserIdentity | null,
 ): Promise<Instance | null> {
   const { context, definition, streak } = launch
-  mkdirSync(seat.directory, { mode: 0o700 }) // fails if it exists: an id is never used twice
-  if (identity !== null) chownSync(seat.directory, identity.uid, identity.gid)
-  const before = createRecord(launch, seat)
-  const cgroup = createCgroup(launch, seat, identity)
+  mkdirSync(allocation.directory, { mode: 0o700 }) // fails if it exists: an id is never used twice
+  if (identity !== null) chownSync(allocation.directory, identity.uid, identity.gid)
+  const before = createRecord(launch, allocation)
+  const cgroup = createCgroup(launch, allocation, identity)
   const place = cgroup === null ? {} : { cgroup: cgroup.path }
   const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
   context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
   const spawnedAtMs = launch.options.timers.wallMs()
-  const child = await startShell(launch, seat, identity, cgroup)
+  const child = await startShell(launch, allocation, identity, cgroup)
   if (child === null) return null
   const { pid, startTicks } = child
   const record: InstanceRecord = {
@@ -102,7 +102,7 @@ async function spawnInstance(
   const instance = new Instance(context, {
     definition,
     record,
-    sandbox: seat.directory,
+    sandbox: allocation.directory,
     pid,
     startTicks,
     child,
@@ -113,7 +113,7 @@ async function spawnInstance(
     context.files.writeInstance({ ...stored, pid, startTicks, record })
   } catch (cause) {
     // Continue: the intent is on disk, so the next start finds the process by its environment.
-    context.log.error({ instanceId: seat.instanceId, cause: String(cause) }, 'cannot write instance file')
+    context.log.error({ instanceId: allocation.instanceId, cause: String(cause) }, 'cannot write instance file')
   }
   return instance
 }
@@ -121,14 +121,14 @@ async function spawnInstance(
 /** Nothing runs when it throws, or when it returns null because the instance is not wanted any more. */
 async function startShell(
   launch: Launch,
-  seat: InstanceSeat,
+  allocation: InstanceAllocation,
   identity: UserIdentity | null,
   cgroup: Cgroup | null,
 ): Promise<Child | null> {
   const { context, options, definition } = launch
-  const { directory } = seat
+  const { directory } = allocation
   const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
-  const environment = computeEnvironment(options, definition, seat)
+  const environment = computeEnvironment(options, definition, allocation)
   const child = await context.shell
     .start({ command: definition.effective.cmd, directory, environment, identity, cgroup })
     .catch(async cause => {
@@ -143,25 +143,28 @@ async function startShell(
 /** Null where Waiter cannot make any: the instance is then held by what is seen of its processes. */
 function createCgroup(
   { context, definition }: Launch,
-  seat: InstanceSeat,
+  allocation: InstanceAllocation,
   identity: UserIdentity | null,
 ): Cgroup | null {
-  const name = seat.instanceId.slice(definition.id.length + 1)
+  const name = allocation.instanceId.slice(definition.id.length + 1)
   try {
     return context.cgroups?.create(name, definition.effective.mem, identity) ?? null
   } catch (cause) {
-    context.log.warn({ instanceId: seat.instanceId, cause: String(cause) }, 'cannot make a cgroup for an instance')
+    context.log.warn(
+      { instanceId: allocation.instanceId, cause: String(cause) },
+      'cannot make a cgroup for an instance',
+    )
     return null
   }
 }
 
-function createRecord(launch: Launch, seat: InstanceSeat): InstanceRecord {
-  const [port = 0, ...extraPorts] = seat.ports
+function createRecord(launch: Launch, allocation: InstanceAllocation): InstanceRecord {
+  const [port = 0, ...extraPorts] = allocation.ports
   return {
     serviceId: launch.definition.id,
-    instanceId: seat.instanceId,
+    instanceId: allocation.instanceId,
     state: 'starting',
-    host: seat.host,
+    host: allocation.host,
     port,
     extraPorts,
     startedAtMs: launch.options.timers.wallMs(),
@@ -172,7 +175,7 @@ function createRecord(launch: Launch, seat: InstanceSeat): InstanceRecord {
     healthCheckStatus: null,
     message: null,
     stderrTail: '',
-    logDirectory: seat.directory,
-    extra: { 'shell-scheduler/working-directory': seat.directory },
+    logDirectory: allocation.directory,
+    extra: { 'shell-scheduler/working-directory': allocation.directory },
   }
 }

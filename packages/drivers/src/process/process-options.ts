@@ -11,7 +11,7 @@ import { selectStarterEnvironment } from './starter-environment.ts'
 import { findOpenFilesLimit } from './starter-limits.ts'
 
 /** The values assigned to an instance, from which its environment is computed. */
-export interface InstanceSeat {
+export interface InstanceAllocation {
   readonly instanceId: InstanceId
   /** Address that other programs will be sent to. */
   readonly host: string
@@ -49,7 +49,10 @@ export interface ProcessSchedulerOptions {
    * working directory as HOME. `PORT0`…, `WAITER_SANDBOX`, `MESOS_SANDBOX` and `MESOS_DIRECTORY` are added
    * by the scheduler, and HOST (where to listen) and `starterEnvironment` unless given here.
    */
-  readonly environmentFor?: (definition: ServiceDefinition, seat: InstanceSeat) => Readonly<Record<string, string>>
+  readonly environmentFor?: (
+    definition: ServiceDefinition,
+    allocation: InstanceAllocation,
+  ) => Readonly<Record<string, string>>
   /** Default: PATH, locale and time zone of the shell that started Waiter. */
   readonly starterEnvironment?: Readonly<Record<string, string>>
   /** Soft limit of open files for instances; null: that of this process. Default: of the shell that started Waiter. */
@@ -115,25 +118,28 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
 }
 
 /** The environment of an instance in an unnamed cluster. */
-function computePlainEnvironment(definition: ServiceDefinition, seat: InstanceSeat): Readonly<Record<string, string>> {
-  const { ports, directory: home, password } = seat
+function computePlainEnvironment(
+  definition: ServiceDefinition,
+  allocation: InstanceAllocation,
+): Readonly<Record<string, string>> {
+  const { ports, directory: home, password } = allocation
   return computeInstanceEnvironment({ definition, clusterName: 'waiter', password, home, ports })
 }
 
-/** The whole environment of one instance, in the order of increasing right: the starter's, the service's, the seat's. */
+/** The whole environment of one instance, in the order of increasing right: the starter's, the service's, the allocation's. */
 export function computeEnvironment(
   options: ResolvedProcessOptions,
   definition: ServiceDefinition,
-  seat: InstanceSeat,
+  allocation: InstanceAllocation,
 ): Record<string, string> {
-  const ports = Object.fromEntries(seat.ports.map((port, index) => [`PORT${index}`, String(port)]))
+  const ports = Object.fromEntries(allocation.ports.map((port, index) => [`PORT${index}`, String(port)]))
   return {
     ...options.starterEnvironment,
-    HOST: options.network?.listen ?? seat.host,
-    ...options.environmentFor(definition, seat),
+    HOST: options.network?.listen ?? allocation.host,
+    ...options.environmentFor(definition, allocation),
     ...ports,
-    WAITER_SANDBOX: seat.directory,
-    MESOS_SANDBOX: seat.directory,
-    MESOS_DIRECTORY: seat.directory,
+    WAITER_SANDBOX: allocation.directory,
+    MESOS_SANDBOX: allocation.directory,
+    MESOS_DIRECTORY: allocation.directory,
   }
 }

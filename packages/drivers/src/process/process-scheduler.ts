@@ -29,7 +29,7 @@ import { InstanceShell } from './instance-shell.ts'
 import { launchInstance } from './launch-instance.ts'
 import { listLogs, readLogPiece } from './log-files.ts'
 import { Members } from './members.ts'
-import { startPatrol } from './patrol.ts'
+import { startPeriodicChecks } from './periodic-checks.ts'
 import { PortPool } from './port-pool.ts'
 import { type ProcessSchedulerOptions, type ResolvedProcessOptions, resolveProcessOptions } from './process-options.ts'
 import { readBootId } from './process-table.ts'
@@ -48,7 +48,7 @@ import {
 } from './service-state.ts'
 import { Spawner } from './spawn/spawner.ts'
 import { StateFiles } from './state-files.ts'
-import { Tenancy } from './tenancy.ts'
+import { DirectoryOwnership } from './directory-ownership.ts'
 import { Turns } from './turns.ts'
 
 /** Wait before a launch that this machine could not do (no port, no space) is tried again. */
@@ -76,14 +76,14 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #log: Logger
   readonly #hub: EventHub
   readonly #files: StateFiles
-  readonly #tenancy: Tenancy
+  readonly #ownership: DirectoryOwnership
   readonly #spawner: Spawner
   readonly #context: InstanceContext
   readonly #launches = new Set<Promise<void>>()
   readonly #waitingForLaunch = new Set<ServiceState>()
   readonly #adoptedIds = new Set<InstanceId>()
   #services = new Map<ServiceId, ServiceState>()
-  #patrol: Timer = { cancel: () => undefined }
+  #periodicChecks: Timer = { cancel: () => undefined }
   #output: OutputCollector | undefined
   #isClosed = false
 
@@ -93,7 +93,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#log = options.log
     this.#hub = new EventHub(() => this.#list())
     this.#files = new StateFiles(resolve(options.dataDir), options.log)
-    this.#tenancy = new Tenancy(this.#files.dataDir, options.fence)
+    this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     this.#spawner = new Spawner(options.log, () => options.timers.nowMs())
     this.#context = this.#createContext()
   }
@@ -105,7 +105,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const [place, instance] of adopted.entries()) instance.start(place)
-    this.#patrol = startPatrol({
+    this.#periodicChecks = startPeriodicChecks({
       context: this.#context,
       options: this.#options,
       output: this.#output,
@@ -269,7 +269,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async stop(): Promise<void> {
     if (!this.#isClosed) {
       this.#isClosed = true
-      this.#patrol.cancel()
+      this.#periodicChecks.cancel()
       this.#output?.stop()
       for (const service of this.#services.values()) {
         service.retryTimer?.cancel()
@@ -336,7 +336,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   #begin(fence: Fence): void {
     this.#assertOpen()
     if (!this.#checkOwner()) this.#assertOpen()
-    this.#tenancy.checkFence(fence)
+    this.#ownership.checkFence(fence)
   }
 
   #assertOpen(): void {
@@ -347,7 +347,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   /** Goes quiet when another scheduler object has opened the directory. */
   #checkOwner(): boolean {
     if (this.#isClosed) return false
-    if (this.#tenancy.isOwner()) return true
+    if (this.#ownership.isOwner()) return true
     this.#log.warn(
       { dataDir: this.#files.dataDir },
       'another scheduler took over the data directory; stopping this one',

@@ -32,13 +32,13 @@ export function openHostScheduler(
       findAccount,
       nowMs: () => performance.now(),
     }),
-    environmentFor: (definition, seat) =>
+    environmentFor: (definition, allocation) =>
       computeInstanceEnvironment({
         definition,
         clusterName: settings['cluster-config'].name,
-        password: seat.password,
-        home: seat.directory,
-        ports: seat.ports,
+        password: allocation.password,
+        home: allocation.directory,
+        ports: allocation.ports,
       }),
     portRange: { first, last },
     portQuarantineMs: processSettings['port-grace-period-ms'],

@@ -8,7 +8,7 @@ import {
   keepMembers,
   Leadership,
   RaftMember,
-  type Reign,
+  type LeaderSession,
   watchRecordFormat,
 } from '@waiter/cluster'
 import { readMachineSize } from '@waiter/drivers/process'
@@ -46,7 +46,7 @@ import type { Bind, ControlStart } from './messages.ts'
 import { runChild } from './run-child.ts'
 
 /** What runs while this node leads. */
-interface LeaderReign extends Reign {
+interface ControlSession extends LeaderSession {
   readonly leader: Leader
   readonly fleet: ClusterFleet
   readonly hostScheduler: HostScheduler
@@ -89,10 +89,10 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     log,
     open: fence => openHostScheduler(message, log, forwarder, fence),
   })
-  const leadership: Leadership<LeaderReign> = new Leadership<LeaderReign>({
+  const leadership: Leadership<ControlSession> = new Leadership<ControlSession>({
     begin: (term, signal) =>
-      beginReign({ message, member, store, keeper, capacity, auth, drains, forwarder, log }, term, signal),
-    onChange: reign => parent.tell({ kind: 'leadership', leads: reign !== undefined }),
+      beginSession({ message, member, store, keeper, capacity, auth, drains, forwarder, log }, term, signal),
+    onChange: session => parent.tell({ kind: 'leadership', leads: session !== undefined }),
     log,
   })
   const currentLeader = (): Leader => {
@@ -141,19 +141,19 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       stopFormatWatch()
       departure.stop()
       if (stopsInstances && (await member.handOver())) leadership.set(undefined)
-      const reign = await leadership.freeze()
+      const session = await leadership.freeze()
       const instanceGraceMs = Math.max(graceMs, STOP_GRACE_MS_MIN)
       const announce = (withinMs: number): void => parent.tell({ kind: 'stops-instances', withinMs })
       // A leader on another host learns which instances end, as long as this process serves.
-      if (reign === undefined && stopsInstances) await keeper.stopAll(instanceGraceMs, announce)
+      if (session === undefined && stopsInstances) await keeper.stopAll(instanceGraceMs, announce)
       keeper.close()
       server.close()
-      reign?.leader.stop()
-      if (stopsInstances) await reign?.hostScheduler.stopAll(instanceGraceMs, announce)
-      else await reign?.hostScheduler.stop()
+      session?.leader.stop()
+      if (stopsInstances) await session?.hostScheduler.stopAll(instanceGraceMs, announce)
+      else await session?.hostScheduler.stop()
       await keeper.release()
-      reign?.halt()
-      await reign?.ended()
+      session?.halt()
+      await session?.ended()
       await tokenStore?.close()
       await member.close()
       calls.close()
@@ -163,7 +163,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
 })
 
 /** A member that cannot go on (its disk has failed, its log is damaged) ends this process; it is started again. */
-function followRaft(member: RaftMember, leadership: Leadership<LeaderReign>, log: Logger): void {
+function followRaft(member: RaftMember, leadership: Leadership<ControlSession>, log: Logger): void {
   const { node } = member.store
   const follow = (): void => leadership.set(node.role === 'leader' ? node.status().hardState.term : undefined)
   node.subscribe(event => {
@@ -190,7 +190,7 @@ async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<reado
   return address === '' ? [] : (await calls.members(onlyControl(address))).hosts
 }
 
-interface ReignParts {
+interface SessionParts {
   readonly message: ControlStart
   readonly member: RaftMember
   readonly store: KeyValueStore
@@ -205,7 +205,7 @@ interface ReignParts {
 }
 
 /** Takes the scheduler over and begins to decide. The term fences everything that it orders. */
-async function beginReign(parts: ReignParts, term: Term, signal: AbortSignal): Promise<LeaderReign> {
+async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal): Promise<ControlSession> {
   const { message, member, keeper, capacity, auth, drains, log } = parts
   const { settings, nodeId } = message
   // If a later term has a leader already, this node must open nothing.

@@ -30,7 +30,7 @@ export class Checks {
   answers = 0
   vanishes = 0
   stops = 0
-  reigns = 0
+  leaderSessions = 0
   givenUpAlive = 0
   #highestTerm: Term = 0
   #isBelievedDirty = true
@@ -122,7 +122,7 @@ export class Checks {
       ? 0
       : service.requested - 1 + this.#world.scheduler.silentHosts.givenUp(service.definition.id, 0).length
     const { effective } = service.definition
-    const leader = this.#world.controls.find(({ reign }) => reign?.term === term)
+    const leader = this.#world.controls.find(({ leaderSession }) => leaderSession?.term === term)
     if (leader === undefined) return
     const lasting = this.#lastingDemand(service.definition.id, leader)
     const needed = Math.min(effective['max-instances'], Math.ceil(lasting / effective['concurrency-level']))
@@ -238,8 +238,8 @@ export class Checks {
 
   // -- S6: terms -------------------------------------------------------------------------------------------------------
 
-  reignBegan(term: Term): void {
-    this.reigns += 1
+  leaderSessionBegan(term: Term): void {
+    this.leaderSessions += 1
     this.#highestTerm = Math.max(this.#highestTerm, term)
   }
 
@@ -308,11 +308,11 @@ export class Checks {
     if (router === undefined) return
     this.givenUpAlive += 1
     router.isGivenUp = true
-    router.givenUpIn = Math.max(router.givenUpIn, control.reign?.term ?? 0)
+    router.givenUpIn = Math.max(router.givenUpIn, control.leaderSession?.term ?? 0)
     router.givenUpAtMs = this.#world.time.nowMs
     for (const request of router.requests) request.isExempt = true
     const known = this.#attached.get(routerId)
-    const { startedAtMs = 0, term = 0 } = control.reign ?? {}
+    const { startedAtMs = 0, term = 0 } = control.leaderSession ?? {}
     const isKnown = known?.term === term
     const missedMs = this.#world.time.nowMs - (isKnown ? known.endedAtMs : startedAtMs)
     if ((isKnown && known.isOpen) || missedMs < SETTINGS.routerDeadAfterMs - GIVE_UP_SLACK_MS)

@@ -33,7 +33,7 @@ if (policy !== undefined && !Object.hasOwn(POLICIES, policy))
 const say = (line: string): void => console.error(line)
 
 const violations: SimulationResult[] = []
-const sums = { events: 0, requests: 0, injected: 0, reigns: 0, stops: 0, givenUpAlive: 0 }
+const sums = { events: 0, requests: 0, injected: 0, leaderSessions: 0, stops: 0, givenUpAlive: 0 }
 for (let seed = first; seed < first + count; seed++) {
   const result = await simulate({ seed, policy, mutant: planted })
   for (const key of Object.keys(sums) as (keyof typeof sums)[]) sums[key] += result[key]

@@ -1,5 +1,5 @@
 import type { Logger, ServiceId, Term } from '@waiter/base'
-import { Leadership, type Reign } from '@waiter/cluster'
+import { Leadership, type LeaderSession } from '@waiter/cluster'
 import { createCoordinatorHandlers, Leader, type LeaderSettings } from '@waiter/leader'
 import { type ClusterNode, createClusterHandlers, notLeader } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
@@ -24,7 +24,7 @@ export const SETTINGS: LeaderSettings = {
   succession: { takeover: DEFAULT_TAKEOVER, judge: DEFAULT_JUDGE, probationMs: 600_000, holdMs: 60_000 },
 }
 
-interface LeaderReign extends Reign {
+interface ControlSession extends LeaderSession {
   readonly leader: Leader
 }
 
@@ -34,9 +34,9 @@ export class SimControl {
   readonly raft: SimRaft
   readonly #world: World
   process: SimProcess
-  #leadership!: Leadership<LeaderReign>
+  #leadership!: Leadership<ControlSession>
   /** When the leader that runs here now began. */
-  reign: { readonly term: Term; readonly startedAtMs: number } | undefined
+  leaderSession: { readonly term: Term; readonly startedAtMs: number } | undefined
 
   constructor(world: World, raft: SimRaft) {
     this.#world = world
@@ -65,7 +65,7 @@ export class SimControl {
     this.process = process
     this.raft.start(process)
     const { log } = this.#world
-    this.#leadership = new Leadership<LeaderReign>({
+    this.#leadership = new Leadership<ControlSession>({
       begin: (term, signal) => this.#begin(process, term, signal),
       onChange: () => undefined,
       pause: ms => process.delay(ms),
@@ -80,7 +80,7 @@ export class SimControl {
     const { process } = this
     process.end()
     this.raft.stop()
-    this.reign = undefined
+    this.leaderSession = undefined
     this.#world.scheduler.endWatchesOf(process)
     this.#world.network.ended(process)
   }
@@ -126,7 +126,7 @@ export class SimControl {
   }
 
   /** As the control process does: the scheduler is claimed first, then the leader runs. */
-  async #begin(process: SimProcess, term: Term, signal: AbortSignal): Promise<LeaderReign> {
+  async #begin(process: SimProcess, term: Term, signal: AbortSignal): Promise<ControlSession> {
     const { scheduler, mutant, store } = this.#world
     if (mutant?.isUnclaimed !== true) await scheduler.claim(process, { term })
     const leader = new Leader({
@@ -140,8 +140,8 @@ export class SimControl {
       clock: mutant?.measuresByWall === true ? { ...process.clock, nowMs: process.clock.wallMs } : process.clock,
       log: this.#world.leaderLog(this),
     })
-    this.reign = { term, startedAtMs: this.#world.time.nowMs }
-    this.#world.checks.reignBegan(term)
+    this.leaderSession = { term, startedAtMs: this.#world.time.nowMs }
+    this.#world.checks.leaderSessionBegan(term)
     const halt = (): void => leader.stop()
     const running = leader.run()
     const aborted = new Promise<void>(resolve => {

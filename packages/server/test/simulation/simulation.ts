@@ -25,7 +25,7 @@ export interface SimulationResult {
   readonly events: number
   readonly virtualMs: number
   readonly requests: number
-  readonly reigns: number
+  readonly leaderSessions: number
   readonly stops: number
   readonly givenUpAlive: number
   /** Of every event, every message and every grant, in order. */
@@ -81,8 +81,8 @@ export async function simulate({
     if (error instanceof Violation) checks.fail(error.check, error.message)
     else checks.fail('crash', error instanceof Error ? (error.stack ?? error.message) : String(error))
   }
-  const { accepts: requests, reigns, stops, givenUpAlive, violation } = checks
-  const counts = { requests, reigns, stops, givenUpAlive }
+  const { accepts: requests, leaderSessions, stops, givenUpAlive, violation } = checks
+  const counts = { requests, leaderSessions, stops, givenUpAlive }
   const { events, nowMs: virtualMs } = time
   const digest = hasDigest ? { digest: hash.digest('hex') } : {}
   return { seed, routers, faults, injected: injector.injected, events, virtualMs, ...counts, ...digest, violation }

@@ -153,9 +153,9 @@ export class World {
     let routerId: RouterId | undefined
     call.on('data', (request: AttachRequest) => {
       // A hello may come when this node does not lead yet, or not any more: it is refused.
-      if (request.message?.$case !== 'hello' || control.reign === undefined || !control.leads) return
+      if (request.message?.$case !== 'hello' || control.leaderSession === undefined || !control.leads) return
       routerId = request.message.value.routerId
-      stream.leaderTerm = control.reign.term
+      stream.leaderTerm = control.leaderSession.term
       stream.heardAtMs = this.time.nowMs
       this.checks.attached(routerId, stream.leaderTerm)
     })

@@ -27,13 +27,13 @@ const BYTES_PER_MIB = 1024 * 1024
 /** The longest delay of a Node timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The options of a patrol. */
-export interface PatrolOptions {
+/** The options of a checks. */
+export interface PeriodicCheckOptions {
   readonly context: InstanceContext
   readonly options: ResolvedProcessOptions
   readonly output: OutputCollector | undefined
   services(): ReadonlyMap<ServiceId, ServiceState>
-  /** False when the directory has been taken over; the patrol then ends by being cancelled. */
+  /** False when the directory has been taken over; the checks then ends by being cancelled. */
   isOwner(): boolean
 }
 
@@ -41,34 +41,34 @@ export interface PatrolOptions {
  * Starts the regular rounds: memory of all instances from one scan of `/proc`, sizes of output files, old directories,
  * and, more often, whether adopted processes are still alive.
  */
-export function startPatrol(patrol: PatrolOptions): Timer {
-  const { memoryCheckIntervalMs, adoptedPollIntervalMs } = patrol.options
+export function startPeriodicChecks(checks: PeriodicCheckOptions): Timer {
+  const { memoryCheckIntervalMs, adoptedPollIntervalMs } = checks.options
   const outputs = new OutputWatch()
   const asOwner = (round: () => Promise<void>) => async (): Promise<void> => {
-    if (patrol.isOwner()) await round()
+    if (checks.isOwner()) await round()
   }
   const rounds = [
     repeat(
-      patrol,
+      checks,
       memoryCheckIntervalMs,
-      asOwner(() => checkProcesses(patrol, outputs)),
+      asOwner(() => checkProcesses(checks, outputs)),
     ),
     repeat(
-      patrol,
+      checks,
       memoryCheckIntervalMs * ROTATION_CHECK_RARITY,
-      asOwner(() => rotateOutputs(patrol, outputs)),
+      asOwner(() => rotateOutputs(checks, outputs)),
     ),
     repeat(
-      patrol,
+      checks,
       memoryCheckIntervalMs * SWEEP_RARITY,
-      asOwner(() => sweep(patrol)),
+      asOwner(() => sweep(checks)),
     ),
     repeat(
-      patrol,
+      checks,
       adoptedPollIntervalMs,
       async () => {
         // Several times a second: without a list of them all.
-        for (const { running } of patrol.services().values())
+        for (const { running } of checks.services().values())
           for (const instance of running.values()) instance.checkGone()
       },
       GONE_SHARE_MAX,
@@ -86,12 +86,12 @@ export function startPatrol(patrol: PatrolOptions): Timer {
  * logged.
  */
 function repeat(
-  patrol: PatrolOptions,
+  checks: PeriodicCheckOptions,
   intervalMs: number,
   round: () => Promise<void>,
   shareMax: number = ROUND_SHARE_MAX,
 ): Timer {
-  const { timers, log } = patrol.context
+  const { timers, log } = checks.context
   let isCancelled = false
   let timer: Timer | undefined
   const schedule = (delayMs: number): void => {
@@ -144,11 +144,11 @@ class OutputWatch {
   }
 }
 
-async function checkProcesses(patrol: PatrolOptions, outputs: OutputWatch): Promise<void> {
-  const instances = runningInstances(patrol)
+async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {
+  const instances = runningInstances(checks)
   if (instances.length === 0) return
-  const snapshot = await patrol.context.members.scan()
-  const members = patrol.context.members.sort(
+  const snapshot = await checks.context.members.scan()
+  const members = checks.context.members.sort(
     snapshot,
     instances.map(instance => instance.tree),
   )
@@ -156,34 +156,38 @@ async function checkProcesses(patrol: PatrolOptions, outputs: OutputWatch): Prom
     instance.checkAlive(snapshot.get(instance.setup.pid))
     const entries = members.get(instance.tree) ?? []
     outputs.note(instance, entries)
-    await checkMemory(patrol, instance, entries)
+    await checkMemory(checks, instance, entries)
   }
 }
 
-async function checkMemory(patrol: PatrolOptions, instance: Instance, entries: readonly ProcessEntry[]): Promise<void> {
+async function checkMemory(
+  checks: PeriodicCheckOptions,
+  instance: Instance,
+  entries: readonly ProcessEntry[],
+): Promise<void> {
   const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
-  const usedBytes = await instance.memory.findOveruse(entries, limitBytes, patrol.context.timers.nowMs())
+  const usedBytes = await instance.memory.findOveruse(entries, limitBytes, checks.context.timers.nowMs())
   if (usedBytes !== null) instance.endForMemory(usedBytes)
 }
 
-async function rotateOutputs(patrol: PatrolOptions, outputs: OutputWatch): Promise<void> {
-  const { log } = patrol.context
-  for (const instance of runningInstances(patrol)) {
+async function rotateOutputs(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {
+  const { log } = checks.context
+  for (const instance of runningInstances(checks)) {
     if (!outputs.hasWorked(instance)) continue
     for (const name of OUTPUT_NAMES) {
-      const archiveRest = (): void => patrol.output?.beforeTruncation(instance.record.instanceId, name)
-      await rotateOutput(instance.setup.sandbox, name, patrol.options.outputBytesMax, archiveRest).catch(cause =>
+      const archiveRest = (): void => checks.output?.beforeTruncation(instance.record.instanceId, name)
+      await rotateOutput(instance.setup.sandbox, name, checks.options.outputBytesMax, archiveRest).catch(cause =>
         log.warn({ instanceId: instance.record.instanceId, name, cause: String(cause) }, 'cannot rotate output'),
       )
     }
   }
 }
 
-async function sweep(patrol: PatrolOptions): Promise<void> {
-  const beforeMs = Date.now() - patrol.options.deletedDirectoryKeepMs
-  await removeForgottenDirectories(patrol.context, patrol.services(), beforeMs)
+async function sweep(checks: PeriodicCheckOptions): Promise<void> {
+  const beforeMs = Date.now() - checks.options.deletedDirectoryKeepMs
+  await removeForgottenDirectories(checks.context, checks.services(), beforeMs)
 }
 
-function runningInstances(patrol: PatrolOptions): Instance[] {
-  return [...patrol.services().values()].flatMap(service => [...service.running.values()])
+function runningInstances(checks: PeriodicCheckOptions): Instance[] {
+  return [...checks.services().values()].flatMap(service => [...service.running.values()])
 }

@@ -13,7 +13,7 @@ import { parseJson, STATE_FILE } from './state-files.ts'
  * highest term, and among equals the one that opened the directory last; another one finds out before its next act and
  * goes quiet. The *fence* is the highest leadership term that has acted, and a lower one is refused.
  */
-export class Tenancy {
+export class DirectoryOwnership {
   readonly #ownerPath: string
   readonly #fencePath: string
   readonly #nonce = randomUUID()
