@@ -43,7 +43,8 @@ for (const [streak, factor, want, story] of [
 
 const record = (id: number, state: 'failed' | 'killed', more: Partial<InstanceRecord> = {}): InstanceRecord =>
   ({ serviceId: 's', instanceId: `s.${id}`, state, healthyAtMs: null, endedAtMs: id, ...more }) as InstanceRecord
-const failing = (streak: number, healthyMs = 0): Instance => ({ healthyMs, setup: { streak } }) as unknown as Instance
+const failing = (streak: number, healthyMs = 0): Instance =>
+  ({ healthyMs, setup: { streak }, record: { state: 'failed' } }) as unknown as Instance
 
 t.test('back-off: ten instances of one round that fail together count once', async t => {
   const service = createServiceState(createExampleDefinition('s', 'true'), 10, 0)
