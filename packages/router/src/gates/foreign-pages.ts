@@ -24,7 +24,7 @@ export const FOREIGN_ORIGIN: RequestError = {
 const FOREIGN_HOST: RequestError = {
   status: 403,
   message:
-    "This is answered on Waiter's own host names only (descriptions in x-waiter- headers, tokens by name): add the name to `hostname` in Waiter's configuration, or use an address",
+    "This is answered on Waiter's own host names only (descriptions in x-waiter- headers, tokens by name). If this name serves pages, name the token after the host, or let the proxy rewrite Host. If only programs use it, add the name to `hostname` in Waiter's configuration, or use an address",
   errorClass: 'waiter.CorsRequestForbidden',
 }
 
