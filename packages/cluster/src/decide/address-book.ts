@@ -1,6 +1,6 @@
 import type { MemberAddress } from '@waiter/protocol'
 
-/** More members than a group has. */
+/** The limit on announced addresses. It is above the size of any real group. */
 const ANNOUNCED_MAX = 64
 
 /**

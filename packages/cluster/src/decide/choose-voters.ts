@@ -14,8 +14,8 @@ export interface Candidate {
 const RANKS = ['voter', 'ready', 'other']
 
 /**
- * Chooses who votes: one, three or five, spread over hosts so that the group survives the loss of as many hosts as
- * possible, and then of as many nodes. Of equals those stay that vote now.
+ * Chooses one, three or five voters. They are spread over hosts so that the group survives the loss of as many hosts as
+ * possible, and then of as many nodes. Current voters win ties.
  */
 export function chooseVoters(candidates: readonly Candidate[]): readonly NodeId[] {
   let best: readonly Candidate[] = []
@@ -27,7 +27,7 @@ export function chooseVoters(candidates: readonly Candidate[]): readonly NodeId[
   return best.map(({ id }) => id).sort((a, b) => a - b)
 }
 
-/** One of each host in turn, until there are enough. */
+/** Picks candidates round-robin across hosts until there are `size` of them. */
 function spread(candidates: readonly Candidate[], size: number): readonly Candidate[] {
   const byHost = Map.groupBy(candidates.toSorted(byPreference), ({ hostId }) => hostId)
   const chosen: Candidate[] = []
@@ -42,7 +42,7 @@ function byPreference(a: Candidate, b: Candidate): number {
   return RANKS.indexOf(a.rank) - RANKS.indexOf(b.rank) || a.id - b.id
 }
 
-/** How many hosts may be lost, whichever they are, with a majority left. */
+/** Counts how many hosts can fail in the worst case without losing the quorum. */
 function hostLosses(chosen: readonly Candidate[]): number {
   const sizes = [...Map.groupBy(chosen, ({ hostId }) => hostId).values()].map(ofHost => ofHost.length)
   sizes.sort((a, b) => b - a)

@@ -7,7 +7,7 @@ const NOWHERE_MS_MAX = 1_000
 
 /** The reason why a stopping host need not wait any longer. */
 export type DepartureEnd =
-  /** Nothing runs here any more. */
+  /** No instance runs on this host any more. */
   | 'emptied'
   /** No other host can take instances: they all stop or are unreachable. */
   | 'nowhere'
@@ -37,7 +37,7 @@ export function judgeDeparture(
     return nowMs - leaderlessSinceMs >= LEADERLESS_MS_MAX ? { ...watch, end: 'leaderless' } : watch
   }
   const own = answer.find(host => host.hostId === hostId)
-  // Until it knows that this host drains, it may start something here.
+  // The leader may still start instances here until it knows that this host is draining.
   if (own?.drains !== true) return BEFORE_FIRST_ANSWER
   if (own.instances === 0) return { ...BEFORE_FIRST_ANSWER, end: 'emptied' }
   if (own.isEvacuating) return BEFORE_FIRST_ANSWER

@@ -1,7 +1,7 @@
 import type { ConfChangeSingle, ConfState, NodeId, ProgressStatus } from 'raft-ts'
 import { type Candidate, chooseVoters } from './choose-voters.ts'
 
-/** A newcomer becomes a voter when it is this close: its catching up must not hold up the others. */
+/** A learner is promoted once it lags by at most this many entries, so that its catch-up does not delay commits. */
 const LAG_ENTRIES_MAX = 100
 
 /** The desired state of a control node. */
@@ -38,9 +38,9 @@ export type MembersStep =
       /** A voter that has been unreachable for too long. It is demoted to learner. */
       readonly replaced?: NodeId
     }
-  /** This leader is not to vote any more: another one leads first. */
+  /** The leader is about to lose its vote, so it transfers leadership first. */
   | { readonly kind: 'transfer'; readonly to: NodeId }
-  /** Newcomers are on their way. */
+  /** New members are still catching up. */
   | { readonly kind: 'wait' }
 
 /**
@@ -60,7 +60,7 @@ export function nextMembersStep(
   const dead = chooseDead(conf, wanted, status)
   const chosen = chooseNext(conf, wanted, status, dead)
   if (chosen === undefined) {
-    // Learners do not count: they go while a voter's successor is waited for.
+    // Learners do not affect the quorum, so they are removed even while a voter waits for its replacement.
     const changes = going.filter(({ id }) => conf.learners.includes(id)).map(remove)
     return changes.length === 0 ? { kind: 'wait' } : { kind: 'change', changes }
   }
@@ -109,7 +109,7 @@ export function votersAfter(conf: ConfState, wanted: readonly WantedMember[], st
   return chooseVoters(toCandidates(conf, wanted, status))
 }
 
-/** Undefined if a chosen member has not caught up yet. */
+/** Returns undefined if a chosen member has not caught up yet. */
 function chooseNext(
   conf: ConfState,
   wanted: readonly WantedMember[],

@@ -2,21 +2,21 @@
 export interface StoredMember {
   readonly id: number
   readonly node: string
-  /** It has taken part: without its directory it must not come back under this id. */
+  /** Whether the member has ever run. If so, it must not rejoin under this id after losing its directory. */
   readonly 'has-started': boolean
 }
 
 /** The record of a data directory's control nodes. */
 export interface MembersFile {
   readonly format: 1
-  /** Names the group; members of another one are refused. */
+  /** The id of the group. Members of another group are rejected. */
   readonly group: string
-  /** The founding members and their term. Empty: another host founded it. */
+  /** The founding members and their term. The list is empty if another host founded the group. */
   readonly 'first-members': readonly number[]
   readonly 'first-term': number
-  /** Always false. Earlier releases read it, and an upgrade can be taken back. */
+  /** Always false. It is kept because earlier releases read it after a rollback. */
   readonly 'has-first-state': boolean
-  /** No id from here on was ever given to a member, as far as is known here. */
+  /** The lowest id that, as far as this host knows, has never been assigned. */
   readonly 'next-id': number
   /** The members on this host. */
   readonly members: readonly StoredMember[]
@@ -28,23 +28,23 @@ export interface Founding {
   readonly term: number
 }
 
-/** A node that has no member yet: the group gives it an id. */
+/** A node that is not a member yet and needs an id from the group. */
 export interface Newcomer {
   readonly node: string
-  /** The member whose log is gone; 0: there was none. */
+  /** The id of the member whose log was lost, or 0 if there was none. */
   readonly replaces: number
 }
 
 /** The members that should run on this host. */
 export interface MembersPlan {
-  /** To be written before any of them starts. */
+  /** The file to write before any member starts. */
   readonly file: MembersFile
   readonly newcomers: readonly Newcomer[]
-  /** Members whose nodes are not wanted any more: they run until the group has let them go. */
+  /** Surplus nodes. Their members keep running until the group has removed them. */
   readonly unwanted: readonly string[]
 }
 
-/** Too many members have lost what they promised: the others cannot decide anything. */
+/** Too many members have lost their Raft logs, so the rest cannot form a quorum. */
 export interface MembersLost {
   readonly lost: readonly number[]
 }
@@ -58,12 +58,12 @@ export function countControlNodes(nodes: number): number {
 }
 
 /**
- * Decides which members there are.
+ * Plans which members run on this host.
  *
- * - No file: the nodes found the group.
+ * - Without a file, the nodes found a new group.
  * - A node without a member is a newcomer.
- * - A member whose node is not wanted any more runs until the leader has let it go.
- * - A member whose directory is gone is replaced under a new id: under the old one it could break its promises.
+ * - The member of a surplus node runs until the leader has removed it.
+ * - A member whose directory is gone is replaced under a new id, because it has forgotten its votes and entries.
  */
 export function planMembers(
   stored: MembersFile | undefined,
@@ -90,7 +90,7 @@ export function planMembers(
   }
 }
 
-/** The file once the group has given a node its id. */
+/** Returns the file with a newly admitted member added. */
 export function withMember(file: MembersFile, member: StoredMember): MembersFile {
   return { ...file, 'next-id': Math.max(file['next-id'], member.id + 1), members: [...file.members, member] }
 }

@@ -6,7 +6,7 @@ export class Silence {
   readonly #activeAtMs = new Map<NodeId, Millis>()
   #sinceMs: Millis = 0
 
-  /** This node leads from now on. */
+  /** Starts counting when this node becomes the leader. */
   begin(nowMs: Millis): void {
     this.#activeAtMs.clear()
     this.#sinceMs = nowMs
@@ -20,7 +20,7 @@ export class Silence {
       if (isRecentlyActive || !this.#activeAtMs.has(id)) this.#activeAtMs.set(id, nowMs)
   }
 
-  /** 0 for one that is not known. */
+  /** Returns how long a member has been unreachable, or 0 for an unknown member. */
   ofMember(id: NodeId, nowMs: Millis): number {
     const activeAtMs = this.#activeAtMs.get(id)
     return activeAtMs === undefined ? 0 : Math.max(0, nowMs - Math.max(activeAtMs, this.#sinceMs))

@@ -5,7 +5,7 @@ import type { RaftMember } from './raft-member.ts'
 
 /** Failed announcements are retried after this. Without a leader, all are repeated. */
 const ROUND_MS = 1_000
-/** Ticks without a word of the leader: several elections would have fitted into it. */
+/** After this many ticks without a message, the leader counts as lost. Several elections fit into this time. */
 const SILENCE_TICKS_MAX = 20
 
 export interface AnnouncerOptions {
@@ -14,7 +14,7 @@ export interface AnnouncerOptions {
   readonly group: string
   readonly caller: Caller
   readonly calls: ClusterCalls
-  /** The group has let this member go. */
+  /** Called when the group has removed this member. */
   readonly onRemoved: () => void
   readonly log: Logger
 }

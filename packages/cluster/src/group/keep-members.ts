@@ -97,7 +97,7 @@ function idsInGroup({ store: { node } }: RaftMember): readonly number[] {
   return [...voters, ...votersOutgoing, ...learners, ...learnersNext]
 }
 
-/** Writes into the store what this leader knows better. @returns whether there was anything */
+/** Updates the member records in the store from the leader's state. @returns whether anything needed an update */
 async function tidyRecords(member: RaftMember): Promise<boolean> {
   const { store, records, book, release } = member
   const inGroup = idsInGroup(member)

@@ -6,7 +6,7 @@ import type { Change, KeyValueStore, Version } from '@waiter/store'
 export const MEMBER_PREFIX = 'members/'
 /** The id that the next control node gets. */
 export const NEXT_ID_KEY = 'next-member-id'
-/** A lost watch is opened anew after this. */
+/** The delay before a lost watch is reopened. */
 const RETRY_MS = 200
 
 const STATES = ['joining', 'member', 'leaving'] as const
@@ -22,7 +22,7 @@ export interface MemberRecord {
   readonly release: string
   /** `joining`: has an id and waits to be added. `member`: belongs to the group. `leaving`: waits to be removed. */
   readonly state: (typeof STATES)[number]
-  /** It is removed without waiting for it or for a replacement. */
+  /** Whether the member is removed without waiting for it or for a replacement. */
   readonly 'is-forced': boolean
 }
 
@@ -61,12 +61,12 @@ export class MemberRecords {
     this.#log = log
   }
 
-  /** Everything that the store held has been read once. */
+  /** Whether the initial listing of the store is complete. */
   get isSynced(): boolean {
     return this.#isSynced
   }
 
-  /** As of which version of the store; 0: no record was ever read. */
+  /** The store version of these records, or 0 if no record has been read. */
   get version(): Version {
     return this.#version
   }
@@ -132,7 +132,7 @@ export class MemberRecords {
   }
 }
 
-/** Undefined for what no release so far has written. */
+/** Returns undefined for a record in an unknown format. */
 function parseRecord(text: string): MemberRecord | undefined {
   try {
     // Checked by hand: zod would add 95 modules to every control process for this one record.

@@ -17,7 +17,7 @@ import { keyOfMember, MEMBER_PREFIX, type MemberRecord, NEXT_ID_KEY, type Stored
 import type { RaftMember } from './raft-member.ts'
 
 const NODE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/
-/** Nodes that one host may bring at once. */
+/** The limit on nodes in one join request. */
 const JOINING_MAX = 16
 /** Writes of one record can conflict. This many conflicts in a row are a bug. */
 const ATTEMPTS_MAX = 20
@@ -31,7 +31,7 @@ export interface MembershipRequestsOptions {
   readonly log: Logger
 }
 
-/** Takes control nodes in and lets them go, by what it writes into the store; the leader does the rest. */
+/** Handles join and leave requests by writing member records to the store. The leader then changes the membership. */
 export class MembershipRequests {
   readonly #options: MembershipRequestsOptions
 
@@ -89,7 +89,7 @@ export class MembershipRequests {
     log.info({ nodes: nodeIds, force }, 'marked control nodes for removal')
   }
 
-  /** The others must be able to decide without them, and to decide that they go. */
+  /** Checks that the remaining members have a quorum, both to commit the removal and to work afterwards. */
   async #checkLeaving(leaving: readonly StoredRecord[], force: boolean): Promise<void> {
     const { member } = this.#options
     const { node } = member.store
@@ -143,7 +143,7 @@ export class MembershipRequests {
       )
   }
 
-  /** An id for one node: the one that was given to it already if it never used it, else a new one. */
+  /** Assigns an id to a node. An id that was assigned to it earlier but never used is returned again. */
   async #take({ nodeId, replaces }: JoiningNode, hostId: string, release: string): Promise<number> {
     const { store } = this.#options.member
     const records = await this.#readAll()
@@ -156,7 +156,7 @@ export class MembershipRequests {
           `(waiter cluster leave ${nodeId} --force)`,
       )
     if (namesake?.record.state === 'joining' && namesake.record.grpc === '') return namesake.id
-    // It asks because it has no log: the member that it was is dead.
+    // The node joins because it has no log, so its previous member is dead.
     for (const id of new Set([replaces, namesake?.id ?? 0]))
       if (records.some(one => one.id === id)) await this.#update(id, record => ({ ...record, state: 'leaving' }))
     const id = await this.#nextId()

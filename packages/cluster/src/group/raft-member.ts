@@ -23,40 +23,40 @@ import { hastenFirstElection } from './first-election.ts'
 import { TimedDisk } from './timed-disk.ts'
 
 /**
- * Heartbeats every 200 ms, a tick each, and a new leader after 400 to 1,000 ms without: a process may pause for some 400 ms
- * without losing the leadership. Each tick wakes three processes for some 100 µs: half the time that an idle node takes. A leader
- * whose process ends is not waited for (raft-ts, E10).
+ * The leader sends a heartbeat on every tick (200 ms), and is replaced after 400 to 1,000 ms without one. So a process
+ * can pause for about 400 ms without losing leadership. Each tick wakes three processes for about 100 µs, which is half
+ * the CPU time of an idle node. If the leader's process exits, the election starts at once (raft-ts, E10).
  */
 const TICK_MS = 200
 const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
 const KEY_BYTES = 32
-/** An election takes no longer. */
+/** The timeout of a leadership transfer. An election takes no longer than this. */
 const HAND_OVER_MS = 1_000
 /** Longer than a heartbeat plus an election time-out, after which a leader resets the activity of members. */
 const LISTEN_LOOKS = RAFT.electionTicks + RAFT.heartbeatTicks + 1
 
-/** Which member of which group a control process is. */
+/** Identifies the Raft group and the member that a control process runs. */
 export interface RaftStart {
-  /** Never used again for another member. */
+  /** The member's id. It is never reused. */
   readonly id: number
   readonly group: string
-  /** Its log; belongs to it alone. */
+  /** The directory of the member's log. No other member uses it. */
   readonly directory: string
   readonly firstMembers: readonly number[]
   readonly firstTerm: number
-  /** No id from here on was ever given to a member, as far as this host knows. */
+  /** The lowest id that, as far as this host knows, has never been assigned. */
   readonly nextId: number
 }
 
 /** Where to listen; port 0 lets the system choose. */
 interface Bind extends HostAndPort {
-  /** The port is configured, so no other will do. */
+  /** Whether the port is configured, which forbids falling back to another one. */
   readonly isFixed?: boolean
 }
 
 export interface RaftMemberOptions {
   readonly nodeId: string
-  /** Of this Waiter. */
+  /** The release of this Waiter. */
   readonly release: string
   readonly raft: RaftStart
   readonly bind: Bind & { readonly advertise: string }
@@ -68,12 +68,12 @@ export interface RaftMemberOptions {
 /** The calls that a member answers itself. `MembershipRequests` handles joining and leaving. */
 type MemberNode = Omit<ClusterNode, 'join' | 'announce' | 'leave' | 'members'>
 
-/** This process as a member of the group of control nodes: its store, whom it knows, and who leads. */
+/** This process as a member of the Raft group. It holds the store, the peer addresses and the current leader. */
 export class RaftMember implements MemberNode {
   readonly store: RaftStore
   readonly disk: TimedDisk
   readonly release: string
-  /** `host:port` where the others reach it. */
+  /** The `host:port` at which other members reach this one. */
   readonly address: string
   readonly #options: RaftMemberOptions
   readonly #transport: TcpTransport
@@ -81,12 +81,12 @@ export class RaftMember implements MemberNode {
   readonly #memberListeners = new Set<() => void>()
   /** The addresses that the transport has. Setting one again would close its connection. */
   readonly #transportPeers = new Map<NodeId, string>()
-  /** Where all members are, and what the store says of them. */
+  /** The addresses of all members, and their records in the store. */
   readonly book: AddressBook
   readonly records: MemberRecords
-  /** Of the others, while this node leads. */
+  /** Tracks how long the other members have been unreachable while this node leads. */
   readonly silence: Silence = new Silence()
-  /** What members said that they run, when they announced themselves here. */
+  /** The releases that members reported in their announcements to this node. */
   readonly releases: Map<NodeId, string> = new Map()
   readonly #following: Promise<void>
   #isIntroduced = false
@@ -110,7 +110,7 @@ export class RaftMember implements MemberNode {
     })
   }
 
-  /** Opens the log and takes part, as far as it knows the others. */
+  /** Opens the Raft log and starts the member with the peers that are known so far. */
   static async open(options: RaftMemberOptions): Promise<RaftMember> {
     const { raft, bind, secret, calls, log } = options
     const disk = new TimedDisk(nodeFileSystem)
@@ -136,7 +136,7 @@ export class RaftMember implements MemberNode {
     return new RaftMember(options, { store, transport, book, disk })
   }
 
-  /** Tells where members are: those of this host, this one included, and what is known of others. */
+  /** Sets the addresses of this host's members, including this one, and the known addresses of other members. */
   setPeers(members: readonly MemberAddress[]): void {
     this.learn(members)
     if (this.#isIntroduced) return
@@ -144,12 +144,12 @@ export class RaftMember implements MemberNode {
     this.#campaign = hastenFirstElection(this.store.node)
   }
 
-  /** Takes announced addresses. */
+  /** Records announced addresses. */
   learn(members: readonly MemberAddress[]): void {
     if (this.book.learn(members)) this.#onBook()
   }
 
-  /** Calls the listener when members come, go or are elsewhere. @returns what ends that */
+  /** Calls the listener when members join, leave or change their address. @returns a function that unsubscribes */
   onMembersChange(listener: () => void): () => void {
     this.#memberListeners.add(listener)
     return () => this.#memberListeners.delete(listener)
@@ -174,7 +174,7 @@ export class RaftMember implements MemberNode {
     return await this.store.propose(command, timeoutMs)
   }
 
-  /** Where the members of the group are; empty texts: not known yet. */
+  /** Returns the host and address of each member. Unknown values are empty strings. */
   places(): readonly { readonly hostId: string; readonly address: string }[] {
     const { voters, votersOutgoing, learners, learnersNext } = this.store.node.conf
     const ids = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])
@@ -184,7 +184,7 @@ export class RaftMember implements MemberNode {
     })
   }
 
-  /** Hosts that are to leave, with all their control nodes. */
+  /** Returns the hosts whose control nodes are all leaving. */
   leavingHosts(): readonly string[] {
     const byHost = Map.groupBy(this.records.all, ({ record }) => record.host)
     return [...byHost].flatMap(([host, all]) => (all.every(({ record }) => record.state === 'leaving') ? [host] : []))
@@ -314,7 +314,7 @@ export class RaftMember implements MemberNode {
   }
 }
 
-/** On the port it had before, if that is still free; a fixed one must be free. */
+/** Listens on the previous port if it is still free, else on another one. A configured port must be free. */
 async function bindTransport(raft: RaftStart, bind: Bind, secret: string, log: Logger): Promise<TcpTransport> {
   const key = Buffer.from(hkdfSync('sha256', secret, 'waiter', 'raft-transport v1', KEY_BYTES))
   const open = async (port: number): Promise<TcpTransport> => {

@@ -10,7 +10,7 @@ const MODE = 0o600
 
 const knownFile = z.strictObject({
   format: z.literal(1),
-  /** Of the list in the store; a later one counts more. */
+  /** The store version of the list. A higher version wins. */
   version: z.int().min(0),
   members: z.array(
     z.strictObject({
@@ -52,12 +52,12 @@ export class AddressFile {
     return this.#members
   }
 
-  /** Those of other hosts. */
+  /** Returns the members on other hosts. */
   others(hostId: string): readonly MemberAddress[] {
     return this.#members.filter(member => member.hostId !== hostId && member.grpc !== '')
   }
 
-  /** @returns whether that is news */
+  /** Saves a list of members unless it is stale. @returns whether anything changed */
   take(members: readonly MemberAddress[], version: number): boolean {
     if (version <= this.#version) return false
     this.#set(members, version)

@@ -10,7 +10,7 @@ const MODE = 0o600
 
 /** The syntax of host names, and therefore of node names. */
 export const HOST_NAME: RegExp = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
-/** Nodes of the host that founds a cluster, unless it has a name. */
+/** The prefix of the node names on the founding host, unless that host has a name. */
 const FOUNDER_NAME = 'node'
 
 const hostFile = z.strictObject({
@@ -23,7 +23,7 @@ const hostFile = z.strictObject({
   'has-left': z.boolean().optional(),
 })
 
-/** A host, as its data directory has it. */
+/** The identity of a host, as stored in its data directory. */
 export interface HostIdentity {
   readonly hostId: string
   readonly name: string
@@ -32,9 +32,9 @@ export interface HostIdentity {
 }
 
 /**
- * The host that a data directory belongs to: it gets its id at its first start.
+ * Reads the identity of the host that owns a data directory. The id is generated on the first start.
  *
- * @throws WaiterError WTR_DATA_DIR when it is damaged, or WTR_NEWER_FORMAT
+ * @throws WaiterError WTR_DATA_DIR when the file is damaged, or WTR_NEWER_FORMAT
  */
 export function openHost(file: string): HostIdentity {
   if (!existsSync(file)) write(file, { format: 1, 'host-id': randomBytes(ID_BYTES).toString('hex') })
@@ -50,8 +50,8 @@ export function openHost(file: string): HostIdentity {
 /**
  * Names the host before its nodes get ids.
  *
- * @param wanted absent: the name it has, else one that no other host has
- * @throws WaiterError WTR_USAGE when its nodes have another name already
+ * @param wanted if absent, the host keeps its current name or gets a unique one
+ * @throws WaiterError WTR_USAGE when its nodes already have another name
  */
 export function nameHost(
   file: string,
@@ -75,7 +75,7 @@ export function nameHost(
   return openHost(file)
 }
 
-/** The cluster has let all nodes of this host go. */
+/** Records that the cluster has removed all nodes of this host. */
 export function noteLeft(file: string): void {
   write(file, { ...read(file), 'has-left': true })
 }

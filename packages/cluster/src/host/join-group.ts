@@ -3,7 +3,7 @@ import { type Logger, WaiterError } from '@waiter/base'
 import type { Caller, ClusterCalls, JoinRequest, JoinResponse } from '@waiter/protocol'
 import type { Newcomer } from '../decide/plan-members.ts'
 
-/** Hosts of a cluster may be started together: seeds come up, and elect a leader, within this. */
+/** The timeout for joining. Hosts may start together, and seeds come up and elect a leader within this time. */
 const PATIENCE_MS = 30_000
 const RETRY_MS = 300
 /** These refusals are final. */
@@ -19,14 +19,14 @@ const WRONG_SECRET = /wrong cluster secret/
 export interface ClusterAccess {
   readonly hostId: string
   readonly caller: Caller
-  /** Only such starts load what it takes: the launcher of a host that is not new stays small. */
+  /** Loads the client on demand, so that the launcher of an existing host stays small. */
   readonly connect: () => Promise<ClusterCalls>
 }
 
 export type JoinOptions = JoinOptionsFor<readonly Newcomer[]>
 
 interface JoinOptionsFor<Nodes> {
-  /** Where control nodes may be, in the order to ask them. Asked anew before each attempt. */
+  /** Returns the addresses of control nodes in the order to try them. It is called before each attempt. */
   readonly seeds: () => readonly string[]
   readonly access: ClusterAccess
   readonly nodes: Nodes
@@ -35,10 +35,10 @@ interface JoinOptionsFor<Nodes> {
 }
 
 /**
- * Asks the group to take nodes of this host in; without nodes, only who it is.
+ * Asks the group to admit nodes of this host. With no nodes, it only fetches the group's identity.
  *
  * @throws WaiterError WTR_NODE_REFUSED, WTR_WRONG_CLUSTER, WTR_WRONG_VERSION, WTR_NAME_TAKEN, or WTR_SEED_UNREACHABLE
- *   when no seed has answered for long
+ *   when no seed responds in time
  */
 export async function joinGroup(options: JoinOptions): Promise<JoinResponse> {
   const calls = await options.access.connect()
@@ -49,7 +49,7 @@ export async function joinGroup(options: JoinOptions): Promise<JoinResponse> {
   }
 }
 
-/** Asks the group to let nodes of this host go; tried until it is noted. */
+/** Asks the group to remove nodes of this host, and retries until the request is recorded. */
 export async function leaveGroup(options: JoinOptionsFor<readonly string[]>): Promise<void> {
   const { seeds, access, nodes, log, patienceMs = PATIENCE_MS } = options
   const { onlyControl } = await import('@waiter/protocol')

@@ -17,7 +17,7 @@ const membersFile: z.ZodType<MembersFile> = z.strictObject({
 })
 
 /**
- * Reads it; undefined: there is none yet.
+ * Reads the members file. Returns undefined if it does not exist yet.
  *
  * @throws WaiterError WTR_DATA_DIR when it is damaged, or WTR_NEWER_FORMAT
  */
@@ -30,7 +30,7 @@ export function readMembersFile(file: string): MembersFile | undefined {
   )
 }
 
-/** Whole or not at all. */
+/** Replaces the members file atomically. */
 export function writeMembersFile(file: string, content: MembersFile): void {
   const MODE = 0o600
   replaceFile(file, `${JSON.stringify(membersFile.parse(content), undefined, 2)}\n`, { mode: MODE, isDurable: true })

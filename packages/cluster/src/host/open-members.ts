@@ -10,14 +10,14 @@ const GROUP_BYTES = 16
 
 /** The paths in the data directory that concern members. */
 export interface MembersPaths {
-  /** The directory itself. */
+  /** The path of the data directory. */
   readonly path: string
   /** The logs of the control nodes, one directory for each. */
   readonly raft: string
   readonly scheduler: string
 }
 
-/** The members of this host, as its data directory has them. */
+/** The members of this host, as stored in its data directory. */
 export interface Members {
   readonly file: MembersFile
   /** Nodes that need an id from the group. */
@@ -26,11 +26,11 @@ export interface Members {
   readonly unwanted: readonly string[]
   /** Where a member keeps its log. */
   directoryOf(id: number): string
-  /** The group has given a node this id. */
+  /** Records the id that the group has assigned to a node. */
   add(id: number, node: string): void
-  /** All members have begun: without its directory none of them comes back under its id. */
+  /** Records that all members have started. From now on, a member that loses its directory needs a new id. */
   haveStarted(): void
-  /** The leader has let this member go: nothing of it is kept, and its id is not used again. */
+  /** Deletes the data of a member that the leader has removed. Its id is never reused. */
   forget(id: number): void
 }
 
@@ -38,7 +38,7 @@ export interface OpenMembersOptions {
   readonly data: MembersPaths
   /** The nodes that get a control process. */
   readonly nodes: readonly string[]
-  /** The group to belong to; absent: the one that the directory knows, else a new one. */
+  /** The group to join. If absent, the group recorded in the directory is used, or a new one is founded. */
   readonly group?: string | undefined
   /** Members on other hosts may have the majority. */
   readonly hasOthers: boolean
@@ -106,7 +106,7 @@ function fitting(stored: MembersFile | undefined, group: string | undefined): Me
   )
 }
 
-/** Of a host that joins a group which another one has founded. */
+/** Creates the members file of a host that joins an existing group. */
 function emptyFile(group: string): MembersFile {
   return {
     format: 1,

@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs'
 import { refuseNewerFormat, WaiterError } from '@waiter/base'
 import type { z } from 'zod'
 
-/** Of the JSON files at the top of the data directory. The format of `host.json` also stands for the whole directory. */
+/**
+ * The format version of the JSON files at the top of the data directory. The version in `host.json` also applies to the
+ * whole directory.
+ */
 const FORMAT = 1
 
 /**

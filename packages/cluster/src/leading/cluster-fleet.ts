@@ -3,15 +3,15 @@ import type { NodeAuth } from '@waiter/protocol'
 import { type ContactLimits, type FleetHost, FleetScheduler, type HostReport } from '@waiter/schedulers'
 import { RemoteHost } from '../remote/remote-host.ts'
 
-/** Where a control node is. */
+/** The host and address of a control node. */
 interface MemberPlace {
   readonly hostId: string
   readonly address: string
 }
 
-/** Where the control nodes are, and when that changes. */
+/** Provides the addresses of the control nodes and reports changes to them. */
 export interface MembersSource {
-  /** Empty texts: not known yet. */
+  /** Returns the host and address of each member. Unknown values are empty strings. */
   places(): readonly MemberPlace[]
   onMembersChange(listener: () => void): () => void
   /** Hosts whose control nodes are all leaving. */
@@ -19,20 +19,20 @@ export interface MembersSource {
 }
 
 export interface ClusterFleetOptions {
-  /** This host: its scheduler is driven without a detour. */
+  /** This host. Its scheduler is called directly, not over gRPC. */
   readonly local: FleetHost
   readonly source: MembersSource
   readonly term: Term
   readonly auth: NodeAuth
   readonly limits: ContactLimits
-  /** Whether this host is about to stop; `review` when that changes. */
+  /** Whether this host is about to stop. Call `review` when the result changes. */
   readonly drains: () => boolean
   /** A leaving host is removed after this time, even if it still runs instances. */
   readonly moveMsMax: number
   readonly log: Logger
 }
 
-/** The schedulers of all hosts of the cluster, for one leader: hosts come and go with their control nodes. */
+/** Combines the schedulers of all hosts for one leader. Hosts are added and removed with their control nodes. */
 export class ClusterFleet {
   readonly scheduler: FleetScheduler
   readonly #options: ClusterFleetOptions
@@ -56,7 +56,7 @@ export class ClusterFleet {
     return this.scheduler.describeHosts()
   }
 
-  /** A host drains, or does not any more. */
+  /** Updates the set of draining hosts. Call it when a host starts or stops draining. */
   review(): void {
     const { local, source, drains } = this.#options
     const draining = new Set(source.leavingHosts())

@@ -1,20 +1,20 @@
 import type { Logger } from '@waiter/base'
 import { BEFORE_FIRST_ANSWER, type DepartureEnd, type HostStates, judgeDeparture } from '../decide/judge-departure.ts'
 
-/** The leader is asked this often what is left here. */
+/** How often the leader is asked which instances remain on this host. */
 const ASK_EVERY_MS = 200
 
 export interface HostDepartureOptions {
   readonly hostId: string
   /** Asks the leader for the states of the hosts. */
   readonly ask: () => Promise<HostStates>
-  /** The host drains, or does not any more. */
+  /** Called when the host starts or stops draining. */
   readonly onChange: () => void
   readonly onEnd: (end: DepartureEnd) => void
   readonly log: Logger
 }
 
-/** Whether this host is about to stop, and when what it ran runs elsewhere. */
+/** Tracks whether this host is draining, and waits until its instances have moved to other hosts. */
 export class HostDeparture {
   readonly #options: HostDepartureOptions
   #asking: NodeJS.Timeout | undefined

@@ -14,13 +14,13 @@ export interface HostKeeperOptions {
 
 /**
  * Runs this host's scheduler for a leader on another host. The keeper is the control process that the leader watches,
- * and it continues without a leader. If two claim the directory (`DirectoryOwnership`), the later term wins, then the later claim.
- * The other process stops acting.
+ * and it continues without a leader. If two processes claim the directory (`DirectoryOwnership`), the later term wins,
+ * then the later claim. The other process stops acting.
  */
 export class HostKeeper implements HostSchedulerProvider {
   readonly #options: HostKeeperOptions
   #kept: HostScheduler | undefined
-  /** One after the other. */
+  /** Serializes opening and closing the scheduler. */
   #turn: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
@@ -55,7 +55,7 @@ export class HostKeeper implements HostSchedulerProvider {
     })
   }
 
-  /** Nothing is taken or ordered any more. */
+  /** Rejects all further takeovers and scheduler calls. */
   close(): void {
     this.#isClosed = true
   }
@@ -69,7 +69,7 @@ export class HostKeeper implements HostSchedulerProvider {
     })
   }
 
-  /** Whether what is kept is still ours. @throws WaiterError WTR_FENCED */
+  /** Checks whether this process still owns the scheduler. @throws WaiterError WTR_FENCED */
   #admits(fence: Fence): boolean {
     if (this.#kept === undefined) return false
     try {

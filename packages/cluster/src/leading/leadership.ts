@@ -1,29 +1,29 @@
 import type { Logger, Term } from '@waiter/base'
 
-/** A failed start of what a leader runs is tried again after this, while this node still leads. */
+/** The delay before a failed start of the leader is retried, as long as this node still leads. */
 const RETRY_MS = 500
 
-/** The components that run while this node leads. */
+/** The components that run while this node leads, for one term. */
 export interface LeaderSession {
-  /** At once: from here on it decides nothing more. Nothing that runs is touched. */
+  /** Stops making decisions immediately. Running instances are not affected. */
   halt(): void
-  /** Resolves when nothing of it acts any more. */
+  /** Resolves when all components have stopped. */
   ended(): Promise<void>
 }
 
 export interface LeadershipOptions<R extends LeaderSession> {
-  /** Starts what a leader runs; resolves when it can serve. */
+  /** Starts the leader's components. Resolves when they are ready to serve. */
   readonly begin: (term: Term, signal: AbortSignal) => Promise<R>
-  /** Called with the session that serves now; undefined: this node does not lead, or not yet. */
+  /** Called with the active session, or with undefined if this node is not, or not yet, serving as the leader. */
   readonly onChange: (session: R | undefined) => void
-  /** The system's timer unless given. */
+  /** Defaults to the system timer. */
   readonly pause?: (ms: number) => Promise<void>
   readonly log: Logger
 }
 
 /**
- * Runs the leader while this node leads, one at a time: the next one begins when nothing of the former acts any more. Losing
- * the leadership halts it within the same turn.
+ * Runs one leader session at a time while this node leads. A session starts only after the previous one has fully
+ * stopped. Losing leadership halts the session synchronously.
  */
 export class Leadership<R extends LeaderSession> {
   readonly #options: LeadershipOptions<R>
@@ -40,7 +40,7 @@ export class Leadership<R extends LeaderSession> {
     return this.#current
   }
 
-  /** This node leads in this term; undefined: it does not. */
+  /** Sets the term in which this node leads, or undefined if it does not lead. */
   set(term: Term | undefined): void {
     if (this.#isFrozen || term === this.#wanted?.term) return
     this.#wanted?.end.abort()

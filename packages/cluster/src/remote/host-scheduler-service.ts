@@ -13,7 +13,7 @@ import type { ServiceDefinition } from '@waiter/services'
 /** A leader that misses a few of these heartbeats tries another process of the host. */
 export const SIGN_OF_LIFE_EVERY_MS = 500
 
-/** The scheduler of one host, as the process that keeps it offers it to the leader. */
+/** A host's scheduler, as its keeper process exposes it to the leader. */
 export interface KeptHost {
   readonly capacity: HostCapacity
   readonly scheduler: Scheduler
@@ -21,20 +21,19 @@ export interface KeptHost {
   readonly drains: () => boolean
 }
 
-/** How a control process gets the scheduler of its host. */
+/** Provides a control process with the scheduler of its host. */
 export interface HostSchedulerProvider {
   /**
-   * The leader of this term has come here to have the scheduler kept: this process takes it over, from whichever process
-   * of the host had it.
+   * Takes the scheduler over for the leader of this term, from whichever process of the host had it.
    *
    * @throws WaiterError `WTR_FENCED` when a higher term has acted
    */
   take(fence: Fence): Promise<KeptHost>
-  /** @throws WaiterError when this process does not keep it now ({@link notHostKeeper}) */
+  /** @throws WaiterError when this process is not the current keeper ({@link notHostKeeper}) */
   current(): KeptHost
 }
 
-/** This process does not serve the host's scheduler: another one does, or none at present. */
+/** Creates the error for a call to a process that does not currently run the host's scheduler. */
 export function notHostKeeper(hostId: string): WaiterError {
   return new WaiterError(`this process does not keep the scheduler of the host ${hostId}; another one of it may`, {
     code: 'WTR_NOT_HOST_KEEPER',
@@ -44,10 +43,10 @@ export function notHostKeeper(hostId: string): WaiterError {
 }
 
 /**
- * Offers the scheduler of this host to the leader. The process that the leader watches keeps it; when that one dies or
- * hangs, the leader goes to another one of the host.
+ * Serves this host's scheduler to the leader. The process that the leader watches runs it. If that process dies or
+ * hangs, the leader fails over to another process of the host.
  *
- * @param hostId a call for another host is refused: addresses are used again
+ * @param hostId calls for any other host are rejected, because addresses can be reused
  */
 export function createHostSchedulerHandlers(
   hostId: string,
@@ -58,7 +57,7 @@ export function createHostSchedulerHandlers(
     if (order === undefined || order.hostId !== hostId) throw notHostKeeper(order?.hostId ?? '')
     return { term: order.term }
   }
-  /** Everything but logs changes something: the scheduler looks at the term itself. */
+  /** All calls except log reads change state, and the scheduler checks their term itself. */
   const unary =
     <Request extends { order: HostOrder | undefined }, Response>(
       work: (scheduler: Scheduler, request: Request, fence: Fence) => Promise<Response>,
@@ -144,7 +143,7 @@ async function answer<T>(callback: sendUnaryData<T>, log: Logger, work: () => Pr
   }
 }
 
-/** A listing has all services of the host: it grows with their number. */
+/** Encodes an event. A listing contains all services of the host, so its size grows with their number. */
 function* renderEvent(event: SchedulerEvent, joinsPieces: boolean): Iterable<WatchHostResponse> {
   const json = JSON.stringify(event)
   if (!joinsPieces || json.length <= PIECE_SIZE) {

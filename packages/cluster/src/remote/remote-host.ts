@@ -40,47 +40,47 @@ import type { ServiceDefinition } from '@waiter/services'
 const SILENT_MS_MAX = 2_000
 /** A start only writes an entry to disk. A host that takes longer has a disk problem. */
 const ORDER_MS_MAX = 5_000
-/** Beyond the grace period that was asked for, until SIGKILL has done its work. */
+/** The time allowed after the grace period for SIGKILL to take effect. */
 const KILL_SLACK_MS = 15_000
-/** Longer than grace periods are; a host that goes away meanwhile is noticed by the connection's keep-alive. */
+/** The timeout of a delete. It exceeds any grace period; the connection's keep-alive detects a lost host sooner. */
 const DELETE_MS_MAX = 900_000
-/** Services that are noted as used within this go in one message. */
+/** Usage reports within this time are batched into one message. */
 const USE_BATCH_MS = 100
-/** A service that goes on being used is not mentioned again before: hosts let rest what was not used for 30 s. */
+/** The interval between usage reports for one service. Hosts check a service less often after 30 s without use. */
 const USE_AGAIN_MS = 5_000
-/** Of a host that has not said what it can carry. */
+/** The capacity assumed for a host that has not reported its own. */
 const UNKNOWN_CAPACITY: HostCapacity = { cpus: 1, memMb: 1024 }
 
 export interface RemoteHostOptions {
   readonly hostId: string
-  /** In whose name it is watched. */
+  /** The term of the leader that watches the host. */
   readonly term: Term
   readonly auth: NodeAuth
   /** `host:port` of the host's control processes: one of them keeps its scheduler. */
   readonly addresses: readonly string[]
   readonly log?: Logger
-  /** It is about to stop, or goes on after all. */
+  /** Called when the host starts or stops draining. */
   readonly onDrains?: () => void
 }
 
 type Call<Response> = ClientCall<HostSchedulerServiceClient, Response>
 
-/** The scheduler of another host, by gRPC to the control process that keeps it. */
+/** A gRPC client for the scheduler of another host. */
 export class RemoteHost implements FleetHost, Scheduler {
   readonly name = 'remote'
   readonly hostId: string
   readonly #options: RemoteHostOptions
   readonly #clients: ClientPool<HostSchedulerServiceClient>
   #addresses: readonly string[]
-  /** Which of them is tried next. */
+  /** The index of the address to try next. */
   #next = 0
   /** The process that keeps the scheduler. Undefined while none is reachable. */
   #keeper: string | undefined
   #capacity = UNKNOWN_CAPACITY
   #drains = false
-  /** What ran when this leader looked for the first time; undefined: it has not yet. */
+  /** The instances in this leader's first listing. Undefined until that listing arrives. */
   #firstIds: ReadonlySet<InstanceId> | undefined
-  /** Services whose use was reported to the host recently or is about to be, and the latter alone. */
+  /** Services whose use was reported recently or is pending, and the subset that is still pending. */
   readonly #used = new Set<ServiceId>()
   readonly #unsaid = new Set<ServiceId>()
   readonly #unsaidBusy = new Map<InstanceId, BusyInstance>()
@@ -104,12 +104,12 @@ export class RemoteHost implements FleetHost, Scheduler {
     return this.#capacity
   }
 
-  /** Whether it is about to stop, as far as it has said. */
+  /** Whether the host has reported that it is about to stop. */
   get drains(): boolean {
     return this.#drains
   }
 
-  /** Its control processes are others, or elsewhere. */
+  /** Updates the addresses of the host's control processes. */
   setAddresses(addresses: readonly string[]): void {
     this.#addresses = addresses
   }
@@ -125,7 +125,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     return this.#firstIds?.has(instanceId) === false
   }
 
-  /** Cheap: called with every look at a service. */
+  /** Queues a usage report. It must be cheap, because it is called on every review of a service. */
   noteUse(id: ServiceId): void {
     if (this.#used.has(id)) return
     this.#used.add(id)
@@ -150,7 +150,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     if (signal.aborted) cancel()
     try {
       yield* this.#read(stream, address, watchdog)
-      // The process has let the scheduler go.
+      // The process has released the scheduler.
       if (!signal.aborted) throw this.#unreachable()
     } catch (error) {
       if (signal.aborted) return
@@ -181,7 +181,7 @@ export class RemoteHost implements FleetHost, Scheduler {
       )
       return isLowered
     } catch (error) {
-      // A host of an earlier release lowers only what it stops.
+      // A host of an earlier release can lower the count only by stopping instances.
       if (isUnimplemented(error)) return false
       throw error
     }
@@ -265,7 +265,7 @@ export class RemoteHost implements FleetHost, Scheduler {
       const request = { order: this.#order(), serviceIds, busy }
       await this.#call((client, ...rest) => client.noteHostedUse(request, ...rest))
     } catch (error) {
-      // It is said again as long as it is true.
+      // The report is repeated as long as the service is in use.
       for (const id of serviceIds) this.#used.delete(id)
       this.#options.log?.debug({ err: error, hostId: this.hostId }, 'cannot report service usage to a host')
     }

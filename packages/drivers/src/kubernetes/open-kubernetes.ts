@@ -19,9 +19,9 @@ import { Upkeep } from './write/upkeep.ts'
 export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSpecOptions, keyof AccessPolicy> {
   /** The default namespace. Undefined: the one that the kubeconfig names. */
   readonly namespace?: string | undefined
-  /** Absent: nothing is granted. */
+  /** The access rules. If absent, nothing is granted. */
   readonly access?: readonly AccessRule[]
-  /** Absent: there are no profiles. */
+  /** The source of profiles. If absent, there are none. */
   readonly servicesConfig?: ServicesConfig
   /** How long a service may wait for a node or for quota before that is a deployment error. Absent: not at all. */
   readonly capacityWaitMs?: number

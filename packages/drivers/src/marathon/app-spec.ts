@@ -9,7 +9,7 @@ export const CLUSTER_LABEL = 'waiter-cluster'
 const DEFINITION_VARIABLE = 'WAITER_DEFINITION'
 /** Linux starts no program with a variable above 128 KiB. */
 export const DEFINITION_BYTES_MAX: number = 120 * 1024
-/** As for local processes. */
+/** The longest restart back-off. It is the same as for local processes. */
 const LAUNCH_DELAY_SECS_MAX = 60
 /** A task on an unreachable agent is replaced after this time, which is enough for a restart of the agent. */
 export const UNREACHABLE_SECS = 300

@@ -12,7 +12,7 @@ export const ANSWER_BYTES_MAX: number = 128 * 1024 * 1024
 const EVENT_TYPES = ['status_update_event', 'app_terminated_event', 'api_post_event']
 
 export interface MarathonApiOptions {
-  /** Any of them passes calls on to Marathon's leader. */
+  /** The URLs of the Marathon servers. Each one forwards calls to Marathon's leader. */
   readonly urls: readonly string[]
   readonly http: HttpClient
   readonly timers: Timers

@@ -8,7 +8,7 @@ import { describeDeclines } from './declined-offers.ts'
 import { type App, hasEnded, type Task, type TaskEnd } from './messages.ts'
 
 export const TASK_ID_FIELD = 'marathon/task-id'
-/** Ends that wait for the next read of the app. Further tasks end without Marathon's message. */
+/** The limit on task ends queued for the next read of the app. Further tasks end without Marathon's message. */
 const PENDING_ENDS_MAX = 1_000
 
 export interface AppContext {
@@ -100,7 +100,7 @@ export class MarathonApp {
     this.#context.inventory.wake()
   }
 
-  /** It makes up for a missed event. It may also stem from an earlier app with this id. */
+  /** Records the app's last failure in case its event was missed. It may stem from an earlier app with this id. */
   #noteLastFailure({ lastTaskFailure: failure, versionInfo }: App): void {
     if (failure === undefined || failure.taskId === this.#lastFailureId) return
     this.#lastFailureId = failure.taskId

@@ -47,7 +47,7 @@ export interface MarathonContext
 export interface MarathonSchedulerOptions extends MarathonContext {
   readonly urls: readonly string[]
   readonly access: HttpClientOptions
-  /** With `{host}` in place of an agent's host name. */
+  /** The URL template of agents, with `{host}` in place of the host name. */
   readonly agentUrl: string
   readonly agentAccess: HttpClientOptions
 }

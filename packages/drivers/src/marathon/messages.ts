@@ -36,7 +36,7 @@ export type MarathonEvent =
 
 export interface Deployment {
   readonly id: string
-  /** When it began. */
+  /** The time at which the deployment began. */
   readonly version: string
   readonly affectedApps: readonly string[]
 }

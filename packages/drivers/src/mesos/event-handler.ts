@@ -9,7 +9,7 @@ export interface EventHandlerOptions extends OfferLoopOptions, ReconcilerOptions
   readonly maintenance: Maintenance
 }
 
-/** Handles the events of one subscription. Offers, open questions and acknowledgements end with it. */
+/** Handles the events of one subscription. Offers, pending reconciliations and acknowledgements end with it. */
 export class EventHandler {
   readonly #subscription: Subscription
   readonly #options: EventHandlerOptions

@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process'
 import { schedulerError } from '@waiter/schedulers'
 
-/** The numbers that a process of a user has. */
+/** The numeric user and group ids of a process. */
 export interface UserIdentity {
   readonly uid: number
-  /** The user's first group. */
+  /** The user's primary group. */
   readonly gid: number
   /** Absent: the user has one group, or the machine has no program that can set more. */
   readonly groups?: GroupList
@@ -21,7 +21,7 @@ const EXIT_UNKNOWN = 2
 /** The exit code of `timeout`. An unreachable directory service (LDAP) can block a look-up for minutes. */
 const EXIT_LATE = 124
 const OUTPUT_BYTES_MAX = 1024 * 1024
-/** The system would take a number for the id of another user. */
+/** Excludes numeric names, which the system would interpret as the id of another user. */
 const ACCOUNT_NAME = /^(?![+-]?\d+$)[^-:\s][^:\s]*$/
 
 /**
@@ -35,9 +35,9 @@ if setpriv --reuid 0 --regid 0 --groups 0 true 2>/dev/null; then command -v setp
 `
 
 /**
- * Finds the account of a user; null when the machine knows none.
+ * Looks up a user's account. Returns null if there is none.
  *
- * @throws WaiterError `WTR_START_FAILED` when the system gives no answer
+ * @throws WaiterError `WTR_START_FAILED` when the lookup fails
  */
 export async function findAccount(user: string): Promise<UserIdentity | null> {
   if (!ACCOUNT_NAME.test(user)) return null

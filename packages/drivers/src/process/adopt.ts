@@ -9,7 +9,7 @@ import { isAlive } from './process-table.ts'
 import { applyEnded, createServiceState, type ServiceState } from './service-state.ts'
 import { readChangeMs, type StoredInstance } from './state-files.ts'
 
-/** Looked through before the event loop gets a turn: about 2 ms of work. */
+/** The number of services adopted before yielding to the event loop. They take about 2 ms. */
 const SERVICES_PER_TURN_MAX = 25
 
 /** The state adopted from an earlier Waiter. */
@@ -127,7 +127,7 @@ export async function removeForgottenDirectories(
     former.push(...files.sandboxes.listFormer(serviceId))
     if (service === undefined) files.removeServiceDirIfEmpty(serviceId)
   }
-  // No file names them, for example because it was unreadable.
+  // Also remove directories that no state file refers to, for example because the file was unreadable.
   for (const sandbox of [...files.sandboxes.list(), ...former]) {
     if (!kept.has(sandbox) && readChangeMs(sandbox) < beforeMs) files.removeSandbox(sandbox)
   }

@@ -9,21 +9,21 @@ export interface Start {
   readonly gid?: number
 }
 
-/** Variables with it go by their own names again once Bash runs as the user ({@link UNVEIL}). */
+/** The prefix that hides variables from setpriv. Bash removes it once it runs as the user ({@link UNVEIL}). */
 const VEIL = 'WAITER_ENV_'
-/** Looked for in the environment of processes, and known to no other program. */
+/** Variables that keep their names. Waiter searches process environments for them, and setpriv ignores them. */
 const PLAIN = /^(?:WAITER_|BASH_ENV$)/
 
-/** Gives the variables their names back, in Bash. */
+/** A Bash snippet that restores the original variable names. */
 export const UNVEIL: string =
   `for WAITER_NAME in "\${!${VEIL}@}"; do export "\${WAITER_NAME#${VEIL}}=\${!WAITER_NAME}"; unset "$WAITER_NAME"; done 2>/dev/null\n` +
   'unset WAITER_NAME\n'
 
 /**
- * Has a start of Bash become one by this user; null: nothing changes.
+ * Changes a Bash command so that it runs as this user. A null identity leaves it unchanged.
  *
- * Node can set one group. For more, setpriv starts as root, sets all of them and becomes Bash. The variables come from
- * the user, and some (LD_PRELOAD) would have root run the user's code: so setpriv sees all of them under other names.
+ * Node can set only one group. For more, setpriv starts as root, sets all groups and executes Bash. The variables come
+ * from the user, and some (LD_PRELOAD) would run the user's code as root, so they are renamed while setpriv runs.
  */
 export function becomeUser(start: Start, identity: UserIdentity | null): Start {
   if (identity === null) return start

@@ -21,15 +21,14 @@ export interface CgroupFacts {
 const SYSTEMD_UNIT = /\.(?:service|scope|slice|socket|mount)$/
 
 /**
- * Where the cgroups of instances belong: in the part of the tree that this process was given, so that limits from
- * outside go on to hold.
+ * Finds the parent for the cgroups of instances. It lies in this process's own subtree, so outer limits still apply.
  *
- * - Version 1: below the own memory cgroup.
- * - Version 2: beside the own cgroup, when it lies in a delegated one that no process is directly in
- *   (`DelegateSubgroup=` of systemd); below it only when it is the root of the machine. Elsewhere Linux forbids a
- *   cgroup to have both processes and children with a memory limit.
+ * - Version 1: below this process's memory cgroup.
+ * - Version 2: beside this process's cgroup, if their parent is delegated and has no processes of its own (systemd's
+ *   `DelegateSubgroup=`), or below it if it is the machine's root cgroup. Elsewhere Linux forbids a cgroup to have both
+ *   processes and children with a memory limit.
  *
- * Null when there is no such place. Whether it can be written is for the first attempt to tell.
+ * Returns null if there is no such place. It does not check that the place is writable.
  */
 export function findCgroupPlace(facts: CgroupFacts): CgroupPlace | null {
   const { read } = facts
@@ -37,7 +36,7 @@ export function findCgroupPlace(facts: CgroupFacts): CgroupPlace | null {
   if (v1 !== undefined) return { version: 1, folder: v1 }
   const own = locateCgroup(facts)
   if (own === undefined) return null
-  // Only the root of the machine has no type.
+  // Only the machine's root cgroup has no `cgroup.type` file.
   const isRoot = read(join(own, 'cgroup.type')) === undefined
   const folder = isRoot ? own : dirname(own)
   const hasMemory = read(join(folder, 'cgroup.controllers'))?.split(/\s+/).includes('memory') === true
@@ -67,7 +66,7 @@ export function locateCgroup({ membership, mounts }: CgroupFacts, controller?: '
   return undefined
 }
 
-/** The folder of a cgroup, in whatever place its hierarchy is mounted. */
+/** Resolves a cgroup path against the mount point of its hierarchy. */
 function locate(path: string | undefined, mounts: string, type: string, controller?: string): string | undefined {
   if (path === undefined || path.startsWith('/..')) return undefined // outside of what this namespace shows
   for (const line of mounts.split('\n')) {

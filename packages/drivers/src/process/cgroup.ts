@@ -6,7 +6,7 @@ import type { UserIdentity } from './accounts.ts'
 /** The prefix of Waiter's cgroups. Other cgroups are never touched. */
 export const CGROUP_PREFIX = 'waiter-'
 
-/** Versions 1 and 2 of the cgroup file system have other files for the same things. */
+/** The file names in cgroup v1 and v2. */
 const FILES = {
   1: {
     limit: 'memory.limit_in_bytes',
@@ -20,10 +20,10 @@ const FILES = {
   },
 } as const
 
-/** Linux charges some pages at a time: the peak is a little below the limit when there is no room for more. */
+/** Linux charges pages in batches, so the peak of a full cgroup is slightly below its limit. */
 const AT_LIMIT_PART = 0.95
 
-/** The cgroup of one instance: holds every process that it starts, whatever that does, and limits their memory. */
+/** The cgroup of one instance. It contains every process that the instance starts, and limits their memory. */
 export class Cgroup {
   readonly path: string
   readonly version: 1 | 2
@@ -34,9 +34,9 @@ export class Cgroup {
   }
 
   /**
-   * Makes one.
+   * Creates a cgroup.
    *
-   * @param owner whose processes may enter it, when they are not of Waiter's own user
+   * @param owner the user whose processes may enter it, if that is not Waiter's own user
    */
   static create(path: string, version: 1 | 2, limitBytes: number, owner: UserIdentity | null = null): Cgroup {
     const cgroup = new Cgroup(path, version)
@@ -51,19 +51,19 @@ export class Cgroup {
     return cgroup
   }
 
-  /** One that an earlier Waiter made; null when it is gone. */
+  /** Opens a cgroup that an earlier Waiter created. Returns null if it no longer exists. */
   static find(path: string): Cgroup | null {
     if (!basename(path).startsWith(CGROUP_PREFIX)) return null
     const version = ([1, 2] as const).find(candidate => read(join(path, FILES[candidate].limit)) !== '')
     return version === undefined ? null : new Cgroup(path, version)
   }
 
-  /** Version 1: a process enters by writing 0 to this file. That takes no lock of the whole machine. */
+  /** The file to which a process writes 0 to enter a v1 cgroup. That avoids a system-wide lock. */
   get tasks(): string {
     return join(this.path, 'tasks')
   }
 
-  /** All living processes in it, and in cgroups that they made within. */
+  /** Lists the live processes in this cgroup and its descendants. */
   listPids(): readonly number[] {
     return listFolders(this.path).flatMap(folder =>
       read(join(folder, 'cgroup.procs')).split('\n').filter(Boolean).map(Number),
@@ -71,18 +71,18 @@ export class Cgroup {
   }
 
   /**
-   * The most that it used, in bytes, if Linux has killed one of its processes because it was at its limit; null if not.
-   * Processes are killed as well when the whole machine is out of memory.
+   * Returns the peak usage in bytes if Linux killed a process because this cgroup hit its limit, else null. OOM kills
+   * also happen when the whole machine is out of memory, and those do not count.
    */
   readOverrun(limitBytes: number): number | null {
     const { kills, peak } = FILES[this.version]
     if (!/^oom_kill [1-9]/m.test(read(join(this.path, kills)))) return null
-    // Kernels before 5.19 do not tell the peak of version 2.
+    // Kernels before 5.19 do not report the peak in cgroup v2.
     const peakBytes = Number(read(join(this.path, peak))) || limitBytes
     return peakBytes >= limitBytes * AT_LIMIT_PART ? peakBytes : null
   }
 
-  /** False while something runs in it. */
+  /** Removes the cgroup. Returns false if it still contains processes. */
   remove(): boolean {
     try {
       for (const folder of listFolders(this.path).reverse()) rmdirSync(folder)
@@ -101,7 +101,7 @@ export class Cgroup {
     } else if (!this.#set('memory.memsw.limit_in_bytes', bytes)) this.#set('memory.swappiness', 0)
   }
 
-  /** False when this kernel does not have it. */
+  /** Writes a setting. Returns false if this kernel does not support it. */
   #set(file: string, value: number): boolean {
     try {
       writeFileSync(join(this.path, file), String(value))
@@ -127,7 +127,7 @@ function listFolders(path: string): string[] {
   }
 }
 
-/** Empty when there is no such file. */
+/** Reads a file, or returns an empty string if it does not exist. */
 function read(path: string): string {
   try {
     return readFileSync(path, 'latin1')

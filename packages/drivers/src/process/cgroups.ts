@@ -17,7 +17,7 @@ export class Cgroups {
 
   /**
    * @param place see `findCgroupPlace`
-   * @throws when Waiter may not make any there
+   * @throws when Waiter is not permitted to create cgroups there
    */
   constructor(place: CgroupPlace, dataDir: string) {
     this.version = place.version
@@ -38,7 +38,7 @@ export class Cgroups {
     )
   }
 
-  /** Paths of all that this data directory has there, also of those that an earlier Waiter left. */
+  /** Lists the cgroups of this data directory, including those left by an earlier Waiter. */
   list(): readonly string[] {
     return readdirSync(this.#folder)
       .filter(name => name.startsWith(this.#prefix))
@@ -51,7 +51,7 @@ export class Cgroups {
   }
 }
 
-/** Null where there is no place for them, or Waiter may not make any there. */
+/** Returns null if there is no place for cgroups, or Waiter is not permitted to create them there. */
 export function openCgroups(place: CgroupPlace | null, dataDir: string, log: Logger): Cgroups | null {
   if (place === null) return null
   try {
@@ -67,9 +67,9 @@ const REMOVAL_RETRY_MS = 50
 const REMOVAL_TRIES_MAX = 20
 
 /**
- * Removes the cgroup of an instance that has ended. What cannot be removed now, the next start removes.
+ * Removes the cgroup of an ended instance. If that fails, Waiter removes it at its next start.
  *
- * @returns undefined when it is gone at once, else a promise that resolves after the last try
+ * @returns undefined if it was removed immediately, else a promise that resolves after the last retry
  */
 export function removeWhenEmpty(cgroup: Cgroup, log: Logger): Promise<void> | undefined {
   return cgroup.remove() ? undefined : retryRemoval(cgroup, log)

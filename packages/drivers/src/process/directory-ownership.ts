@@ -7,11 +7,11 @@ import { type Fence, schedulerError } from '@waiter/schedulers'
 import { parseJson, STATE_FILE } from './state-files.ts'
 
 /**
- * Who may act on a data directory.
+ * Decides which scheduler may use a data directory.
  *
- * Two guards, both on disk so that they hold between Waiters on one machine: the *owner* is the scheduler object of the
- * highest term, and among equals the one that opened the directory last; another one finds out before its next act and
- * goes quiet. The *fence* is the highest leadership term that has acted, and a lower one is refused.
+ * Two guards are stored on disk, so they also hold between Waiters on one machine. The *owner* is the scheduler with
+ * the highest term, and among equals the last to open the directory. Any other scheduler notices that before its next
+ * action, and stops. The *fence* is the highest leadership term that has acted, and lower terms are rejected.
  */
 export class DirectoryOwnership {
   readonly #ownerPath: string
@@ -37,7 +37,7 @@ export class DirectoryOwnership {
   isOwner(): boolean {
     const owner = readFields(this.#ownerPath)
     if (owner === undefined || owner.nonce === this.#nonce) return true
-    // A scheduler of an older term was held up between looking at the fence and taking the directory.
+    // A scheduler of an older term was delayed between checking the fence and taking the directory.
     const isOlder = typeof owner.term === 'number' && owner.term < this.#term
     if (isOlder) this.#take()
     return isOlder
@@ -49,7 +49,7 @@ export class DirectoryOwnership {
   }
 
   /**
-   * Accepts an act of this term, durably, or refuses it.
+   * Durably records this term, or rejects it.
    *
    * @throws WaiterError `WTR_FENCED` when a higher term has acted before
    */

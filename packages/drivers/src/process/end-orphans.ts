@@ -6,12 +6,12 @@ import { processKey, type ProcessTree } from './process-tree.ts'
 import type { StoredInstance } from './state-files.ts'
 import { stopTree } from './stop-tree.ts'
 
-/** Orphans get this long to end, finally by SIGKILL. Then the start continues anyway. */
+/** The timeout for stopping orphans, including SIGKILL. After it, startup continues anyway. */
 const ORPHANS_MS_MAX = 5000
 
 /**
- * Ends what an earlier Waiter left running beside the instances that are adopted: the rest of instances that have ended
- * meanwhile, and every process whose environment, or cgroup, says that it is one of ours. Removes their cgroups.
+ * Kills the orphans of an earlier Waiter and removes their cgroups. Orphans are leftover processes of ended instances,
+ * and any other process whose environment or cgroup marks it as ours but that no adopted instance owns.
  */
 export async function endOrphans(
   context: InstanceContext,
@@ -53,12 +53,12 @@ function describeTree(context: InstanceContext): (stored: StoredInstance) => Pro
   }
 }
 
-/** Processes of which no file tells when they began. */
+/** Describes processes that have no state file, so their start time is unknown. */
 function describeStrays(sandbox: string): ProcessTree {
   return { pid: null, startTicks: null, sandbox, known: new Set() }
 }
 
-/** Cgroups that no adopted instance has, wherever this or an earlier Waiter was started. */
+/** Finds the cgroups that belong to no adopted instance, wherever this or an earlier Waiter created them. */
 function findCgroups(
   context: InstanceContext,
   adopted: readonly Instance[],

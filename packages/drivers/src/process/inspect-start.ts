@@ -2,12 +2,12 @@ import { LISTENED_PORTS_MAX, type StartFindings } from '@waiter/services'
 import { findListeningPorts } from './listening-ports.ts'
 import { readLastWords } from './log-files.ts'
 
-/** Most services answer by then; from then on it is worth looking why one does not. */
+/** The delay before a slow start is first diagnosed. Most services respond sooner. */
 const INSPECTION_FIRST_MS = 2_000
 const INSPECTION_GROWTH = 3
 const INSPECTION_MS_MAX = 60_000
 
-/** How long after the last look a slow start is looked into again: 2, 6, 18, 54, 60, 60 s … */
+/** Returns the delay before the next diagnosis of a slow start: 2, 6, 18, 54, 60, 60 s … */
 export function chooseInspectionDelayMs(inspections: number): number {
   return Math.min(INSPECTION_FIRST_MS * INSPECTION_GROWTH ** inspections, INSPECTION_MS_MAX)
 }

@@ -8,7 +8,7 @@ import { findBarrier } from './sandboxes.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 import type { Spawner } from './spawn/spawner.ts'
 
-/** All users may read it: Waiter opens it for them, they need not reach its folder. */
+/** The prelude is world-readable. Waiter opens it for the instance, which needs no access to its directory. */
 const PRELUDE_MODE = 0o644
 
 export interface InstanceShellOptions {
@@ -32,8 +32,8 @@ export interface ShellStart {
 /**
  * Starts the commands of instances.
  *
- * Node can start a process neither in a cgroup nor with other limits than its own. So Bash sees to both before it looks
- * at the command: it first reads the file that `BASH_ENV` names. The command stays as the user wrote it.
+ * Node cannot spawn a process in a cgroup or with different limits. So Bash sets up both before it runs the command, in
+ * the prelude that `BASH_ENV` names. The user's command is not modified.
  */
 export class InstanceShell {
   readonly #options: InstanceShellOptions
@@ -60,7 +60,7 @@ export class InstanceShell {
     })
   }
 
-  /** Once: it holds for all of them. */
+  /** Warns only once, because the problem affects all instances. */
   #warnOfBarrier(): void {
     if (this.#hasOtherUsers) return
     this.#hasOtherUsers = true

@@ -24,19 +24,19 @@ export interface InstanceContext {
   readonly log: Logger
   readonly members: Members
   readonly shell: InstanceShell
-  /** Null: instances have none. */
+  /** Null if instances run without cgroups. */
   readonly cgroups: Cgroups | null
   readonly ports: PortPool
   readonly launchTurns: Turns
   readonly files: StateFiles
   readonly bootId: string
-  /** Other hosts reach instances there, and only there; undefined: none needs to. */
+  /** The only address at which other hosts reach instances. Undefined if no other host needs to. */
   readonly advertise: string | undefined
   password(id: string): string
   startingCount(): number
   /** The running instances of all services. */
   runningCount(): number
-  /** Chance from 0 up to 1. */
+  /** Returns a random number in [0, 1). */
   chance(): number
   /** Whether its service has been unused for a while. */
   isResting(instance: Instance): boolean
@@ -44,11 +44,11 @@ export interface InstanceContext {
    * True if the scheduler is closed or another one owns the directory. Then no signal may be sent and no file written.
    */
   isClosed(): boolean
-  /** The record changed. */
+  /** Called when the instance's record has changed. */
   onChange(instance: Instance): void
-  /** It ends without having been asked to: a replacement may start. */
+  /** Called when the instance fails, so that a replacement can start. */
   onFailure(instance: Instance): void
-  /** Nothing of it runs any more. */
+  /** Called when all processes of the instance have exited. */
   onFinish(instance: Instance): void
 }
 
@@ -62,7 +62,7 @@ export interface InstanceSetup {
   /** Null when nothing reports the exit: the process was adopted, or its fork server has gone. */
   readonly child: Child | null
   readonly cgroup: Cgroup | null
-  /** How many failures in a row had happened when it was started. */
+  /** The number of consecutive failures of the service when this instance started. */
   readonly streak: number
 }
 
@@ -70,14 +70,14 @@ interface Ending {
   readonly state: 'failed' | 'killed'
   readonly message: string
   readonly flag: InstanceFlag | null
-  /** The known causes. */
+  /** The known causes of a failed or slow start. */
   readonly findings?: StartFindings
 }
 
 const BYTES_PER_MIB = 1024 * 1024
 const NO_WORDS: LastWords = { stderrTail: '' }
 
-/** One running instance: its process, its health, its end. */
+/** Manages the process, health checks and termination of one instance. */
 export class Instance {
   setup: InstanceSetup
   readonly tree: ProcessTree
@@ -110,7 +110,7 @@ export class Instance {
     return this.#ending === null
   }
 
-  /** It has failed and is being stopped: it still takes up its place. */
+  /** Whether the instance has failed and is being stopped. It still counts towards the instance limit. */
   get isFailing(): boolean {
     return this.#ending?.state === 'failed' && this.record.endedAtMs === null
   }
@@ -120,17 +120,17 @@ export class Instance {
     return this.#healthySinceMs === undefined ? 0 : this.#context.timers.nowMs() - this.#healthySinceMs
   }
 
-  /** Resolves when nothing of it runs any more. */
+  /** Resolves when all processes of the instance have exited. */
   get finished(): Promise<void> {
     return this.#finished.promise
   }
 
-  /** From SIGTERM to SIGKILL. */
+  /** The time from SIGTERM to SIGKILL. */
   get #stopGraceMs(): number {
     return computeStopGraceMs(this.setup.definition.effective)
   }
 
-  /** Begins to watch the process; `place` is that of an adopted one among those that are adopted with it. */
+  /** Starts monitoring the process. `place` is the index of an adopted instance, and staggers its health checks. */
   start(place = 0): void {
     void this.setup.child?.exited.then(exit => {
       if (exit === null) this.setup = { ...this.setup, child: null }
@@ -141,7 +141,7 @@ export class Instance {
     if (this.record.healthyAtMs === null) this.#scheduleInspection(0)
   }
 
-  /** Other overrides are in force: health checks follow from now on. */
+  /** Applies changed overrides to future health checks. */
   redefine(definition: ServiceDefinition): void {
     this.setup = { ...this.setup, definition }
   }
@@ -159,7 +159,7 @@ export class Instance {
     return this.finished
   }
 
-  /** Stops it because it broke a rule; `findings` say more about that. */
+  /** Stops the instance because it broke a limit. `findings` add details. */
   violate(
     flag: InstanceFlag | null,
     message: string,
@@ -171,7 +171,7 @@ export class Instance {
     this.#context.onFailure(this)
   }
 
-  /** Kills it at once: it would only take more. */
+  /** Kills the instance without a grace period, in which it would only use more memory. */
   endForMemory(usedBytes: number): void {
     if (this.#ending !== null || this.#context.isClosed()) return
     this.#stop(describeOveruse(usedBytes, this.setup.definition.effective.mem), 0)
@@ -184,19 +184,19 @@ export class Instance {
     if (!hasProcess(this.setup.pid)) this.#onExit({ code: null, signal: null })
   }
 
-  /** The same, for those of which a zombie is left, or whose number another process has got: `entry` has it now. */
+  /** Detects an exit that left a zombie, or whose pid was reused. `entry` is the process that has the pid now. */
   checkAlive(entry: ProcessEntry | undefined): void {
     if (this.setup.child !== null || this.#exit !== null) return
     const isAlive = entry !== undefined && entry.startTicks === this.setup.startTicks && !entry.isZombie
     if (!isAlive) this.#onExit({ code: null, signal: null })
   }
 
-  /** Its service is used again: health checks at the usual distance from now on. */
+  /** Restores the normal health check interval, because the service is in use again. */
   noteUse(place: number): void {
     this.#health.wake(place)
   }
 
-  /** Requests run there: for so long, a health check that is not answered says nothing. */
+  /** Ignores health check timeouts for `forMs`, because the instance is busy with requests. */
   noteBusy(forMs: number): void {
     this.#health.noteBusy(forMs)
   }
@@ -250,7 +250,7 @@ export class Instance {
     this.violate('never-passed-health-checks', message)
   }
 
-  /** Looks now and then why it is not healthy yet. */
+  /** Periodically diagnoses why the instance is not healthy yet. */
   #scheduleInspection(inspections: number): void {
     this.#inspectionTimer = this.#context.timers.setTimer(chooseInspectionDelayMs(inspections), () => {
       this.#inspect()
@@ -296,7 +296,7 @@ export class Instance {
     if (!isSameHealth(this.record, next)) {
       const isWorthWriting = next.state !== this.record.state
       this.record = next
-      // Requests wait for the news; the file only serves a start after a crash, which probes anew anyway.
+      // Notify first, because requests are waiting. The file is only needed after a crash, when health is rechecked.
       this.#context.onChange(this)
       if (isWorthWriting) this.#write(false)
     }
@@ -317,7 +317,7 @@ export class Instance {
     else void this.#lookBehind().then(() => this.#fail())
   }
 
-  /** Its command ended well before anything served: did it leave its server in the background? */
+  /** Checks whether a command that exited before becoming healthy left its server running in the background. */
   async #lookBehind(): Promise<void> {
     const members = await this.#context.members.of(this.tree).catch(() => [])
     if (members.length > 0 && this.#ending !== null)
@@ -343,7 +343,7 @@ export class Instance {
     this.#inspectionTimer?.cancel()
   }
 
-  /** Ends everything that still runs of it, then gives its ports back. */
+  /** Stops the remaining processes of the instance, then releases its ports. */
   #reap(graceMs: number): void {
     const { members, timers, log } = this.#context
     const exited = this.#exited.promise
@@ -357,7 +357,7 @@ export class Instance {
     })
       .then(isStopped => {
         if (!isStopped) return this.#finished.resolve() // closed: the next scheduler continues
-        // Dead already, but the exit code of a child comes with its event.
+        // The process is dead, but a child's exit code only arrives with its exit event.
         return this.setup.child === null ? this.#finish() : exited.then(() => this.#finish())
       })
       .catch(cause => {
@@ -366,7 +366,7 @@ export class Instance {
       })
   }
 
-  /** Tells operators that SIGKILL cut a clean-up short. A stop without a grace period asked for that. */
+  /** Warns that SIGKILL interrupted the instance's cleanup, unless the stop had no grace period. */
   #reportForce(graceMs: number): void {
     if (graceMs === 0) return
     const { serviceId, instanceId } = this.record
@@ -388,7 +388,7 @@ export class Instance {
     this.#finished.resolve(removal)
   }
 
-  /** Writes and reports the end. */
+  /** Saves and reports the final state of the instance. */
   #settle(ending: Ending): void {
     this.#stopWatching()
     const { stdoutTail: _, ...findings } = this.record.findings ?? {}
@@ -443,8 +443,8 @@ function describeExit(exit: Exit, wasHealthy: boolean): Ending {
   if (exit.signal !== null) return { state: 'failed', message: `Killed by signal ${exit.signal}`, flag: null }
   if (exit.code === null)
     return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter', flag: null }
-  // An orderly end of what had served is no error: not counted among the failed ones.
-  // One that never served is: waiting clients must learn that its command ends instead of listening.
+  // A clean exit after serving is not a failure. A clean exit before ever serving is one, so that waiting clients learn
+  // that the command exits instead of listening.
   return {
     state: exit.code === 0 && wasHealthy ? 'killed' : 'failed',
     message: `Exited with code ${exit.code}`,

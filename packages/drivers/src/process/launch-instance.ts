@@ -10,7 +10,7 @@ import type { Child } from './spawn/spawn-shell.ts'
 
 /** Instances pretend to run on ten hosts, so that "fails on distinct hosts" rules can be met on one machine. */
 const LOOPBACK_HOSTS = 10
-/** Enough that two instances of one millisecond never share an id. */
+/** The range of the random part of an id. It keeps ids from the same millisecond unique. */
 const ID_CHANCE = 36 ** 6
 
 /** The inputs of a launch. */
@@ -24,10 +24,10 @@ export interface Launch {
 }
 
 /**
- * Starts one process: ports, private directory, intent on disk, spawn, facts on disk, in this order, so that a crash
- * at any point leaves nothing running that cannot be found again. Null when it was not wanted any more.
+ * Starts one process. It reserves ports, creates the directory, saves the intent, spawns, and saves the pid, in this
+ * order, so that a crash never leaves an untraceable process. Returns null if the instance is no longer wanted.
  *
- * @throws WaiterError `WTR_NO_FREE_PORT`, `WTR_NO_ACCOUNT` or `WTR_START_FAILED`; nothing runs then
+ * @throws WaiterError `WTR_NO_FREE_PORT`, `WTR_NO_ACCOUNT` or `WTR_START_FAILED`; no process is left running
  */
 export async function launchInstance(launch: Launch): Promise<Instance | null> {
   const { context, options, definition } = launch
@@ -118,7 +118,7 @@ async function spawnInstance(
   return instance
 }
 
-/** Nothing runs when it throws, or when it returns null because the instance is not wanted any more. */
+/** Returns null if the instance is no longer wanted. No process is left running then, or when it throws. */
 async function startShell(
   launch: Launch,
   allocation: InstanceAllocation,
@@ -140,7 +140,7 @@ async function startShell(
   return null
 }
 
-/** Null where Waiter cannot make any: the instance is then held by what is seen of its processes. */
+/** Returns null if no cgroup can be created. The instance's processes are then tracked through `/proc` only. */
 function createCgroup(
   { context, definition }: Launch,
   allocation: InstanceAllocation,

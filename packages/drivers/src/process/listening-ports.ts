@@ -2,16 +2,16 @@ import { closeSync, openSync, readdirSync, readlinkSync, readSync } from 'node:f
 
 /** The limit on inspected open files, across all processes. It means about 3 ms of work. */
 const FILES_MAX = 1024
-/** The table of a machine with very many listeners is not read to its end. */
+/** The limit on bytes read from a socket table, for machines with very many listeners. */
 const TABLE_BYTES_MAX = 256 * 1024
 const TABLE_CHUNK_BYTES = 16 * 1024
 const SOCKET_LINK = /^socket:\[(\d+)\]$/
 /** `TCP_LISTEN` in the column `st`. */
 const LISTEN = '0A'
-/** The last line is that of a listening socket: more may follow. */
+/** Matches if the last line describes a listening socket, in which case more may follow. */
 const LISTENING_LAST = /: \S+ \S+ 0A [^\n]*\n$/
 
-/** TCP ports on which these processes listen, ascending. Reads much of `/proc`: for rare questions only. */
+/** Returns the TCP ports on which these processes listen, ascending. It reads much of `/proc`, so call it rarely. */
 export function findListeningPorts(pids: Iterable<number>): readonly number[] {
   const ports = new Set<number>()
   let files = 0
@@ -48,7 +48,7 @@ export function parseListeners(text: string): ReadonlyMap<string, number> {
   return portBySocket
 }
 
-/** Where the links in a folder lead; those that vanish meanwhile, or are not ours to read, are left out. */
+/** Yields the targets of the symlinks in a directory. Links that vanish or are unreadable are skipped. */
 function* readLinks(folder: string, max: number): Generator<string> {
   let names: string[]
   try {
@@ -60,12 +60,12 @@ function* readLinks(folder: string, max: number): Generator<string> {
     try {
       yield readlinkSync(`${folder}/${name}`)
     } catch {
-      // Closed meanwhile.
+      // The descriptor was closed in the meantime.
     }
   }
 }
 
-/** As much as holds the listening sockets: a busy machine has a hundred thousand others behind them. */
+/** Reads only the start of the table, which has the listening sockets. A busy machine has 100,000 other entries. */
 function readHead(path: string): string {
   const chunk = Buffer.allocUnsafe(TABLE_CHUNK_BYTES)
   let file = -1

@@ -15,10 +15,10 @@ import { type LogEntry, type LogPiece, type LogRange, schedulerError } from '@wa
 import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
 import type { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
-/** Of a failed instance's output, so much is shown. */
+/** The limit on the output shown for a failed instance. */
 const TAIL_BYTES_MAX = 2048
 const TAIL_LINES_MAX = 20
-/** Entries of one directory listing. */
+/** The limit on entries in one directory listing. */
 const LOG_ENTRIES_MAX = 1000
 const COPY_CHUNK_BYTES = 1024 * 1024
 /** Old copies kept of each of stdout and stderr. */
@@ -28,11 +28,11 @@ export const LOG_COPIES_KEPT = 2
 export interface LastWords {
   /** Last lines of stderr: at most 20 lines and 2 KiB; empty when it cannot be read. */
   readonly stderrTail: string
-  /** The same of stdout; absent when it wrote anything to stderr, or nothing at all. */
+  /** The last lines of stdout. Absent if stdout is empty or stderr is not. */
   readonly stdoutTail?: string
 }
 
-/** Many programs log to stdout only: that counts when stderr says nothing. */
+/** Reads the tail of stderr, or of stdout if stderr is empty, because many programs log only to stdout. */
 export function readLastWords(sandbox: string): LastWords {
   const stderrTail = readTail(sandbox, 'stderr')
   const stdoutTail = stderrTail === '' ? readTail(sandbox, 'stdout') : ''
@@ -68,7 +68,7 @@ function lastLines(text: string): string {
     : joined
 }
 
-/** Skips the rest of a character that the cut went through. */
+/** Skips the remaining bytes of a truncated UTF-8 character. */
 function firstWholeCharacter(buffer: Buffer, from: number): number {
   if (from === 0) return 0
   let at = 0
@@ -132,8 +132,8 @@ function moveIfPresent(from: string, to: string): void {
 }
 
 /**
- * Opens a file that an instance could have replaced: no links to elsewhere, no pipes that block. Waiter may be root
- * where the instance is not.
+ * Opens a file that an instance could have replaced, and rejects symlinks and pipes. Waiter may run as root while the
+ * instance does not.
  */
 export function openOwnFile(path: string, mode: number): number {
   const file = openSync(path, mode | constants.O_NOFOLLOW | constants.O_NONBLOCK)
@@ -169,7 +169,7 @@ export async function listLogs(sandbox: string, path: string): Promise<readonly 
  */
 export async function readLogPiece(sandbox: string, path: string, { offset, length }: LogRange): Promise<LogPiece> {
   const { real } = await confine(sandbox, path, 'file')
-  // Opened without following a link that the instance may have put there since, and looked at once it is open.
+  // The instance may have swapped in a symlink, so open without following links and then check the open file.
   const file = await open(real, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => null)
   if (file === null) throw badPath(path, 'file')
   try {
@@ -187,7 +187,7 @@ export async function readLogPiece(sandbox: string, path: string, { offset, leng
   }
 }
 
-/** Where a relative path really leads. @throws WaiterError `WTR_BAD_PATH` when that is outside */
+/** Resolves a relative path and its symlinks. @throws WaiterError `WTR_BAD_PATH` when it leads outside */
 async function confine(
   sandbox: string,
   path: string,

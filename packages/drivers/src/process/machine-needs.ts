@@ -3,7 +3,7 @@ import { delimiter, isAbsolute, join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { readBootId } from './process-table.ts'
 
-/** Where Linux distributions have it; in others (NixOS) it is elsewhere in the PATH. */
+/** The usual path of Bash. Other distributions (NixOS) have it elsewhere in the PATH. */
 const USUAL_SHELL = '/bin/bash'
 
 /** The path of Bash, which starts instances; null: this machine has none. */

@@ -23,14 +23,14 @@ export function findMemoryLimits(facts: CgroupFacts): number[] {
   return [v1?.[1], ...v2].map(Number).filter(Number.isFinite)
 }
 
-/** In cores; a part of one, too. */
+/** Returns the CPU limits in cores, which may be fractional. */
 export function findCpuLimits(facts: CgroupFacts): number[] {
   const v1 = readUpwards(facts, locateCgroup(facts, 'cpu'), 'cpu.cfs_quota_us', 'cpu.cfs_period_us')
   const v2 = readUpwards(facts, locateCgroup(facts), 'cpu.max').map(([text = '']) => text.split(' '))
   return [...v1, ...v2].map(([quota, period]) => Number(quota) / Number(period)).filter(cores => cores > 0)
 }
 
-/** The text of these files in a cgroup and in all above it: each has those of the controllers that it was given. */
+/** Reads these files in a cgroup and all its ancestors. Each has only the files of its enabled controllers. */
 function readUpwards(facts: CgroupFacts, folder: string | undefined, ...names: readonly string[]): string[][] {
   if (folder === undefined || folder === dirname(folder)) return []
   const texts = names.flatMap(name => facts.read(join(folder, name))?.trim() ?? [])

@@ -7,23 +7,23 @@ export class Members {
   readonly #table = new ProcessTable()
   readonly #workplaces: Workplaces
 
-  /** @param sandboxOf the directory of an instance that a path leads to or into */
+  /** @param sandboxOf returns the instance directory that contains a path */
   constructor(sandboxOf: (path: string) => string | null) {
     this.#workplaces = new Workplaces(sandboxOf)
   }
 
-  /** A look at all processes of the machine that began after this call. */
+  /** Returns a snapshot of all processes that was taken after this call. */
   scan(): Promise<ProcessSnapshot> {
     return this.#table.scan()
   }
 
-  /** The living processes of every tree, from one look, without asking cgroups. */
+  /** Groups the live processes of a snapshot by tree, without reading cgroups. */
   sort(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Map<ProcessTree, readonly ProcessEntry[]> {
     this.#workplaces.prune(snapshot)
     return findMembers(snapshot, trees, this.#workplaces.read)
   }
 
-  /** The living processes of one tree now: all, if it has a cgroup. */
+  /** Returns the live processes of one tree. The list is complete if the tree has a cgroup. */
   readonly of = async (tree: ProcessTree): Promise<readonly ProcessEntry[]> => {
     const snapshot = await this.scan()
     const found = this.sort(snapshot, [tree]).get(tree) ?? []
@@ -34,7 +34,7 @@ export class Members {
   }
 }
 
-/** At one that has been started since the last look at all. */
+/** Reads a process that started after the last snapshot. */
 function look(pid: number): ProcessEntry | null {
   const stat = readStat(pid)
   return stat === null ? null : { ...stat, sandbox: null }

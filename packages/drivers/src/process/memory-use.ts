@@ -8,7 +8,7 @@ const BYTES_PER_KIB = 1024
 const LOOK_MS_MIN = 10_000
 /** `Pss_Anon`, `Pss_Shmem` and `SwapPss` of `/proc/PID/smaps_rollup`. */
 const OWN_KIB = /^(?:Pss_Anon|Pss_Shmem|SwapPss): +(\d+) kB$/gm
-/** Older kernels do not tell memory from cache of files. */
+/** Older kernels do not separate anonymous memory from the page cache. */
 const ALL_KIB = /^Pss: +(\d+) kB$/m
 
 /**
@@ -23,7 +23,7 @@ export function parseOwnBytes(smapsRollup: string): number {
   return kib * BYTES_PER_KIB
 }
 
-/** Tells when the processes of one instance use more memory together than they may. */
+/** Detects when the processes of one instance together exceed its memory limit. */
 export class MemoryUse {
   readonly #cgroup: Cgroup | null
   #isHeld = false
@@ -52,8 +52,8 @@ export class MemoryUse {
   }
 
   /**
-   * The sum of resident memory, which counts shared pages once per process, as long as it is within the limit: that is
-   * known already. Else the exact use, which the kernel has to add up page by page, or a recent one.
+   * Returns the sum of resident memory if that is within the limit. It is cheap, but counts shared pages once per
+   * process. Otherwise returns the exact use, which is expensive to compute and may be cached.
    */
   async measure(entries: readonly ProcessEntry[], limitBytes: number, nowMs: Millis): Promise<number> {
     let residentBytes = 0
@@ -73,7 +73,7 @@ async function readOwnBytes({ pid, rssBytes }: ProcessEntry): Promise<number> {
   try {
     return parseOwnBytes(await readFile(`/proc/${pid}/smaps_rollup`, 'latin1'))
   } catch (error) {
-    // It has ended, or changed its user, and then only its resident memory is for us to see.
+    // The process has exited, or has changed its user, in which case only its resident memory is readable.
     const { code } = error as NodeJS.ErrnoException
     return code === 'ESRCH' || (code === 'ENOENT' && !hasProcess(pid)) ? 0 : rssBytes
   }

@@ -11,7 +11,7 @@ import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
 /** Memory is checked this many times for each check of the output files' sizes. */
 const ROTATION_CHECK_RARITY = 5
-/** And forgotten directories are looked for so many times less often. */
+/** Memory is checked this many times for each sweep of unused directories. */
 const SWEEP_RARITY = 600
 /**
  * The share of a core that one kind of round may use. Rounds become rarer with many processes: checking a thousand
@@ -27,19 +27,18 @@ const BYTES_PER_MIB = 1024 * 1024
 /** The longest delay of a Node timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The options of a checks. */
 export interface PeriodicCheckOptions {
   readonly context: InstanceContext
   readonly options: ResolvedProcessOptions
   readonly output: OutputCollector | undefined
   services(): ReadonlyMap<ServiceId, ServiceState>
-  /** False when the directory has been taken over; the checks then ends by being cancelled. */
+  /** Returns false once another scheduler has taken the directory over. The checks are then cancelled. */
   isOwner(): boolean
 }
 
 /**
- * Starts the regular rounds: memory of all instances from one scan of `/proc`, sizes of output files, old directories,
- * and, more often, whether adopted processes are still alive.
+ * Starts the periodic checks of memory use (one scan of `/proc` for all instances), output file sizes and old
+ * directories. A more frequent check detects the exit of adopted processes.
  */
 export function startPeriodicChecks(checks: PeriodicCheckOptions): Timer {
   const { memoryCheckIntervalMs, adoptedPollIntervalMs } = checks.options
@@ -67,7 +66,7 @@ export function startPeriodicChecks(checks: PeriodicCheckOptions): Timer {
       checks,
       adoptedPollIntervalMs,
       async () => {
-        // Several times a second: without a list of them all.
+        // This runs several times a second, so avoid building a list of all instances.
         for (const { running } of checks.services().values())
           for (const instance of running.values()) instance.checkGone()
       },
@@ -81,10 +80,7 @@ export function startPeriodicChecks(checks: PeriodicCheckOptions): Timer {
   }
 }
 
-/**
- * Runs `round` again and again, `intervalMs` after the end of the one before, later if it takes long; a failed round is
- * logged.
- */
+/** Runs `round` repeatedly, with a pause of `intervalMs`, or longer if rounds are expensive. Failures are logged. */
 function repeat(
   checks: PeriodicCheckOptions,
   intervalMs: number,
@@ -120,11 +116,11 @@ function chooseDelayMs(intervalMs: number, cost: NodeJS.CpuUsage, shareMax: numb
   return Math.max(intervalMs, Math.min(tookMs / shareMax, ROUND_INTERVAL_MS_MAX))
 }
 
-/** Which instances may have written something: one that used no CPU time since the last look has not. */
+/** Tracks which instances may have written output. One that used no CPU time since the last check has not. */
 class OutputWatch {
   readonly #used = new WeakMap<Instance, { now: string; atLook: string }>()
 
-  /** Takes in what the processes of an instance have used. */
+  /** Records the CPU time of an instance's processes. */
   note(instance: Instance, entries: readonly ProcessEntry[]): void {
     let ticks = 0
     for (const entry of entries) ticks += entry.cpuTicks
@@ -134,7 +130,7 @@ class OutputWatch {
     else used.now = now
   }
 
-  /** True when it has worked since this was asked last. */
+  /** Whether the instance has used CPU time since the last call. */
   hasWorked(instance: Instance): boolean {
     const used = this.#used.get(instance)
     if (used === undefined) return true

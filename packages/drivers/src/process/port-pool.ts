@@ -8,20 +8,19 @@ export interface PortRange {
   readonly last: number
 }
 
-/** The options of a port pool. */
 export interface PortPoolOptions {
   readonly range: PortRange
-  /** How long a port rests after use: late packets and clients with an old address must not meet a new instance. */
+  /** How long a released port stays unused, so that late packets and stale clients do not reach a new instance. */
   readonly quarantineMs: number
   readonly prng: Prng
   nowMs(): Millis
 }
 
 /**
- * Hands out local ports, each to one instance at a time.
+ * Assigns local ports, each to one instance at a time.
  *
- * A port is verified by binding it on all addresses right before it is given, so that a port that another program took
- * is skipped. The search starts at a random place, so that several Waiters on one machine seldom meet.
+ * Each port is test-bound on all addresses first, so ports that other programs use are skipped. The search starts at a
+ * random port, so that several Waiters on one machine rarely collide.
  */
 export class PortPool {
   readonly #options: PortPoolOptions
@@ -37,7 +36,7 @@ export class PortPool {
   /**
    * Reserves `count` ports for one instance.
    *
-   * @throws WaiterError `WTR_NO_FREE_PORT` (retryable) when the range has not that many free ones; none are kept then
+   * @throws WaiterError `WTR_NO_FREE_PORT` (retryable) when too few ports are free; none stay reserved then
    */
   async reserve(count: number): Promise<readonly number[]> {
     const reserved: number[] = []
@@ -45,7 +44,7 @@ export class PortPool {
       const port = this.#takeCandidate()
       if (port !== null && (await this.#tryPort(port))) reserved.push(port)
     }
-    // A rest is a precaution; starting nothing for two minutes would be the greater harm. Longest rested first.
+    // Use quarantined ports, oldest first. That is less harmful than starting nothing for two minutes.
     for (const port of reserved.length < count ? [...this.#restsUntilMs.keys()] : []) {
       if (reserved.length === count) break
       if (!this.#restsUntilMs.delete(port)) continue // another launch took it meanwhile
@@ -73,7 +72,7 @@ export class PortPool {
     for (const port of ports) this.#used.add(port)
   }
 
-  /** Gives ports back; they rest until `quarantineMs` after `sinceMs` (default: now). */
+  /** Releases ports. They are quarantined until `quarantineMs` after `sinceMs` (default: now). */
   release(ports: readonly number[], sinceMs: number = this.#options.nowMs()): void {
     for (const port of ports) {
       this.#used.delete(port)

@@ -13,12 +13,12 @@ import { findOpenFilesLimit } from './starter-limits.ts'
 /** The values assigned to an instance, from which its environment is computed. */
 export interface InstanceAllocation {
   readonly instanceId: InstanceId
-  /** Address that other programs will be sent to. */
+  /** The address that clients connect to. */
   readonly host: string
   readonly ports: readonly number[]
   /** Its private working directory. */
   readonly directory: string
-  /** Password of the user `waiter`, which Waiter shows to the instance (`WAITER_PASSWORD`). */
+  /** The password of the user `waiter`, which Waiter sends to the instance (`WAITER_PASSWORD`). */
   readonly password: string
 }
 
@@ -36,12 +36,12 @@ export interface ProcessSchedulerOptions {
   readonly dataDir: string
   /** Name of this scheduler in records and messages. Default `process`. */
   readonly name?: string
-  /** The leadership that it is opened for: a directory of a higher one is refused (`WTR_FENCED`). Default: none. */
+  /** The leader's term. A directory that a higher term has used is rejected (`WTR_FENCED`). Default: none. */
   readonly fence?: Fence
-  /** Default: none can, and instances listen on the loopback interface. */
+  /** How other hosts reach instances. By default they cannot, and instances listen on the loopback interface. */
   readonly network?: InstanceNetwork
   readonly timers?: Timers
-  /** Chance for ports, addresses and ids. Default: seeded from the operating system. */
+  /** The source of randomness for ports, addresses and ids. Default: seeded from the operating system. */
   readonly prng?: Prng
   readonly log?: Logger
   /**
@@ -61,17 +61,17 @@ export interface ProcessSchedulerOptions {
    * The parent of the instances' cgroups, or null for no cgroups. Default: a place where this process may create them.
    */
   readonly cgroupPlace?: CgroupPlace | null
-  /** Password of the user `waiter` towards a service. Default: empty. */
+  /** Returns the password that the user `waiter` sends to a service. Default: empty. */
   readonly passwordFor?: (id: ServiceId) => string
   /**
    * Maps a service's user to an identity. Null means the identity of this process, which is the default for all users.
    */
   readonly findIdentity?: FindIdentity
-  /** Default 10000–10999. */
+  /** The ports that instances may get. Default 10000–10999. */
   readonly portRange?: PortRange
-  /** Rest of a port after use. Default 120 s. */
+  /** How long a released port stays unused. Default 120 s. */
   readonly portQuarantineMs?: number
-  /** Distance of memory checks. Default 1 s. */
+  /** The interval between memory checks. Default 1 s. */
   readonly memoryCheckIntervalMs?: number
   /** How soon the end of an adopted process is noticed. Default 200 ms. */
   readonly adoptedPollIntervalMs?: number
@@ -79,7 +79,7 @@ export interface ProcessSchedulerOptions {
   readonly outputBytesMax?: number
   /** How output is archived. Default: it stays in the working directories only. */
   readonly output?: OutputSettings | null
-  /** Starts in progress at once. Default 64. */
+  /** The limit on concurrent starts. Default 64. */
   readonly startsMax?: number
   /** Working directories that no record names any more (deleted services) are removed after this. Default 1 h. */
   readonly deletedDirectoryKeepMs?: number
@@ -126,7 +126,7 @@ function computePlainEnvironment(
   return computeInstanceEnvironment({ definition, clusterName: 'waiter', password, home, ports })
 }
 
-/** The whole environment of one instance, in the order of increasing right: the starter's, the service's, the allocation's. */
+/** Computes an instance's environment. The service's variables override the starter's, and allocated values win. */
 export function computeEnvironment(
   options: ResolvedProcessOptions,
   definition: ServiceDefinition,

@@ -51,14 +51,14 @@ import { StateFiles } from './state-files.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
 import { Turns } from './turns.ts'
 
-/** Wait before a launch that this machine could not do (no port, no space) is tried again. */
+/** The delay before retrying a launch that failed for lack of ports or disk space. */
 const LAUNCH_RETRY_MS = 1000
 
 /**
  * Opens a data directory and runs services as processes of this machine.
  *
- * Resolves when everything that an earlier Waiter left there is adopted, recorded or killed: the first listing is
- * complete. The directory belongs to the newest scheduler that opened it; an older one goes quiet by itself.
+ * Resolves when all instances of an earlier Waiter are adopted, recorded or killed, so the first listing is complete.
+ * The newest scheduler to open the directory owns it, and an older one stops by itself.
  */
 export async function createProcessScheduler(options: ProcessSchedulerOptions): Promise<ProcessScheduler> {
   const scheduler = new ProcessScheduler(resolveProcessOptions(options))
@@ -66,7 +66,7 @@ export async function createProcessScheduler(options: ProcessSchedulerOptions): 
   return scheduler
 }
 
-/** Fewer let the first services answer sooner in a burst of starts, more the last ones: each takes some milliseconds. */
+/** In a burst, a lower value favours the first services and a higher one the last. A launch takes milliseconds. */
 const LAUNCHES_PER_TURN = 4
 
 /** The scheduler that runs services as processes of this machine; made by {@link createProcessScheduler}. */
@@ -186,7 +186,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       await instance.finished // it has exited; its remaining processes are being stopped
       return { kind: 'no-such-instance' }
     }
-    // Lowered first, so that no replacement starts; once, however often it is asked for.
+    // Lower the count first, so that no replacement starts. Repeated calls lower it only once.
     if (instance.isActive) this.#lower(service)
     await instance.kill(request.reason, request.graceMs)
     this.#assertOpen()
@@ -261,7 +261,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     return this.#files.sandboxes.find(instance.serviceId, instance.instanceId)
   }
 
-  /** Why the last start of this service did not come about (no port, no space); null when it did. */
+  /** Returns why the last start of this service failed (no port, no space), or null if it succeeded. */
   startProblem(id: ServiceId): string | null {
     return this.#services.get(id)?.problem?.message ?? null
   }
@@ -344,7 +344,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     throw schedulerError('WTR_SCHEDULER_STOPPED', `The scheduler ${this.name} of this node has been stopped.`)
   }
 
-  /** Goes quiet when another scheduler object has opened the directory. */
+  /** Stops this scheduler if another one has opened the directory. */
   #checkOwner(): boolean {
     if (this.#isClosed) return false
     if (this.#ownership.isOwner()) return true
@@ -372,7 +372,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     try {
       this.#writeService(service, requested)
     } catch (cause) {
-      // A full disk must not keep anything running; at worst the next Waiter starts one more than wanted.
+      // A full disk must not prevent a stop. At worst, the next Waiter starts one instance too many.
       this.#log.error(
         { serviceId: service.definition.id, cause: String(cause) },
         'cannot save the lowered instance count',
@@ -417,7 +417,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const { id } = service.definition
     let failure: WaiterError | undefined
     try {
-      // First on disk: after a crash in the middle, the next start kills what is left.
+      // Remove the file first, so that after a crash the next start kills the remaining processes.
       this.#files.removeService(id)
     } catch (cause) {
       failure = this.#describeDiskFailure('remove', id, cause)
@@ -482,7 +482,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         definition: service.definition,
         streak: service.streak,
         isStillWanted: () => {
-          // At once: the next launch must not count this one, or it is dropped as well.
+          // Settle immediately. Otherwise the next launch would count this one and be dropped too.
           if (!this.#isStillWanted(service)) settle()
           return isPending
         },
@@ -523,7 +523,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const isNews = service.problem?.code !== error.code
     service.problem = error
     if (this.#isClosed) return
-    // Once per service and trouble: a thousand services without a port would fill the log every second.
+    // Log each problem once per service. A thousand services without a port would flood the log every second.
     if (isNews) {
       this.#publishService(service)
       this.#log.warn(
@@ -554,7 +554,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#reconcile(service)
   }
 
-  /** Its place is free. */
+  /** Handles the end of an instance's last process, which makes room for another instance. */
   #onFinish({ record }: Instance): void {
     this.#output?.finish(record)
     const service = this.#services.get(record.serviceId)

@@ -1,11 +1,11 @@
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-/** Processes read before the event loop gets a turn: about 2 ms of work. */
+/** The number of processes read before yielding to the event loop. They take about 2 ms. */
 const PROCESSES_PER_TURN_MAX = 200
 /** A stat line is about 350 bytes; the name inside it is at most 64. */
 const STAT_BYTES_MAX = 2048
-/** More environment than this is not searched: a WAITER_SANDBOX that Waiter set is in the inherited part. */
+/** The limit on environment bytes searched. Waiter's WAITER_SANDBOX is in the inherited part. */
 const ENVIRON_BYTES_MAX = 256 * 1024
 const SANDBOX_PREFIX = 'WAITER_SANDBOX='
 
@@ -17,7 +17,7 @@ export interface ProcessEntry {
   readonly session: number
   /** Number of its controlling terminal; 0: none. */
   readonly terminal: number
-  /** Clock ticks since boot at which it started; with the pid it names one process of this boot. */
+  /** The start time in clock ticks since boot. Together with the pid, it identifies a process within one boot. */
   readonly startTicks: number
   readonly rssBytes: number
   /** CPU time it has used, in clock ticks (10 ms). */
@@ -25,7 +25,7 @@ export interface ProcessEntry {
   /** Dead, but not yet reaped by its parent. */
   readonly isZombie: boolean
   readonly name: string
-  /** Value of `WAITER_SANDBOX` in its environment; null when unset or not ours to read. */
+  /** The value of `WAITER_SANDBOX` in its environment. Null if that is unset or unreadable. */
   readonly sandbox: string | null
 }
 
@@ -41,7 +41,7 @@ export class ProcessTable {
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<ProcessSnapshot> | undefined
 
-  /** A snapshot that began after this call. */
+  /** Returns a snapshot that was taken after this call. */
   scan(): Promise<ProcessSnapshot> {
     if (this.#next !== undefined) return this.#next
     const started = this.#running.then(() => {
@@ -115,11 +115,11 @@ const LETTER_X_SMALL = 0x78
 const BLANK = 0x20
 const MINUS = 0x2d
 const DIGIT_0 = 0x30
-/** From the parent's pid to the resident pages; nothing after them is of use. */
+/** The number of fields from the parent's pid to the resident pages. Later fields are not needed. */
 const STAT_NUMBERS = 21
 const statNumbers: number[] = new Array(STAT_NUMBERS).fill(0)
 
-/** Thousands of these lines are read in a row: no string and no array for each field. Missing ones are NaN. */
+/** Parses numbers without allocating per field, because thousands of lines are read at once. Missing ones are NaN. */
 function readNumbers(bytes: Buffer, start: number, end: number): readonly number[] {
   let at = start
   for (let index = 0; index < STAT_NUMBERS; index++) {
@@ -139,7 +139,7 @@ export function isAlive(pid: number, startTicks: number): boolean {
   return stat !== null && stat.startTicks === startTicks && !stat.isZombie
 }
 
-/** True while a process, or a zombie, has this number; costs a tenth of a look into `/proc`. */
+/** Whether a process or zombie has this pid. It costs a tenth of a read from `/proc`. */
 export function hasProcess(pid: number): boolean {
   try {
     return process.kill(pid, 0)
@@ -148,7 +148,7 @@ export function hasProcess(pid: number): boolean {
   }
 }
 
-/** Names this boot of the machine: pids and start times mean nothing across boots. */
+/** Returns the machine's boot id. Pids and start times are only valid within one boot. */
 export function readBootId(): string {
   return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
 }
@@ -167,7 +167,7 @@ function readSandbox(pid: number): string | null {
   return environmentBuffer.toString('utf8', at + SANDBOX_PREFIX.length, end < 0 ? bytes : end)
 }
 
-/** Bytes read, or -1: processes vanish while one looks, and other users' environments are closed to us. */
+/** Returns the bytes read, or -1 if the process has exited or the file belongs to another user. */
 function readInto(buffer: Buffer, path: string): number {
   let file = -1
   try {

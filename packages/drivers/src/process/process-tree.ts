@@ -2,7 +2,7 @@ import type { Cgroup } from './cgroup.ts'
 import type { ProcessEntry, ProcessSnapshot } from './process-table.ts'
 import type { ReadWorkplace } from './workplaces.ts'
 
-/** More generations between this process and the first are not looked through. */
+/** The limit on ancestors visited when walking up from a process. */
 const ANCESTORS_MAX = 64
 
 /** The criteria by which a process belongs to an instance. */
@@ -10,26 +10,26 @@ export interface ProcessTree {
   /** The instance's main process, leader of its own session and group; null before it is known. */
   readonly pid: number | null
   readonly startTicks: number | null
-  /** Holds everything that the instance starts; absent: it has none. */
+  /** The cgroup that contains all processes of the instance, if it has one. */
   readonly cgroup?: Cgroup | null
   /** The instance's working directory, which `WAITER_SANDBOX` names in everything it starts. */
   readonly sandbox: string
-  /** Processes seen to belong before, as {@link processKey}: they stay members when they leave session and parent. */
+  /** Known members, by {@link processKey}. They stay members even if their session and parent change. */
   known: ReadonlySet<string>
 }
 
-/** Names one process of this boot. */
+/** Returns a key that identifies a process within one boot. */
 export function processKey(entry: { readonly pid: number; readonly startTicks: number }): string {
   return `${entry.pid}@${entry.startTicks}`
 }
 
 /**
- * Finds the living processes of every tree in one pass over the snapshot.
+ * Finds the live processes of every tree in one pass over the snapshot.
  *
- * A process belongs when it was seen to belong before, when its session is the instance's, when its environment names
- * the instance's directory, or when its parent belongs. So does an orphan without a terminal, younger than the instance,
- * that works in the instance's directory: many daemons leave session and environment behind. One that leaves the
- * directory as well, before it is seen, is held by a cgroup only.
+ * A process is a member if it is already known as one, is in the instance's session, has the instance's directory in
+ * its environment, or has a member as its parent. So is an orphan without a terminal that is younger than the instance
+ * and works in its directory, because many daemons drop their session and environment. Only a cgroup can track a daemon
+ * that also leaves the directory before it is seen.
  */
 export function findMembers(
   snapshot: ProcessSnapshot,
@@ -80,7 +80,7 @@ function indexTrees(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Om
 function findReapers(snapshot: ProcessSnapshot): ReadonlySet<number> {
   const reapers = new Set([1])
   let ancestor = snapshot.get(process.pid)
-  // A snapshot taken over time may show a circle.
+  // A snapshot is not atomic, so its parent links may form a cycle.
   for (let steps = 0; ancestor !== undefined && steps < ANCESTORS_MAX; steps++) {
     if (ancestor.name === 'systemd') reapers.add(ancestor.pid)
     ancestor = snapshot.get(ancestor.parentPid)

@@ -2,11 +2,11 @@ import type { Millis } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import type { UserIdentity } from './accounts.ts'
 
-/** New groups of a user, and new accounts, are seen after this. */
+/** How long account lookups are cached. New groups and accounts are seen after this time. */
 const KNOWN_MS_MAX = 60_000
 const UNKNOWN_MS_MAX = 5_000
 const ANSWERS_MAX = 1_000
-/** The system is asked about so many users at a time. */
+/** The limit on concurrent account lookups. */
 const LANES = 8
 
 /** Returns the identity that a service runs as. Null means Waiter's own identity. */

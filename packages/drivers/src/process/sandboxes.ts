@@ -9,9 +9,9 @@ const PASSABLE = 0o001
 /**
  * The working directories of instances.
  *
- * They have short names in one folder, because the path of a Unix socket may have 107 bytes and many programs put theirs
- * into `$HOME`. Waiter 0.1.0 kept each in the folder of its service, under the instance's whole id: what it started stays
- * there.
+ * They have short names in one folder, because a Unix socket path is limited to 107 bytes and many programs create
+ * sockets in `$HOME`. Waiter 0.1.0 kept each one in its service's folder, named by the full instance id. Instances that
+ * it started stay there.
  */
 export class Sandboxes {
   readonly directory: string
@@ -30,7 +30,7 @@ export class Sandboxes {
       : join(this.directory, ownName)
   }
 
-  /** Looks where the directory of an instance is that an earlier process started. */
+  /** Locates the directory of an instance that an earlier process started. */
   recall(serviceId: ServiceId, instanceId: InstanceId): void {
     if (existsSync(join(this.#instancesDir, serviceId, instanceId))) this.#former.add(instanceId)
   }
@@ -39,17 +39,17 @@ export class Sandboxes {
     this.#former.delete(instanceId)
   }
 
-  /** All that there are in the common folder. */
+  /** Lists all working directories in the common folder. */
   list(): string[] {
     return listDirectories(this.directory)
   }
 
-  /** Those of 0.1.0 in the folder of a service. */
+  /** Lists the working directories that Waiter 0.1.0 created in a service's folder. */
   listFormer(serviceId: ServiceId): string[] {
     return listDirectories(join(this.#instancesDir, serviceId))
   }
 
-  /** The directory that a path leads to or into; null: that of no instance. */
+  /** Returns the instance directory that contains a path, or null if there is none. */
   readonly of = (path: string): string | null =>
     cutPath(path, this.directory, 1) ?? cutPath(path, this.#instancesDir, 2)
 }

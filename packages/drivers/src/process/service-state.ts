@@ -11,22 +11,22 @@ export interface ServiceState {
   /** Launches in progress. */
   pending: number
   readonly running: Map<InstanceId, Instance>
-  /** In order of their end. */
+  /** Ended instances, oldest first. */
   ended: InstanceRecord[]
   /** Failed starts in a row, counted in rounds: ten instances that fail together count once. */
   streak: number
-  /** No replacement before this. */
+  /** The earliest time at which a replacement may start. */
   startsFromMs: Millis
   retryTimer: Timer | undefined
-  /** Why the last start did not come about; null when it did. */
+  /** Why the last start failed, or null if it succeeded. */
   problem: WaiterError | null
-  /** When it was last used; at first, when it became known here. */
+  /** When the service was last used. Initially, when this scheduler learned of it. */
   usedAtMs: Millis
   /** Set while the service is being deleted. */
   deletion: Promise<void> | undefined
 }
 
-/** A service of which nothing runs yet. */
+/** Creates the state of a service without instances. */
 export function createServiceState(definition: ServiceDefinition, requested: number, nowMs: Millis): ServiceState {
   return {
     definition,
@@ -47,8 +47,8 @@ export function createServiceState(definition: ServiceDefinition, requested: num
 const VAIN_STREAK = 5
 
 /**
- * Whether a service that fails again and again stays down until a request comes. One that is to run without requests
- * (`idle-timeout-mins: 0`) is always tried again.
+ * Whether a crash-looping service stays down until a request arrives. A service that must run without requests
+ * (`idle-timeout-mins: 0`) is always retried.
  */
 export function staysDown(service: ServiceState, nowMs: Millis): boolean {
   const isAlwaysWanted = service.definition.effective['idle-timeout-mins'] === 0
@@ -64,10 +64,10 @@ export function countActive(service: ServiceState): number {
 }
 
 /**
- * How many instances are to be started now. Where there is room, one that has failed is replaced while it is being stopped;
- * there are never more than `max-instances`.
+ * Counts the instances to start now. A failed instance is replaced while it is still stopping, unless that would exceed
+ * `max-instances`.
  *
- * @param isAlone no other host runs instances of the service, which would count as well
+ * @param isAlone true if no other host runs instances of the service, which would also count towards the limit
  */
 export function countMissing(service: ServiceState, isAlone: boolean): number {
   const { requested, definition, running, pending } = service
@@ -77,14 +77,14 @@ export function countMissing(service: ServiceState, isAlone: boolean): number {
   return Math.max(0, Math.min(requested, most - failing) - pending - countActive(service))
 }
 
-/** Instances of all services that run. */
+/** Counts the running instances of all services. */
 export function countRunning(services: Iterable<ServiceState>): number {
   let count = 0
   for (const { running } of services) count += running.size
   return count
 }
 
-/** Instances of all services that have not served yet. */
+/** Counts the instances of all services that have not become healthy yet. */
 export function countStarting(services: Iterable<ServiceState>): number {
   let count = 0
   for (const { running } of services) {
@@ -96,21 +96,21 @@ export function countStarting(services: Iterable<ServiceState>): number {
 /** The service as watchers see it. */
 export function describeService(service: ServiceState): ServiceRecord {
   const running = [...service.running.values()].map(instance => instance.record)
-  // An instance that has ended but whose remains are being stopped is among the ended ones already.
+  // An ended instance whose leftover processes are still being stopped is already in the list of ended ones.
   const instances = [...running.filter(record => record.endedAtMs === null), ...service.ended]
   return { ...describeRequest(service), instances }
 }
 
 const NO_PORTS: NoRoom = { place: 'hosts', resources: ['ports'] }
 
-/** What is requested, and why it does not start. */
+/** Describes the requested count, and why instances do not start. */
 export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'instances'> {
   const { definition, requested, problem } = service
   const lacksPorts = problem?.code === 'WTR_NO_FREE_PORT' && countActive(service) < requested
   return { definition, requested, startTrouble: problem?.message ?? null, ...(lacksPorts && { noRoom: NO_PORTS }) }
 }
 
-/** Adds an ended record; returns those that fall out because there are too many. */
+/** Adds the record of an ended instance. Returns the records that are evicted to stay within the limit. */
 export function applyEnded(service: ServiceState, record: InstanceRecord): readonly InstanceRecord[] {
   service.ended = [...service.ended.filter(other => other.instanceId !== record.instanceId), record]
   const all = service.ended
@@ -123,7 +123,7 @@ const IDLE_AFTER_MS = 1_000
 /** After an idle instance has exited with code 0, the leader has this long to say that it needs no replacement. */
 const IDLE_EXIT_PAUSE_MS = 500
 
-/** Notes a failure and sets the time of the next start: at once for the first in a row, then with growing waits. */
+/** Records a failure and schedules the next start: immediately after the first failure, then with back-off. */
 export function applyFailure(service: ServiceState, instance: Instance, nowMs: Millis): void {
   const wasSuccess = instance.healthyMs >= SUCCESS_HEALTHY_MS
   service.streak = wasSuccess ? 1 : Math.max(service.streak, instance.setup.streak + 1)
@@ -132,7 +132,7 @@ export function applyFailure(service: ServiceState, instance: Instance, nowMs: M
   if (isIdleExit) service.startsFromMs = Math.max(service.startsFromMs, nowMs + IDLE_EXIT_PAUSE_MS)
 }
 
-/** Sets the earliest time of the next start from the length of the row of failures. */
+/** Sets the earliest time of the next start from the number of consecutive failures. */
 export function applyBackoff(service: ServiceState, nowMs: Millis): void {
   const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
   service.startsFromMs = Math.max(service.startsFromMs, nowMs + delayMs)

@@ -1,5 +1,5 @@
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
-/** Where programs are, the language and the time zone. Anything else could be a secret. */
+/** Only the PATH, locale and time zone are inherited. Any other variable could be a secret. */
 const PASSED_ON = /^(?:PATH|LANG|LC_[A-Z]+|TZ)$/
 
 /** The variables that instances inherit from the shell that started Waiter: only PATH, locale and time zone. */

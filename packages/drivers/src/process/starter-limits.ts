@@ -22,7 +22,7 @@ export function findOpenFilesLimit(
   return starter.program === 'systemd' ? askSystemd() : starter.openFiles
 }
 
-/** The arguments of systemctl that name the service in which this process runs; null: in none. */
+/** Returns the systemctl arguments that name this process's systemd unit, or null if it runs in none. */
 export function findUnit(membership: string): readonly string[] | null {
   const path = /^(?:0:|\d+:name=systemd):(.*\.service(?:\/.*)?)$/m.exec(membership)?.[1] ?? ''
   const [, manager = '', rest = path] = /^(.*\/user@\d+\.service)\/(.*)$/.exec(path) ?? []

@@ -2,7 +2,7 @@ import { readFileSync, readlinkSync } from 'node:fs'
 import { basename } from 'node:path'
 import { readStat } from './process-table.ts'
 
-/** `npm start` has three processes between the shell and Waiter; a chain much longer is not one of ours. */
+/** The limit on ancestors searched. `npm start` has only three processes between the shell and Waiter. */
 const ANCESTORS_MAX = 16
 /** The last digit of the ignored signals, in hexadecimal: SIGHUP is the first of them. */
 const IGNORES_HANG_UP = /^SigIgn:\s*[\da-f]*[13579bdf]$/m
@@ -12,14 +12,14 @@ const CALLED_NOHUP = /(?:^|\0)_=(?:[^\0]*\/)?nohup(?:\0|$)/
 /** The facts about a process that show who started Waiter, and how. */
 export interface Ancestor {
   readonly parentPid: number
-  /** File name of its program; empty when that is not ours to see. */
+  /** The file name of its executable. Empty if that is unreadable. */
   readonly program: string
   /** Runs one command that it was given (`sh -c`), as npm runs scripts. */
   readonly isForCommand: boolean
   /** Its soft limit of open files; null: none. */
   readonly openFiles: number | null
   readonly ignoresHangUp: boolean
-  /** Its environment says that `nohup` became it. Programs that it starts may inherit that. */
+  /** Whether its environment shows that `nohup` executed it. Its children may inherit that. */
   readonly wasNohup: boolean
 }
 
@@ -27,8 +27,8 @@ export interface Ancestor {
 export type LookAtAncestor = (pid: number) => Ancestor | null
 
 /**
- * The processes from this one up to the one that started Waiter, which is the last: the first ancestor that is neither
- * Node nor a shell in which Node runs a command. That is who ran `waiter`, `npx` or `npm`.
+ * Lists this process and its ancestors up to the one that ran `waiter`, `npx` or `npm`. That is the first ancestor that
+ * is neither Node nor a shell in which Node runs a command.
  */
 export function listStarters(pid: number, look: LookAtAncestor = readAncestor): readonly Ancestor[] {
   const found: Ancestor[] = []
@@ -44,8 +44,8 @@ export function listStarters(pid: number, look: LookAtAncestor = readAncestor): 
 }
 
 /**
- * Whether Waiter was started by `nohup`, which has programs ignore SIGHUP. Node forgets that when it starts; shells leave
- * a trace in the environment, and a shell between still ignores the signal.
+ * Whether Waiter was started by `nohup`. Node resets the ignored SIGHUP at startup, but shells leave a trace in the
+ * environment, and an intermediate shell still ignores the signal.
  */
 export function isStartedByNohup(pid: number = process.pid, look: LookAtAncestor = readAncestor): boolean {
   const starters = listStarters(pid, look)
@@ -72,7 +72,7 @@ function readAncestor(pid: number): Ancestor | null {
   }
 }
 
-/** Not ours to see: the program of another user's process, above all of the first one. */
+/** Reads the name of a process's executable. It is unreadable for other users' processes, such as init. */
 function readProgram(pid: number): string {
   try {
     return basename(readlinkSync(`/proc/${pid}/exe`))

@@ -17,7 +17,7 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { Sandboxes } from './sandboxes.ts'
 
-/** Unreadable files kept for people to look at; the oldest goes first. */
+/** The limit on unreadable files kept for inspection. The oldest is removed first. */
 const CORRUPT_FILES_MAX = 20
 /** A state file larger than this is not one of ours. */
 const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
@@ -28,7 +28,7 @@ export const STATE_FILE: ReplaceOptions = { mode: 0o600, isDurable: false }
 /** The stored state of one instance. It is written before the spawn (`pid` is null) and after every lasting change. */
 export interface StoredInstance {
   readonly format: 1
-  /** This boot of the machine: pid and start time mean nothing in another. */
+  /** The machine's boot id. The pid and start time are only valid within that boot. */
   readonly bootId: string
   readonly pid: number | null
   readonly startTicks: number | null
@@ -106,7 +106,7 @@ export class StateFiles {
   }
 
   removeSandbox(sandbox: string): void {
-    // Not synchronous: it may hold a million files.
+    // Remove asynchronously, because the directory may hold a million files.
     rm(sandbox, { recursive: true, force: true }, cause => {
       if (cause !== null) this.#log.warn({ sandbox, cause: String(cause) }, 'cannot remove a working directory')
     })
@@ -145,7 +145,7 @@ export class StateFiles {
     return found
   }
 
-  /** The instances of which there is a file, and when it was written. */
+  /** Lists the instances that have a state file, with the time of its last write. */
   listInstances(id: ServiceId): { readonly instanceId: InstanceId; readonly writtenAtMs: number }[] {
     return readdirSync(this.serviceDir(id))
       .filter(name => name.endsWith('.json') && name !== 'service.json')
@@ -193,7 +193,7 @@ export function readChangeMs(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY
 }
 
-/** Others may pass through, whatever the umask says (services may run as other users), but not list. */
+/** Lets other users traverse the directory but not list it, whatever the umask. Services may run as other users. */
 function makePassable(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 })
   chmodSync(path, 0o711)
@@ -258,7 +258,7 @@ function isPidOrNull(value: unknown): value is number | null {
   return value === null || (typeof value === 'number' && Number.isSafeInteger(value) && value > 1)
 }
 
-/** Only what the scheduler itself reads: the file was written by Waiter from a validated description. */
+/** Checks only the fields that the scheduler reads, because Waiter wrote the file from a validated description. */
 function isDefinition(value: unknown): value is ServiceDefinition {
   if (!isFields(value) || typeof value.id !== 'string' || !isFields(value.core)) return false
   const effective = value.effective

@@ -4,30 +4,30 @@ import { waitAtMost } from '@waiter/schedulers/driver'
 import { isAlive, type ProcessEntry } from './process-table.ts'
 import { processKey, type ProcessTree } from './process-tree.ts'
 
-/** First look after a signal; most processes die within it. */
+/** The delay before the first check after a signal. Most processes exit within it. */
 const POLL_FIRST_MS = 2
 const POLL_GROWTH = 1.5
 const POLL_MAX_MS = 100
-/** A process that survives SIGKILL this long sits in the kernel (a dead disk or NFS server): say so. */
+/** A process that survives SIGKILL this long is stuck in the kernel (a dead disk or NFS server), and is logged. */
 const UNKILLABLE_WARNING_MS = 10_000
 
 /** The dependencies of {@link stopTree}. */
 export interface StopTreeDependencies {
-  /** Everything of the tree that lives. */
+  /** Returns the live processes of the tree. */
   readonly findMembers: (tree: ProcessTree) => Promise<readonly ProcessEntry[]>
   readonly timers: Timers
   readonly log: Logger
-  /** Resolves when the main process has exited; an early wake-up, not a condition. */
+  /** Resolves when the main process has exited. It only ends a wait early, and is not required. */
   readonly exited: Promise<unknown>
-  /** True when the scheduler has been closed: give up without touching anything more. */
+  /** Whether the scheduler has been closed. If so, no further signal is sent. */
   isClosed(): boolean
   /** Called once if processes are left when the grace period ends, before they get SIGKILL. */
   onForce?(): void
 }
 
 /**
- * Stops everything that belongs to a tree: SIGTERM to the whole group and to members outside it, SIGKILL after
- * `graceMs`. Resolves with true when nothing of it runs any more, with false when the scheduler closed meanwhile.
+ * Stops all processes of a tree: SIGTERM to the group and to members outside it, then SIGKILL after `graceMs`. Resolves
+ * with true when all have exited, or with false if the scheduler was closed first.
  */
 export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTreeDependencies): Promise<boolean> {
   const { timers } = deps
@@ -37,7 +37,7 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
   let pollMs = POLL_FIRST_MS
   let exited = deps.exited
   let isForced = false
-  // At once and before any scan: the common case ends with this. Not when the leader is gone: its number may be another's.
+  // Signal the group before any scan, which is usually enough. Skip that if its leader is gone: the pid may be reused.
   let groupIsSignalled = tree.pid !== null && tree.startTicks !== null && isAlive(tree.pid, tree.startTicks)
   if (groupIsSignalled) signalGroup(tree, 'SIGTERM')
   for (;;) {
@@ -66,7 +66,7 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
   }
 }
 
-/** SIGTERM once per process: a second one makes some programs give up their orderly end. */
+/** Sends SIGTERM once per process, because a second one makes some programs abort their graceful shutdown. */
 function terminateNew(tree: ProcessTree, members: readonly ProcessEntry[], terminated: Set<string>): void {
   for (const entry of members) {
     const key = processKey(entry)
@@ -77,8 +77,8 @@ function terminateNew(tree: ProcessTree, members: readonly ProcessEntry[], termi
 }
 
 function signalMembers(tree: ProcessTree, members: readonly ProcessEntry[], signal: NodeJS.Signals): void {
-  // The group is signalled as one, so that a process that forks all the time cannot outrun it. Its number cannot have
-  // been given to anybody else while a member lives.
+  // Signal the whole group, so that a process cannot escape by forking. The group id cannot be reused while a member is
+  // alive.
   if (members.some(entry => entry.group === tree.pid)) signalGroup(tree, signal)
   for (const entry of members) if (entry.group !== tree.pid) signalOne(entry.pid, signal)
 }
@@ -87,11 +87,11 @@ function signalGroup(tree: ProcessTree, signal: NodeJS.Signals): void {
   if (tree.pid !== null && tree.pid > 1) signalOne(-tree.pid, signal)
 }
 
-/** Sends a signal; a process that is gone, or that changed its user, is not an error here: the next scan tells. */
+/** Sends a signal. It ignores a process that has exited or changed its user; the next scan shows what is left. */
 function signalOne(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal)
   } catch {
-    // ESRCH: gone. EPERM: not ours any more.
+    // ESRCH means that the process has exited, and EPERM that it has changed its user.
   }
 }

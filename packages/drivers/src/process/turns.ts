@@ -1,4 +1,4 @@
-/** The news of a healthy instance needs about so many turns: connect, ask, read, review, push. */
+/** Reporting a healthy instance takes about this many event loop turns: connect, request, read, review, push. */
 const FIRST_GAP_TURNS = 8
 
 /**

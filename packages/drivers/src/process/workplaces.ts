@@ -3,11 +3,11 @@ import type { ProcessEntry, ProcessSnapshot } from './process-table.ts'
 
 /** Inherited descriptors come first, so a daemon with thousands of open files need not be searched completely. */
 const FILES_MAX = 256
-/** How a file was opened stands in the last digit of its flags, in octal: 0 is for reading only. */
+/** The access mode is the last octal digit of the flags. 0 means read-only. */
 const FOR_WRITING = /^flags:\s*\d*[1-3]$/m
 const REAL_USER = /^Uid:\s*(\d+)/m
 
-/** Tells in which instance's directory an orphan works; null: in none. */
+/** Returns the instance directory in which an orphan works, or null if there is none. */
 export type ReadWorkplace = (entry: ProcessEntry) => string | null
 
 /**
@@ -21,7 +21,7 @@ export class Workplaces {
   readonly #sandboxOf: (path: string) => string | null
   readonly #known = new Map<number, { readonly startTicks: number; readonly sandbox: string | null }>()
 
-  /** @param sandboxOf the directory of an instance that a path leads to or into */
+  /** @param sandboxOf returns the instance directory that contains a path */
   constructor(sandboxOf: (path: string) => string | null) {
     this.#sandboxOf = sandboxOf
   }

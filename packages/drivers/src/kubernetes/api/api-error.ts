@@ -8,9 +8,9 @@ const RETRY_AFTER_MS_MAX = 60_000
 /** A call that the API server refused, or did not answer. */
 export class ApiError extends WaiterError {
   override readonly name: string = 'ApiError'
-  /** The HTTP status of its answer; 0: there was none. */
+  /** The HTTP status of the response, or 0 if there was no response. */
   readonly httpStatus: number
-  /** In Kubernetes' words: `AlreadyExists`, `Conflict`; empty: it gave none. */
+  /** The Kubernetes reason, such as `AlreadyExists` or `Conflict`. Empty if the server gave none. */
   readonly reason: string
   /** How long the server asks clients to wait. */
   readonly retryAfterMs: number
@@ -21,7 +21,7 @@ export class ApiError extends WaiterError {
     super(message, {
       code: isUnavailable ? 'WTR_KUBERNETES_UNAVAILABLE' : 'WTR_KUBERNETES_REFUSED',
       status: 503,
-      // A conflict passes, and expired credentials are read again.
+      // A conflict is transient, and expired credentials are reloaded.
       retryable: isUnavailable || httpStatus === 409 || httpStatus === 401,
       ...(cause === undefined ? {} : { cause }),
     })

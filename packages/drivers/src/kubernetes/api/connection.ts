@@ -61,7 +61,7 @@ export async function openConnection(settings: ConnectionSettings): Promise<Conn
   return { url: new URL(cluster.server), namespace, ...createTransport(config, cluster.server, isProxied) }
 }
 
-/** The library's own method would take any bytes for UTF-8. */
+/** The library's own method would decode every file as UTF-8. */
 function loadFile(config: KubeConfig, file: string): void {
   try {
     config.loadFromString(decodeText(readFileSync(file)))

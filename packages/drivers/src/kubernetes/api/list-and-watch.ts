@@ -23,7 +23,7 @@ export interface ListAndWatchOptions<T extends KubeObject> {
   onDeleted(uid: string): void
   /** A list is complete. Objects that have not been reported since `listedAtMs` are gone. */
   onListed(listedAtMs: Millis): void
-  /** Null: the watch is open again. */
+  /** Reports a failure of the watch, or null when the watch has recovered. */
   onProblem(problem: Error | null): void
 }
 

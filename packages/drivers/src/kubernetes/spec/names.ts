@@ -1,6 +1,6 @@
 import { md5, type ServiceId } from '@waiter/base'
 
-/** A pod is called after its ReplicaSet, with a dash and five characters more, and may have 63 in all. */
+/** A pod's name is its ReplicaSet's name plus a dash and five characters, and is limited to 63 characters. */
 const REPLICA_SET_NAME_CHARS_MAX = 57
 const LABEL_VALUE_CHARS_MAX = 63
 const HASH_CHARS = 32
@@ -10,7 +10,7 @@ const ENDS_WITH_HASH = /-[0-9a-f]{32}$/
 
 /** Labels of everything that Waiter creates. */
 export const LABELS = {
-  /** Which Waiter it belongs to. */
+  /** Identifies the Waiter cluster that owns the object. */
   cluster: 'waiter/cluster',
   /** The ReplicaSet's name: pods are found by it. */
   service: 'waiter/service',
@@ -32,15 +32,15 @@ export const ANNOTATIONS = {
   healthy: 'waiter/healthy',
   /** Why a pod was chosen for removal. It is set and cleared together with the deletion cost. */
   stopReason: 'waiter/stop-reason',
-  /** Kubernetes' own: of pods that are equally ready, the one with the lowest cost goes first. */
+  /** A built-in annotation. Among equally ready pods, Kubernetes deletes the one with the lowest cost first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const
 
 export const LOWEST_COST = '-2147483647'
 
 /**
- * The name of a service's ReplicaSet: its id without the prefix that all ids have, if that is a name that Kubernetes takes.
- * Otherwise it is cut, and the hash at its end keeps it apart from others.
+ * Returns the name of a service's ReplicaSet: its id without the common prefix, if Kubernetes accepts that name.
+ * Otherwise the name is truncated and ends with a hash that keeps it unique.
  */
 export function replicaSetName(id: ServiceId, prefix: string): string {
   const name = id.startsWith(prefix) && id.length > prefix.length ? id.slice(prefix.length) : id
@@ -54,7 +54,7 @@ function joinName(text: string, hash: string): string {
   return head === '' ? hash : `${head}-${hash}`
 }
 
-/** Any text as the value of a label: itself if it may be one, otherwise what is left of it and a hash. */
+/** Converts text to a label value. Invalid text is sanitized and gets a hash appended. */
 export function labelValue(text: string): string {
   if (text.length <= LABEL_VALUE_CHARS_MAX && LABEL_VALUE.test(text)) return text
   return joinName(text.slice(0, LABEL_VALUE_CHARS_MAX - HASH_CHARS - 1).toLowerCase(), md5(text))

@@ -17,7 +17,7 @@ const MILLICPUS = 1000
 const GPU = 'nvidia.com/gpu'
 
 export interface PodSpecOptions {
-  /** For services without an image. Undefined: they are refused. */
+  /** The image for services that name none. If undefined, such services are rejected. */
   readonly defaultImage: string | undefined
   /** Pods then meet the `restricted` Pod Security Standard instead of `baseline`. */
   readonly requiresNonRoot: boolean

@@ -29,7 +29,7 @@ export class ClusterCache {
   readonly services: Map<ServiceId, KubeService> = new Map()
   /** The services that this leader is creating. Any other new ReplicaSet is unknown to the leader. */
   readonly creating: Set<ServiceId> = new Set()
-  /** When the latest pod went, and freed its part of a quota. */
+  /** When a pod was last deleted, which freed its share of a quota. */
   podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
   readonly #options: ClusterCacheOptions
   readonly #serviceOfUid = new Map<string, KubeService>()

@@ -12,7 +12,7 @@ export interface PodEntry {
   instance: RemoteInstance | undefined
   /** Runs with fewer restarts have been reported as ended. */
   endedBelow: number
-  /** From the pod's events, and when they were last read. */
+  /** The latest warning in the pod's events, and when the events were last read. */
   warning: Trouble | null
   eventsReadAtMs: Millis
 }
@@ -82,7 +82,7 @@ export function isRunning({ instance }: PodEntry): boolean {
   return instance?.hasEnded === false
 }
 
-/** Routers may have requests on it. */
+/** Whether routers may have requests in flight on the pod. */
 export function isServing(entry: PodEntry): boolean {
   return isRunning(entry) && entry.instance?.record.state !== 'starting'
 }

@@ -10,7 +10,7 @@ export interface Run {
   readonly restarts: number
   readonly instanceId: InstanceId
   readonly startedAtMs: Millis
-  /** Null: it runs. */
+  /** How the run ended, or null while it is running. */
   readonly end: RunEnd | null
 }
 
@@ -43,12 +43,12 @@ export interface PodFacts {
   readonly stopReason: string | null
   /** The instance that has passed a health check of Waiter, and when. */
   readonly healthy: { readonly instanceId: InstanceId; readonly atMs: Millis } | null
-  /** The present run, and the one before it; none before the container has started. */
+  /** The current run and the previous one. Empty until the container has started. */
   readonly runs: readonly Run[]
   readonly trouble: Trouble | null
 }
 
-/** Reads what matters of a pod. Undefined: it belongs to no service. */
+/** Extracts the fields that Waiter needs from a pod. Returns undefined if the pod belongs to no service. */
 export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
   const annotations = metadata.annotations ?? {}
   const serviceId = annotations[ANNOTATIONS.serviceId]

@@ -15,7 +15,7 @@ const NEEDED_TYPES = {
   'run-as-user': 'string',
 }
 
-/** A leader: terms of one group grow, those of different groups cannot be compared. */
+/** Identifies a leader. Terms increase within a group, and are not comparable across groups. */
 export interface LeaderMark {
   readonly group: string
   readonly term: Term
@@ -42,9 +42,10 @@ export interface SetFacts {
 }
 
 /**
- * Reads what matters of a ReplicaSet. Undefined: it runs no service of Waiter, or somebody has damaged its annotations.
+ * Extracts the fields that Waiter needs from a ReplicaSet. Returns undefined if it runs no Waiter service, or if its
+ * annotations are damaged.
  *
- * @param known the same one as it was before; an unchanged definition is not parsed again
+ * @param known the previous state of this ReplicaSet; an unchanged definition is not parsed again
  */
 export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: SetFacts): SetFacts | undefined {
   const annotations = metadata.annotations ?? {}

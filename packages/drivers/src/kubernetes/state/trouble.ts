@@ -15,9 +15,9 @@ const ADVICE = {
 
 /** Why a pod does not run. */
 export interface Trouble {
-  /** In Kubernetes' words, as `kubectl describe` shows them. */
+  /** The message from Kubernetes, as `kubectl describe` shows it. */
   readonly message: string
-  /** Null: it may pass, so requests keep waiting. */
+  /** Null if the problem may be transient, so requests keep waiting. */
   readonly code: keyof typeof ADVICE | null
 }
 
@@ -63,7 +63,7 @@ export function readEventTrouble(events: readonly KubeEvent[]): Trouble | null {
   return { ...describe(reason, message), code: isMissing ? 'pod-misconfigured' : null }
 }
 
-/** Room appears when other pods end or the cluster adds a node. */
+/** Whether a pod lacks capacity, which becomes available when other pods end or the cluster adds a node. */
 export function isLackOfRoom(trouble: Trouble | null): boolean {
   return trouble?.code === 'unschedulable' || trouble?.code === 'quota-exceeded'
 }

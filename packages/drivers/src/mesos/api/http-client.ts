@@ -54,7 +54,7 @@ export class HttpClient {
     this.#secure = new https.Agent({ ...pool, ca })
   }
 
-  /** Resolves with the head of the answer. The caller reads the body. */
+  /** Resolves with the response headers. The caller reads the body. */
   open(
     url: URL,
     body: object | undefined,
@@ -111,7 +111,7 @@ export async function readAnswer(response: IncomingMessage, bytesMax: number = B
   return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }
 }
 
-/** An unexpected answer in one line, for people. */
+/** Describes an unexpected response in one human-readable line. */
 export function describeAnswer({ status, text }: HttpAnswer): string {
   if (status === 401) return 'status 401: the principal and the secret are missing or wrong'
   // After a syntax error Mesos quotes the call, which can hold secrets.

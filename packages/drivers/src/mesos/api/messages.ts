@@ -4,13 +4,13 @@ export interface Id {
   readonly value: string
 }
 
-/** Both ends belong to it. */
+/** An inclusive range. */
 export interface Range {
   readonly begin: number
   readonly end: number
 }
 
-/** It has more fields, which name its role and reservation. A task must repeat them unchanged. */
+/** A Mesos resource. Further fields name its role and reservation, and a task must repeat them unchanged. */
 export interface Resource {
   readonly name: string
   readonly scalar?: { readonly value: number }
@@ -22,7 +22,7 @@ export interface Resource {
 /** A maintenance window. `start` exceeds 2^53, so JSON.parse rounds it by less than a microsecond. */
 export interface Unavailability {
   readonly start: { readonly nanoseconds: number }
-  /** Absent: it does not end. */
+  /** Absent if the window has no end. */
   readonly duration?: { readonly nanoseconds: number }
 }
 
@@ -52,7 +52,7 @@ export interface TaskStatus extends TaskName {
   readonly reason?: string
   readonly message?: string
   readonly healthy?: boolean
-  /** Only updates that have one are acknowledged. */
+  /** Only updates with a uuid are acknowledged. */
   readonly uuid?: string
 }
 

@@ -50,13 +50,13 @@ export class ResourcePool {
     return this.lacks(needs).length === 0
   }
 
-  /** The resources of which too little is left. */
+  /** Returns the resources that are insufficient for these needs. */
   lacks(needs: Needs): readonly (keyof Needs)[] {
     const scalars = SCALARS.filter(name => this.#left(name) < toUnits(needs[name]))
     return this.#left('ports') < needs.ports ? [...scalars, 'ports'] : scalars
   }
 
-  /** The needs must fit. */
+  /** Allocates resources. The caller must have checked that enough are left. */
   take(needs: Needs): Share {
     const resources: Resource[] = []
     const ports: number[] = []

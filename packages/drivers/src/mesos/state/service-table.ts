@@ -28,7 +28,7 @@ export interface Service {
   startsFromMs: Millis
   /** Why Mesos could not launch its latest task. */
   startError: NonNullable<ServiceRecord['startError']> | null
-  /** What the latest declined offers lacked for it. */
+  /** The resources that the latest declined offers lacked for this service. */
   lacks?: readonly PlatformResource[]
 }
 
@@ -44,7 +44,7 @@ export function countActive({ tasks }: Service): number {
 /** The services, and which of them wait for offers. */
 export class ServiceTable {
   readonly #services = new Map<ServiceId, Service>()
-  /** Since when each has waited, the longest first. */
+  /** The time at which each service began to wait, oldest first. */
   readonly #waiting = new Map<Service, Millis>()
   readonly #alarms = new Map<Service, Timer>()
   readonly #inventory: Inventory

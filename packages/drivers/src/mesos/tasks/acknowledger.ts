@@ -8,7 +8,7 @@ const DUPLICATE_MS = 8_000
 
 /** Acknowledges each status update once. An agent holds the next update of the task back until then. */
 export class Acknowledger {
-  /** By uuid, the oldest first. */
+  /** When each acknowledgement was sent, by uuid, oldest first. */
   readonly #sentAtMs = new Map<string, Millis>()
   readonly #subscription: Pick<Subscription, 'send'>
   readonly #clock: Pick<Timers, 'nowMs'>

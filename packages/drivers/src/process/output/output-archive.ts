@@ -29,7 +29,7 @@ export interface Segment {
   bytes: number
   /** Infinite until the file of an earlier process has been measured. */
   writtenAtMs: Millis
-  /** Zero: it takes no more chunks, because its last line may be torn. */
+  /** Zero if the segment accepts no more chunks, because its last line may be torn. */
   openUntilMs: Millis
 }
 
@@ -57,7 +57,7 @@ export class OutputArchive {
     for (const { serviceId, first } of found) this.#addSegment(serviceId, first)
   }
 
-  /** So much was written that the size limits need a check. */
+  /** Whether enough was written that the size limits need a check. */
   get hasGrown(): boolean {
     return (
       this.#bytesSincePrune >= Math.min(this.#retention.serviceBytesMax, this.#retention.hostBytesMax) * SEGMENT_SHARE

@@ -14,10 +14,10 @@ import { readArchive } from './read-archive.ts'
 const ROUND_MS = 1_000
 /** The pause after a round that left output unread. */
 const CATCH_UP_MS = 100
-/** More instances take turns, so a round costs the same on any host. */
+/** With more instances than this, they take turns, so a round costs the same on any host. */
 const INSTANCES_PER_ROUND = 50
 const PRUNE_EVERY_MS = 600_000
-/** A full disk fails every write. */
+/** Limits the rate of warnings, because a full disk fails every write. */
 const WARN_EVERY_MS = 60_000
 
 export interface OutputSettings extends OutputRetention {

@@ -3,7 +3,7 @@ import type { Millis } from '@waiter/base'
 import { findLineStart, splitLines } from '@waiter/schedulers/driver'
 import { openOwnFile } from '../log-files.ts'
 
-/** Of more unread output than this, only the newest piece is kept. */
+/** If more output than this is unread, only the newest piece is kept. */
 export const BACKLOG_BYTES_MAX: number = 4 * 1024 * 1024
 /** Copying blocks the process, which may be the leader. So a backlog is copied in pieces of this size. */
 export const PIECE_BYTES_MAX: number = 256 * 1024

@@ -3,7 +3,10 @@ import type { Logger } from '@waiter/base'
 import type { ForkReport, ForkRequest } from './fork-server-main.ts'
 import type { Child, Exit, ShellSpawn } from './spawn-shell.ts'
 
-/** A fork takes milliseconds. A server that is silent for so long is stuck if it owes an answer, and unused if it has no child. */
+/**
+ * A fork takes milliseconds. A server that is silent for this long is stuck if a request is pending, and unused if it
+ * has no child.
+ */
 const SILENCE_MS_MAX = 30_000
 /** They keep the server's memory small. */
 const ENGINE_FLAGS = ['--max-semi-space-size=1', '--single-threaded', '--no-opt', '--no-maglev']

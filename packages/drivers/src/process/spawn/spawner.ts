@@ -2,9 +2,9 @@ import type { Logger, Millis } from '@waiter/base'
 import { ForkServer } from './fork-server.ts'
 import { type Child, type ShellSpawn, spawnShell } from './spawn-shell.ts'
 
-/** So many starts in a row are a burst. Starting the fork server costs about as much as they do. */
+/** This many consecutive starts are a burst. Starting the fork server costs about as much as they do. */
 const BURST_STARTS = 10
-/** A longer pause between two starts ends the row. */
+/** A longer pause between two starts ends the burst. */
 const BURST_PAUSE_MS_MAX = 1000
 
 /** Starts shells: single ones in this process, and those of a burst in a fork server. */
