@@ -20,7 +20,7 @@ export const FOREIGN_ORIGIN: RequestError = {
   errorClass: 'waiter.CorsRequestForbidden',
 }
 
-/** Something that a foreign page must not do came on a host name that is neither Waiter's nor a token. */
+/** The error for a privileged request on a host name that belongs to neither Waiter nor a token. */
 const FOREIGN_HOST: RequestError = {
   status: 403,
   message:
@@ -28,7 +28,7 @@ const FOREIGN_HOST: RequestError = {
   errorClass: 'waiter.CorsRequestForbidden',
 }
 
-/** A page on a token's host wanted to use its visitor's login for something else. */
+/** The error for a page on a token's host that tries to use its visitor's login for something else. */
 const PAGE_OF_A_TOKEN: RequestError = {
   status: 403,
   message:
@@ -74,7 +74,7 @@ export class ForeignPages {
     return !this.#isOfMachine(host) || originAuthority.toLowerCase() === authority.toLowerCase()
   }
 
-  /** Pages of all programs on the machine have such hosts, those of services too: only their ports tell them apart. */
+  /** Checks for a host name of this machine. All local programs and services share it, and differ only by port. */
   #isOfMachine(host: string): boolean {
     const name = host.toLowerCase().replace(/\.$/, '')
     return ADDRESS.test(host) || name === 'localhost' || name === this.#options.machineHostname
@@ -88,12 +88,12 @@ export class ForeignPages {
     return this.#isHostOf(exchange, token) ? [] : [['content-security-policy', 'sandbox allow-downloads']]
   }
 
-  /** Does a browser tell that a foreign page sent it, though there is no `origin`? */
+  /** Checks whether the browser marks the request as coming from a foreign page, even without `origin`. */
   isForeignSite({ head }: Exchange): boolean {
     return FOREIGN_SITES.has(head.get('sec-fetch-site') ?? '')
   }
 
-  /** Do the headers describe a service, or say something else that names more than a token? */
+  /** Checks whether the headers describe a service, or otherwise specify more than a token name. */
   describes(headers: WaiterHeaders): boolean {
     return !isCacheableSelection(headers, this.#options.unsupportedHeaders)
   }
