@@ -1,10 +1,10 @@
 import type { InstanceRecord } from './scheduler.ts'
 
-/** Ended instances shown per service, newest first to stay. */
+/** The limit on ended instances kept per service. The newest are kept. */
 const FAILED_RECORDS_MAX = 10
 const KILLED_RECORDS_MAX = 12
 
-/** Ended instances in the order of their end, without those that are too many. */
+/** Sorts ended instances by their end time, and drops the oldest ones beyond the limits. */
 export function keepNewestEnded(ended: readonly InstanceRecord[]): readonly InstanceRecord[] {
   const kept = new Set([
     ...ended.filter(record => record.state === 'failed').slice(-FAILED_RECORDS_MAX),

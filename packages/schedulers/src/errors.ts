@@ -1,6 +1,6 @@
 import { type Term, WaiterError } from '@waiter/base'
 
-/** Every failure a scheduler reports: status of the answer it ends a request with, and whether trying again may help. */
+/** The errors that a scheduler reports, each with its HTTP status and whether a retry may help. */
 const ERRORS = {
   WTR_FENCED: { status: 409, retryable: false },
   WTR_NO_SUCH_SERVICE: { status: 404, retryable: false },

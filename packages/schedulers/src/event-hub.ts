@@ -3,7 +3,7 @@ import type { SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
 /** Events kept for one slow watcher before they are dropped in favour of a fresh listing, which costs more. */
 const WATCH_QUEUE_EVENTS_MAX = 32_768
-/** Watchers at once; a leak of watchers must not become a leak of memory. */
+/** The limit on concurrent watchers, so that leaked watchers cannot exhaust memory. */
 const WATCHERS_MAX = 128
 
 /**
@@ -65,7 +65,7 @@ export class EventHub {
     return watcher
   }
 
-  /** Ends all watchers; later ones end at once. */
+  /** Ends all watches. Watches opened later end immediately. */
   close(): void {
     this.#closed = true
     for (const watcher of [...this.#watchers]) watcher.end()

@@ -1,7 +1,7 @@
 /** Wait before the second restart in a row; grows by restart-backoff-factor. */
 const BACKOFF_FIRST_MS = 1000
 const BACKOFF_MAX_MS = 60_000
-/** An instance that was healthy for so long was a success: the next failure starts a new row. */
+/** An instance that was healthy for this long resets the count of consecutive failures. */
 export const SUCCESS_HEALTHY_MS = 10_000
 
 /**

@@ -3,9 +3,9 @@ import { keepNewestEnded } from './ended-records.ts'
 import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
 interface MirroredService extends Omit<ServiceRecord, 'instances'> {
-  /** Running ones. */
+  /** The running instances. */
   readonly running: Map<InstanceId, InstanceRecord>
-  /** In the order of their end. */
+  /** The ended instances, oldest first. */
   ended: readonly InstanceRecord[]
 }
 
@@ -45,7 +45,7 @@ export class SchedulerMirror {
     return service?.running.get(instanceId) ?? service?.ended.find(record => record.instanceId === instanceId)
   }
 
-  /** Instances of all services that run. */
+  /** The number of running instances across all services. */
   get runningCount(): number {
     let count = 0
     for (const { running } of this.#services.values()) count += running.size

@@ -13,8 +13,8 @@ import type { OutputAnswer, OutputQuery } from './output/output.ts'
 export interface Scheduler {
   readonly name: string
   /**
-   * A full listing first, then every change in order. After a gap it lists again. One listing is always delivered,
-   * also when nothing runs. Ends when `signal` aborts.
+   * Yields a full listing, then every change in order, and a new listing after a gap. The first listing is delivered
+   * even if nothing runs. Ends when `signal` aborts.
    */
   watch(signal: AbortSignal): AsyncIterable<SchedulerEvent>
   /** Makes the service known and requests `count` instances. Idempotent: an existing service is left alone. */
@@ -22,8 +22,8 @@ export interface Scheduler {
   /** Raises the requested count; a lower `to` than requested changes nothing. Unknown service: `WTR_NO_SUCH_SERVICE`. */
   scale(id: ServiceId, to: number, fence: Fence): Promise<void>
   /**
-   * Lowers the requested count to `to`, but not below what runs: nothing is stopped. False: it is as it was. Absent: only
-   * `kill` lowers it.
+   * Lowers the requested count to `to`, but not below the running count, so no instance is stopped. Returns false if
+   * nothing changed. If the method is absent, only `kill` lowers the count.
    */
   lower?(id: ServiceId, to: number, fence: Fence): Promise<boolean>
   /**
@@ -38,8 +38,8 @@ export interface Scheduler {
    */
   delete(id: ServiceId, fence: Fence, reason?: string): Promise<void>
   /**
-   * The service's overrides changed: from now on this definition holds, for what runs as well, as far as it can change
-   * while it runs. Unknown service: no error.
+   * Applies a definition whose overrides have changed, also to running instances where that is possible. An unknown
+   * service is ignored.
    */
   update(service: ServiceDefinition, fence: Fence): Promise<void>
   /**
@@ -48,8 +48,8 @@ export interface Scheduler {
    */
   noteUse?(id: ServiceId): void
   /**
-   * Requests run on an instance that has not answered its latest health check in time. For `forMs` from now on, a check that
-   * it does not answer says nothing; a refused connection and an error status do. Absent: every failed check counts.
+   * Marks an instance whose latest health check is late as busy with requests. For `forMs`, check timeouts are ignored,
+   * but refused connections and error statuses still count. If the method is absent, every failed check counts.
    */
   noteBusy?(instance: InstanceRef, forMs: number): void
   /**
@@ -57,7 +57,7 @@ export interface Scheduler {
    * after the first listing, and only this watcher saw it. If the method is absent, this is not known for any instance.
    */
   isUnheard?(instance: InstanceRef): boolean
-  /** True while some host is given up. An instance that is not listed may then be one of that host. */
+  /** Whether any host is considered dead. An instance that is not listed may then belong to that host. */
   hasGivenUpHost?(): boolean
   /** Why the platform is unreachable at present; null while it answers. Absent: the scheduler depends on no remote API. */
   outage?(): PlatformOutage | null
@@ -72,15 +72,15 @@ export interface Scheduler {
 }
 
 /**
- * A scheduler that runs instances on its own host only. Each host has one, and the leader drives all of them as one
- * (`FleetScheduler`). When the host stops, what it runs may have to end with it.
+ * A scheduler that runs instances on its own host only. Each host has one, and the leader combines them
+ * (`FleetScheduler`). When the host stops, its instances may have to stop with it.
  */
 export interface HostScheduler extends Scheduler {
   /**
-   * Notes, durably, that a leader of this term acts: orders of lower ones are refused from now on.
+   * Durably records this leader's term. Calls with a lower term are rejected from now on.
    *
-   * @throws WaiterError `WTR_FENCED` when a higher one has acted before, `WTR_SCHEDULER_STOPPED` when another process has
-   * opened the scheduler meanwhile
+   * @throws WaiterError `WTR_FENCED` when a higher term has acted before, `WTR_SCHEDULER_STOPPED` when another process
+   *   has opened the scheduler in the meantime
    */
   admit(fence: Fence): void
   /**
@@ -99,20 +99,20 @@ export interface HostScheduler extends Scheduler {
 
 /** A platform's API does not answer. Its instances keep serving, but none can be started or stopped. */
 export interface PlatformOutage {
-  /** By the wall clock. */
+  /** When the outage began, by the wall clock. */
   readonly sinceMs: Millis
-  /** The latest error, for people. */
+  /** The latest error, in human-readable form. */
   readonly reason: string
 }
 
 export interface PlatformStatus {
   readonly name: string
   readonly kind: string
-  /** Null: it is reachable. */
+  /** Null while the platform is reachable. */
   readonly outage: PlatformOutage | null
 }
 
-/** The largest piece of a log file that travels at once. */
+/** The limit on log bytes returned by one read. */
 export const LOG_PIECE_BYTES_MAX: number = 1024 * 1024
 
 /** Which bytes of a file are wanted. */
@@ -127,7 +127,7 @@ export interface LogPiece {
   readonly size: number
 }
 
-/** The right to act: the term of the leader that made the decision. */
+/** A fencing token: the term of the leader that made the decision. */
 export interface Fence {
   readonly term: Term
 }
@@ -138,7 +138,7 @@ export interface InstanceRef {
 }
 
 export interface KillRequest extends InstanceRef {
-  /** From SIGTERM to SIGKILL. */
+  /** The time from SIGTERM to SIGKILL. */
   readonly graceMs: number
   /** Recorded in the instance's `message`, for people who ask why it ended. */
   readonly reason: string
@@ -157,7 +157,7 @@ export type SchedulerEvent =
 /** Why a platform cannot start a service, for example because its image cannot be pulled. */
 export interface StartError {
   readonly code: string
-  /** In the platform's words. */
+  /** The message from the platform. */
   readonly message: string
   readonly advice: string
 }
@@ -176,7 +176,7 @@ export interface ServiceRecord {
   readonly definition: ServiceDefinition
   /** How many instances the scheduler tries to keep running. */
   readonly requested: number
-  /** Why instances cannot be started at present, for people; the scheduler keeps trying. Absent or null: nothing of that. */
+  /** A human-readable reason why instances cannot start now, if there is one. The scheduler keeps retrying. */
   readonly startTrouble?: string | null
   /** Set if waiting will not help. While no instance runs, requests get this deployment error. */
   readonly startError?: StartError | null
@@ -184,7 +184,7 @@ export interface ServiceRecord {
   readonly noRoom?: NoRoom | undefined
   /** How many of the requested instances have room, including those that do not run yet. Absent: those that run. */
   readonly placed?: number
-  /** Running ones and a bounded number of ended ones (newest 10 failed, newest 12 killed). */
+  /** The running instances and the most recently ended ones (10 failed, 12 killed). */
   readonly instances: readonly InstanceRecord[]
 }
 
@@ -214,7 +214,7 @@ export interface InstanceRecord extends InstanceRef {
   readonly host: string
   readonly port: number
   readonly extraPorts: readonly number[]
-  /** This and the other times: by the wall clock of its host, for people. `momentOf` makes them comparable. */
+  /** All times use the wall clock of the instance's host and are for display. `momentOf` makes them comparable. */
   readonly startedAtMs: Millis
   /** When the first health check passed. */
   readonly healthyAtMs: Millis | null
@@ -222,7 +222,7 @@ export interface InstanceRecord extends InstanceRef {
   readonly flags: readonly InstanceFlag[]
   readonly exitCode: number | null
   readonly healthCheckStatus: number | null
-  /** A sentence for people: `Exited with code 127`. */
+  /** A human-readable message, such as `Exited with code 127`. */
   readonly message: string | null
   /** Last lines of stderr of a failed instance, bounded; empty otherwise. */
   readonly stderrTail: string

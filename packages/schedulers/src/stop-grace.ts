@@ -1,6 +1,6 @@
 import type { EffectiveDescription } from '@waiter/services'
 
-/** From SIGTERM to SIGKILL every instance has at least this long, also when its service asks for none. */
+/** The minimum time from SIGTERM to SIGKILL, even if a service asks for no grace period. */
 export const STOP_GRACE_MS_MIN = 3_000
 
 /** How long an instance may take from SIGTERM until it is killed. */

@@ -33,7 +33,7 @@ export const systemTimers: Timers = {
   },
 }
 
-/** A promise of `delayMs` having passed; it resolves earlier when `wake` resolves. */
+/** Resolves after `delayMs`, or earlier when `wake` resolves. */
 export function waitAtMost(timers: Timers, delayMs: number, wake: Promise<unknown>): Promise<void> {
   return new Promise(resolve => {
     const timer = timers.setTimer(delayMs, resolve)

@@ -1,13 +1,13 @@
 import { close, write, writeFileSync } from 'node:fs'
 
-/** Lines that wait for a slow disk or reader; later ones are dropped. */
+/** The limit on output buffered for a slow disk or reader. Further lines are dropped. */
 const WAITING_CHARS_MAX = 4 * 1024 * 1024
-/** After a pipe was full. */
+/** The delay before retrying a write to a full pipe. */
 const RETRY_MS = 100
 
 /**
- * Writes lines to an open file in the background, and what is left when the process exits. An error, such as a full disk,
- * costs lines. It never ends the process, and never keeps it from ending.
+ * Writes lines to an open file in the background, and flushes the rest when the process exits. An error, such as a full
+ * disk, drops lines. It never crashes the process or delays its exit.
  */
 export class BackgroundWriter {
   readonly #fd: number

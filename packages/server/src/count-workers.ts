@@ -1,6 +1,6 @@
-/** Router processes that one node may have. */
+/** The limit on router processes per node. */
 export const WORKERS_MAX = 64
-/** As many as `auto` starts on a large machine: each is some 100 MiB, and as quick as nginx on its core. */
+/** The most workers that `auto` starts. Each uses about 100 MiB, and is as fast as nginx on its core. */
 export const AUTO_WORKERS_MAX = 8
 
 /**

@@ -8,15 +8,15 @@ const OWN_MACHINE = new Set(['127.0.0.1', 'localhost', '::1'])
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i
 /** The default for the node ports that other hosts connect to. */
 const PORT_DEFAULT = 9190
-/** Two for each control node of a host. */
+/** The ports reserved for a host's control nodes, two for each. */
 const CONTROL_PORTS = 20
 
-/** Whether only this machine can reach that. */
+/** Whether an address is reachable only from this machine. */
 export function isLoopback(address: string): boolean {
   return LOOPBACK.test(address)
 }
 
-/** This start of a host. */
+/** Creates the context for one start of this host. */
 export function createHostContext(
   hostId: string,
   { 'cluster-config': config }: Settings,
@@ -26,24 +26,24 @@ export function createHostContext(
   return { hostId, startId, listen: config.host ?? advertise, advertise }
 }
 
-/** How other hosts reach instances of this one: nothing, unless another address than the usual one is advertised. */
+/** Returns how other hosts reach this host's instances. It is empty unless a non-default address is advertised. */
 export function instanceNetworkOf({ advertise, listen }: HostContext): { readonly network?: InstanceNetwork } {
   return OWN_MACHINE.has(advertise) ? {} : { network: { advertise, listen } }
 }
 
-/** Ports by which nodes of this host call each other and are called. 0: any that is free. */
+/** The ports for traffic between nodes. 0 means any free port. */
 export interface NodePorts {
   readonly isFixed: boolean
   /** The gRPC port of the control node on this seat. Seats count from 0. */
   grpc(seat: number): number
   raft(seat: number): number
-  /** Of a router, from 0, where others borrow slots. */
+  /** The port at which other routers borrow slots from this router. Routers count from 0. */
   peers(router: number): number
   /** The gossip port of a router, for UDP and TCP. */
   gossip(router: number): number
 }
 
-/** In one piece from the first port on: a firewall can let them through. */
+/** Assigns the ports as one contiguous range, so that a single firewall rule can allow them. */
 export function planNodePorts({ 'cluster-config': { port, advertise } }: Settings): NodePorts {
   const first = port ?? (isLoopback(advertise) ? 0 : PORT_DEFAULT)
   const at = (offset: number): number => (first === 0 ? 0 : first + offset)

@@ -16,7 +16,7 @@ import { releaseMemoryWhenIdle } from './process/release-memory.ts'
 
 /** A signal that comes again this soon is the same Ctrl-C, passed on by npm or the shell. */
 const SAME_SIGNAL_MS = 500
-/** As the rest of the command line does for what it cannot understand. */
+/** The exit code for invalid arguments, as in the rest of the CLI. */
 const EXIT_USAGE = 2
 
 /** The name of the command, for `--help`. */
@@ -28,8 +28,8 @@ export interface LaunchOptions {
 }
 
 /**
- * `npm start`, `waiter up`: a cluster on this machine, in the foreground, until Ctrl-C. Takes over the process: its
- * signals, its output, its end. The one place of the server that prints to people.
+ * Runs this host in the foreground until Ctrl-C, for `npm start` and `waiter up`. It takes over the signals, output and
+ * exit of the process. This is the only part of the server that prints for users.
  */
 export async function launch(args: readonly string[], { command, supervisor }: LaunchOptions): Promise<void> {
   try {
@@ -101,13 +101,13 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   process.exit(0)
 }
 
-/** Routers and control processes end with this one. Instances go on, and the next start adopts them. */
+/** Exits, and routers and control processes exit too. Instances keep running, and the next start adopts them. */
 function exitWith(why: string): void {
   process.stderr.write(`waiter: ${why}\n`)
   process.exit(1)
 }
 
-/** The first signal stops with grace; a second one, later, at once. */
+/** The first signal stops gracefully. A later second signal stops immediately. */
 function stopOnSignal(stop: () => Promise<void>): void {
   let firstAtMs = 0
   const onSignal = (): void => {

@@ -37,8 +37,8 @@ function explain({ host, port }: Bind, code: string, option: string): string {
 }
 
 /**
- * Makes sure that nobody else listens there. Workers that share a port would share it with any other program of the same
- * user that does so too, for example a second Waiter, and each would get some of the connections.
+ * Checks that no other process listens on the port. Workers that share a port would silently share it with any such
+ * program of the same user, for example a second Waiter, which would then get some of the connections.
  *
  * @throws WaiterError WTR_LISTEN_FAILED
  */

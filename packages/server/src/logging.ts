@@ -9,7 +9,7 @@ export type LogTarget =
   | { readonly kind: 'stderr' }
   | { readonly kind: 'file'; readonly path: string; readonly bytesMax: number }
 
-/** A log file may grow beyond its limit by what is written between two looks. */
+/** The interval between size checks. A log file may exceed its limit by what is written in this time. */
 const ROTATION_CHECK_MS = 10_000
 const STDERR = 2
 

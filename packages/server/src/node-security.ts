@@ -5,7 +5,7 @@ import type { Settings } from './config/schema.ts'
 import type { ChildContext } from './process/messages.ts'
 
 /**
- * How this node proves to others that it belongs to the cluster, and what it asks of them.
+ * Sets up how this node authenticates to other nodes, and how it verifies them.
  *
  * @throws WaiterError WTR_CONFIG for a certificate that cannot be read
  */

@@ -1,8 +1,8 @@
 import { createHmac, createSecretKey, hkdfSync } from 'node:crypto'
 
 /**
- * The password by which instances of a service know Waiter: HMAC of the service id under
- * a key derived from the cluster secret, so that one service's password tells nothing about another's.
+ * Derives the password that Waiter sends to a service's instances. It is an HMAC of the service id under a key derived
+ * from the cluster secret, so one service's password reveals nothing about another's.
  */
 export function createPasswordFor(clusterSecret: string): (serviceId: string) => string {
   const bytes = Buffer.from(hkdfSync('sha256', clusterSecret, 'waiter', 'service-password v1', 32))

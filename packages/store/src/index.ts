@@ -1,8 +1,7 @@
 /**
- * The store for what must survive: tokens and their history, service definitions, overrides. `KeyValueStore` is the
- * port, `createMemoryStore` the reference, `openRaftStore` the one that a group of nodes keeps together. Small data by
- * design: everything is held in memory. Every implementation passes the contract in `@waiter/testkit/store-contract`. The store
- * does not know what the values mean.
+ * The store for durable data: tokens and their history, service definitions and overrides. `KeyValueStore` is the
+ * interface, `createMemoryStore` the reference implementation, and `openRaftStore` the replicated one. All data is held
+ * in memory, and values are opaque. Every implementation passes the contract in `@waiter/testkit/store-contract`.
  */
 export { compareKeys } from './compare-keys.ts'
 export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'

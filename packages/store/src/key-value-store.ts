@@ -20,14 +20,14 @@ export type Outcome =
 export type Change =
   | { readonly kind: 'put'; readonly entry: Versioned }
   | { readonly kind: 'delete'; readonly key: Key; readonly version: Version }
-  /** All entries up to `version` have been delivered: the watcher now knows the present. Sent once, then changes follow. */
+  /** All entries up to `version` have been delivered, so the watcher is up to date. It is sent once. */
   | { readonly kind: 'synced'; readonly version: Version }
 
 /**
- * What must survive: tokens and their history, service definitions, overrides. Small and strongly consistent.
+ * A small, strongly consistent store for tokens and their history, service definitions and overrides.
  *
- * Failures are `WaiterError`s: `WTR_STORE_UNAVAILABLE` (retryable, nothing is known about the write)
- * and `WTR_STORE_LIMIT` (key or value too large).
+ * Failures are `WaiterError`s: `WTR_STORE_UNAVAILABLE` (retryable, the outcome of a write is unknown) and
+ * `WTR_STORE_LIMIT` (key or value too large).
  */
 export interface KeyValueStore {
   /** Linearizable read. */
@@ -38,12 +38,12 @@ export interface KeyValueStore {
    */
   compareAndSet(key: Key, expected: Version, value: string | undefined): Promise<Outcome>
   /**
-   * The same for several keys, each named once: all of them, or none when any is a conflict. Absent: the store cannot.
+   * Like `compareAndSet` for several distinct keys, atomically: one conflict fails all. Absent if unsupported.
    *
-   * @throws {WaiterError} `WTR_STORE_LIMIT` too when they are more than `WRITES_BYTES_MAX` together
+   * @throws {WaiterError} `WTR_STORE_LIMIT` also when the writes together exceed `WRITES_BYTES_MAX`
    */
   compareAndSetAll?(writes: readonly Write[]): Promise<Outcome>
-  /** Everything below a prefix, in key order, as of one moment. */
+  /** Lists a consistent snapshot of all entries below a prefix, in key order. */
   list(prefix: Key): AsyncIterable<Versioned>
   /**
    * All present entries below `prefix`, then `synced`, then every later change in version order. A watcher that reads
@@ -78,7 +78,7 @@ export interface WriteId {
   readonly session: number
   /** Unique in its session; a retry repeats it. */
   readonly sequence: number
-  /** No write of the session below this one will be tried again. */
+  /** No write of this session with a lower sequence number will be retried. */
   readonly firstPending: number
 }
 
@@ -92,15 +92,13 @@ export interface Write {
 /** An extension for stores whose members all accept writes. It allows sending the same write to several members. */
 export interface WriteSessions {
   openSession(): Promise<number>
-  /**
-   * As `compareAndSet`; a write of the same name is answered as the first time.
-   */
+  /** Like `compareAndSet`, but a repeated write with the same id returns the outcome of the first. */
   compareAndSetOnce(write: Write, id: WriteId): Promise<OnceOutcome>
 }
 
 export type OnceOutcome =
   | Outcome
-  /** The session is not known any more. Nothing was changed now; an attempt that was made for this call before may have been. */
+  /** The session has expired. This attempt changed nothing, but an earlier attempt may have taken effect. */
   | { readonly kind: 'refused'; readonly mayHaveHappened: boolean }
 
 /** A store outside the cluster, which several clusters may use at once. */

@@ -7,10 +7,10 @@ export const KEY_BYTES_MAX = 512
 /** The largest value, in bytes of UTF-8. */
 export const VALUE_BYTES_MAX: number = 2 ** 20
 
-/** Changes that wait for a watcher; one more ends the watch. */
+/** The limit on changes queued for a watcher. Exceeding it ends the watch. */
 export const WATCH_QUEUE_CHANGES_MAX = 10_000
 
-/** Bytes of values that wait for a watcher; more end the watch, unless it is a single change. */
+/** The limit on bytes queued for a watcher. Exceeding it ends the watch, unless only one change is queued. */
 export const WATCH_QUEUE_BYTES_MAX: number = 64 * 2 ** 20
 
 /** @throws {WaiterError} `WTR_STORE_LIMIT` unless the key is 1–512 bytes of UTF-8 */
@@ -30,10 +30,10 @@ export function checkValue(value: string): void {
     throw storeLimit('A value must be well-formed Unicode: this one has half a surrogate pair.')
 }
 
-/** Keys and values that are written all at once, in bytes of UTF-8: a log entry, and less than one may have. */
+/** The limit on the keys and values of one atomic write, in bytes of UTF-8. They must fit into one log entry. */
 export const WRITES_BYTES_MAX: number = 12 * 2 ** 20
 
-/** @throws {WaiterError} `WTR_STORE_LIMIT` unless each may be written, and all together */
+/** @throws {WaiterError} `WTR_STORE_LIMIT` if any write, or their total, exceeds its limit */
 export function checkWrites(writes: readonly Write[]): void {
   for (const { key, value } of writes) {
     checkKey(key)
@@ -46,7 +46,7 @@ export function checkWrites(writes: readonly Write[]): void {
     throw storeLimit(`Writes that belong together have at most ${WRITES_BYTES_MAX} bytes; these have ${bytes}.`)
 }
 
-/** How much is written. */
+/** Returns the total size of the keys and values. */
 export function bytesOf(writes: readonly Pick<Write, 'key' | 'value'>[]): number {
   const WRITE_HEAD_BYTES = 32
   return writes.reduce(
@@ -70,5 +70,5 @@ export function divideWrites(writes: readonly Write[], bytesMax: number): readon
   return pieces
 }
 
-/** Writes that wait, for a disk or for other nodes; more are refused at once. */
+/** The limit on writes waiting for a disk or for other nodes. Further writes are rejected immediately. */
 export const WRITES_QUEUED_MAX = 10_000

@@ -4,14 +4,13 @@ import { checkKey, checkValue, checkWrites } from './limits.ts'
 import { createStoreState } from './store-state.ts'
 import type { WatchLimits } from './watch-hub.ts'
 
-/** How a memory store differs from the default. */
 export interface MemoryStoreOptions {
   readonly watchLimits?: Partial<WatchLimits>
 }
 
 /**
- * A store that forgets everything with its process. For tests, and as the plainest statement of what the port means:
- * nothing happens between looking and writing, so every operation is linearizable.
+ * Creates an in-memory store, for tests and as the reference implementation. Each check and its write run
+ * synchronously, so every operation is linearizable.
  */
 export function createMemoryStore(options: MemoryStoreOptions = {}): KeyValueStore {
   const state = createStoreState(options.watchLimits === undefined ? {} : { watchLimits: options.watchLimits })

@@ -6,11 +6,11 @@ export const SNAPSHOT_KIND = 'waiter-snapshot'
 
 /** The metadata of a snapshot file. */
 export interface SnapshotHeader {
-  /** Name of the cluster it was taken of. */
+  /** The name of the cluster that the snapshot was taken from. */
   readonly cluster: string
   /** The release that took the snapshot. */
   readonly release: string
-  /** ISO 8601. */
+  /** The creation time, in ISO 8601. */
   readonly created: string
 }
 
@@ -25,10 +25,9 @@ export function renderSnapshotEntry({ key, value }: SnapshotEntry): string {
 }
 
 /**
- * A copy of what a cluster keeps, as a file of lines of JSON: a header that says how many entries follow, the entries, and
- * the CRC-32C of everything before.
+ * Writes a snapshot as JSON lines: a header with the number of entries, the entries, and a CRC-32C of all that.
  *
- * @param lines the entries by `renderSnapshotEntry`, cut anywhere
+ * @param lines the output of `renderSnapshotEntry`, in chunks of any size
  */
 export async function* frameSnapshot(
   header: SnapshotHeader & { readonly entries: number },

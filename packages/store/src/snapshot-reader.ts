@@ -15,8 +15,8 @@ const LINE_END = 0x0a
 const LINE_BYTES_MAX = 6 * (KEY_BYTES_MAX + VALUE_BYTES_MAX) + 64
 
 /**
- * Reads a snapshot file from pieces that were cut anywhere. Memory holds one line and the keys. Nothing that `push` returns may
- * be believed before `finish` has checked the whole.
+ * Parses a snapshot file from chunks of any size. It keeps only one line and the keys in memory. Do not trust the
+ * entries from `push` until `finish` has verified the whole file.
  */
 export class SnapshotReader {
   /** The beginning of a line. */
@@ -123,7 +123,7 @@ function parseLine(line: string): Record<string, unknown> {
     const parsed: unknown = JSON.parse(line)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Record<string, unknown>
   } catch {
-    // Said below.
+    // The error is reported below.
   }
   throw corrupt('a line is not a JSON object')
 }

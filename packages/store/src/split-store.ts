@@ -6,15 +6,15 @@ export interface SplitStoreOptions {
   /** The store of this cluster. */
   readonly own: KeyValueStore & WriteSessions
   readonly shared: SharedStore
-  /** Keys below these prefixes are in the shared store. What the own store has there is hidden, and stays. */
+  /** Keys below these prefixes are in the shared store. The cluster's own entries there are hidden but kept. */
   readonly sharedPrefixes: readonly Key[]
   /** Tells the sessions of this cluster from those of other clusters. */
   readonly clusterId: string
 }
 
 /**
- * Two stores behind one port. Each counts its own versions, so a watch or an atomic write must stay within one of them
- * (`WTR_STORE_SPLIT`). A list of both is of one moment for each store.
+ * Combines two stores into one. Each has its own versions, so a watch or an atomic write must stay within one of them
+ * (`WTR_STORE_SPLIT`). A list across both is consistent only within each store.
  */
 export function createSplitStore(options: SplitStoreOptions): KeyValueStore & WriteSessions {
   const { own, shared, sharedPrefixes, clusterId } = options

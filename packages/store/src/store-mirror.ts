@@ -2,17 +2,17 @@ import { crc32 } from 'node:zlib'
 import type { Logger } from '@waiter/base'
 import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.ts'
 
-/** A lost watch is opened anew after this, doubling up to the maximum. */
+/** The delay before a lost watch is reopened. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 50
 const RETRY_MS_MAX = 2_000
-/** So late a retry has seen several fail, over more than a second and a half. */
+/** Retries are logged as warnings from this delay on. By then several have failed, over more than 1.5 s. */
 const WARN_FROM_MS = 1_600
 
 export interface StoreMirrorOptions<T> {
   readonly store: KeyValueStore
   /** The prefix of the mirrored keys. A name is a key without this prefix. */
   readonly prefix: Key
-  /** Makes a value of its stored text. May throw: that entry is then ignored, and the log says so. */
+  /** Parses a stored value. If it throws, the entry is logged and ignored. */
   readonly parse: (text: string, version: Version) => T
   /** Called after each change, in order; not for entries that could not be read. */
   readonly onChange?: (name: string, before: T | undefined, after: T | undefined) => void
@@ -22,16 +22,16 @@ export interface StoreMirrorOptions<T> {
 interface Mirrored<T> {
   readonly value: T
   readonly version: Version
-  /** Of the stored text. A restored store may use a version again for another text. */
+  /** The checksum of the stored text. A restored store may reuse a version for different text. */
   readonly checksum: number
 }
 
 /**
- * Everything below one prefix of the store, parsed, in memory, a few milliseconds behind. Before `ready` resolves it
- * knows nothing; when the store is away it keeps what it had.
+ * An in-memory cache of the parsed entries below one prefix, a few milliseconds behind the store. It is empty until
+ * `ready` resolves, and keeps its data while the store is unavailable.
  *
- * Higher versions win. If a new watch contradicts what is known, either its node lags or the store was restored and counts
- * from a lower version. A linearizable list then decides.
+ * Higher versions win. If a new watch contradicts the cache, either its node lags or the store was restored and
+ * restarted from a lower version. A linearizable list then decides.
  */
 export class StoreMirror<T> {
   readonly #options: StoreMirrorOptions<T>
@@ -39,13 +39,13 @@ export class StoreMirror<T> {
   readonly #stopped = new AbortController()
   /** The watch has delivered all changes up to this version. An older entry that is missing here has been deleted. */
   #watchedVersion: Version = 0
-  /** No version above this one was seen. */
+  /** The highest version seen so far. */
   #highestVersion: Version = 0
-  /** Deleted by ourselves; the watch may still tell of earlier writes. */
+  /** Entries that this process deleted. The watch may still deliver earlier writes of them. */
   readonly #deleted = new Map<string, Version>()
   #isSynced = false
   #resolveReady: () => void = () => undefined
-  /** Resolves when everything that the store held has been read once. */
+  /** Resolves when the initial listing is complete. */
   readonly ready: Promise<void>
 
   constructor(options: StoreMirrorOptions<T>) {
@@ -95,7 +95,7 @@ export class StoreMirror<T> {
     for (const [name, { value }] of this.#entries) yield [name, value]
   }
 
-  /** Learns of one entry: from a write or read of our own, which the watch will repeat. */
+  /** Applies an entry from this process's own read or write, ahead of the watch. */
   learn(name: string, text: string | undefined, version: Version): T | undefined {
     const isOutdated = version <= this.#watchedVersion && !this.#entries.has(name)
     if (isOutdated) return undefined
@@ -170,7 +170,7 @@ export class StoreMirror<T> {
     return known?.version === version && known.checksum === crc32(value)
   }
 
-  /** Replaces all that was known before the call, whatever its versions. It fails, and changes nothing, without a majority. */
+  /** Replaces all entries cached before the call, whatever their versions. Without a quorum it fails with no change. */
   async #relist(watchedVersion: Version): Promise<void> {
     const { store, prefix } = this.#options
     const [before, deletedBefore] = [new Map(this.#entries), new Map(this.#deleted)]
@@ -188,7 +188,7 @@ export class StoreMirror<T> {
     for (const { version } of this.#entries.values()) this.#highestVersion = Math.max(this.#highestVersion, version)
   }
 
-  /** One value that cannot be read must not keep all others from being known. Returns whether `take` succeeded. */
+  /** Logs and skips an unreadable value, so that it does not block the others. Returns whether `take` succeeded. */
   #read({ key, version }: Versioned, take: () => void): boolean {
     try {
       take()

@@ -17,7 +17,7 @@ export interface StoreState {
   list(prefix: Key): readonly Versioned[]
   /** @throws {AssertionFailed} unless the version is higher than all before */
   apply(change: StateChange): void
-  /** Puts another content in the place of all. Watches end with `WTR_WATCH_LAGGED`: they have missed something. */
+  /** Replaces all entries. Watches end with `WTR_WATCH_LAGGED`, because they have missed changes. */
   replace(entries: Iterable<Versioned>, version: Version): void
   /** Ends quietly with `signal` or `endWatches`, and with `WTR_WATCH_LAGGED` when read too slowly. */
   watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change>

@@ -2,7 +2,7 @@ import { watchLagged } from './errors.ts'
 import type { Change, Key, Version, Versioned } from './key-value-store.ts'
 import { WATCH_QUEUE_BYTES_MAX, WATCH_QUEUE_CHANGES_MAX } from './limits.ts'
 
-/** How much may wait for one watcher. */
+/** The limits of one watcher's queue. */
 export interface WatchLimits {
   readonly queueChangesMax: number
   readonly queueBytesMax: number
@@ -26,7 +26,7 @@ export interface WatchHub {
   end(): void
 }
 
-/** Without watchers. */
+/** Creates a hub that has no watchers yet. */
 export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
   const limits = { queueChangesMax: WATCH_QUEUE_CHANGES_MAX, queueBytesMax: WATCH_QUEUE_BYTES_MAX, ...wanted }
   const watchers = new Set<Watcher>()
@@ -72,7 +72,7 @@ interface Watcher {
   take(): Promise<Change | undefined>
   /** Throws when changes had to be dropped. */
   isOver(): boolean
-  /** Changes are missing, for this reason. */
+  /** Ends the watch because it has missed changes. `why` gives the reason. */
   restart(why: string): void
   end(): void
 }
@@ -141,7 +141,7 @@ function keyOf(change: Change): string {
   return change.kind === 'put' ? change.entry.key : change.kind === 'delete' ? change.key : ''
 }
 
-/** In UTF-16 units, which is close enough to bound memory. */
+/** Returns the size in UTF-16 units, which is accurate enough to limit memory. */
 function sizeOf(change: Change): number {
   return keyOf(change).length + (change.kind === 'put' ? change.entry.value.length : 0)
 }

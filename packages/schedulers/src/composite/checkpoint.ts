@@ -30,8 +30,8 @@ export interface CheckpointOptions {
 }
 
 /**
- * A copy of what serves on one platform, in the cluster's store. A leader that is elected while the platform is unreachable
- * routes by it. It is written in the background, so no start waits for it.
+ * A copy of one platform's serving instances, kept in the cluster's store. A leader that is elected while the platform
+ * is unreachable routes by it. It is written in the background, so no start waits for it.
  */
 export class Checkpoint {
   readonly #options: CheckpointOptions

@@ -1,7 +1,7 @@
 import type { EffectiveDescription } from '@waiter/services'
 
 export interface PlatformChoices {
-  /** In the order of the configuration. */
+  /** The platforms, in configuration order. */
   readonly platforms: readonly { readonly name: string; readonly runsImages: boolean }[]
   readonly defaultPlatform?: string | undefined
   readonly imagePlatform?: string | undefined

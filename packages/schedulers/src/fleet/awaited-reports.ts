@@ -35,7 +35,7 @@ export class AwaitedReports {
     })
   }
 
-  /** Something has changed. */
+  /** Rechecks the conditions of all waiting callers. */
   wake(): void {
     for (const look of [...this.#waiting]) look()
   }

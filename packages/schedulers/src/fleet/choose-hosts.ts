@@ -10,9 +10,9 @@ export interface HostLoad {
   readonly capacity: HostCapacity
   readonly requestedCpus: number
   readonly requestedMemMb: number
-  /** Instances of the service in question. */
+  /** The number of instances of the service being placed. */
   readonly instances: number
-  /** The service could not be started there lately. */
+  /** Whether the service recently failed to start on this host. */
   readonly isAvoided: boolean
 }
 
@@ -23,16 +23,16 @@ export interface PlaceDemand {
 }
 
 /**
- * Chooses a host for each of `count` instances of one service, one after the other. In this order count:
+ * Chooses a host for each of `count` instances of one service, one at a time. The criteria, in order:
  *
- * 1. Hosts where the service failed to start lately are the last choice.
- * 2. A host with room is better than a full one. When all are full the one that is least beyond its capacity takes it:
- *    a service must start, and what is requested is seldom used in full.
- * 3. The fewer instances of the service a host has, the better: the loss of a host should take few of them.
- * 4. The emptier, the better.
- * 5. The first one by id.
+ * 1. Hosts where the service recently failed to start come last.
+ * 2. Hosts with free capacity come before full ones. If all are full, the least overcommitted one is chosen, because a
+ *    service must start and requested resources are rarely used in full.
+ * 3. Hosts with fewer instances of the service come first, so that losing a host loses few of them.
+ * 4. Less loaded hosts come first.
+ * 5. The lowest host id breaks ties.
  *
- * @returns how many each host gets; hosts that get none are left out; empty without hosts
+ * @returns the number of instances for each host that gets any; empty if there are no hosts
  */
 export function chooseHosts(
   hosts: readonly HostLoad[],
@@ -67,7 +67,7 @@ function compareHosts(a: HostLoad, b: HostLoad, demand: PlaceDemand): number {
   return (isFullA ? byFill || bySpread : bySpread || byFill) || (a.hostId < b.hostId ? -1 : 1)
 }
 
-/** The fuller of the two resources with this instance: 1 is full. */
+/** Returns the higher of CPU and memory utilization with this instance added. 1 means full. */
 function fillWith({ capacity, requestedCpus, requestedMemMb }: HostLoad, { cpus, memMb }: PlaceDemand): number {
   return Math.max(
     (requestedCpus + cpus) / Math.max(capacity.cpus, Number.EPSILON),

@@ -1,9 +1,9 @@
 import type { Millis, ServiceId } from '@waiter/base'
 
-/** A host where a service failed to start is avoided for so long, doubling up to the maximum. */
+/** How long a host is avoided after a service failed to start there. It doubles up to the maximum. */
 const AVOID_MS_FIRST = 10_000
 const AVOID_MS_MAX = 300_000
-/** Pairs of service and host that are remembered; the oldest go first. */
+/** The limit on tracked pairs of service and host. The oldest are evicted first. */
 const PAIRS_MAX = 10_000
 
 interface Row {
@@ -15,7 +15,7 @@ interface Row {
 export class FailedStarts {
   readonly #rows = new Map<string, Row>()
 
-  /** @returns how many in a row that makes */
+  /** Records a failed start. @returns the number of consecutive failures */
   note(serviceId: ServiceId, hostId: string, nowMs: Millis): number {
     const key = keyOf(serviceId, hostId)
     const failures = (this.#rows.get(key)?.failures ?? 0) + 1
@@ -27,7 +27,7 @@ export class FailedStarts {
     return failures
   }
 
-  /** It started there. */
+  /** Clears the failures after a successful start on this host. */
   clear(serviceId: ServiceId, hostId: string): void {
     this.#rows.delete(keyOf(serviceId, hostId))
   }

@@ -22,11 +22,11 @@ import { type FleetHost, HostFollower } from './host-follower.ts'
 import { countMissing, Placement } from './placement.ts'
 import { ServiceMover } from './service-mover.ts'
 
-/** A new leader waits so long for the listing of every host. Then it decides without the missing ones. */
+/** A new leader waits this long for the listings of all hosts. Then it proceeds without the missing ones. */
 const FIRST_WORD_MS_MAX = 1_000
 
 export interface FleetSchedulerOptions {
-  /** Default `fleet`. */
+  /** The scheduler's name. Default `fleet`. */
   readonly name?: string
   readonly timers?: Timers
   readonly limits?: ContactLimits
@@ -42,7 +42,7 @@ export interface HostReport {
   readonly drains: boolean
   /** The host drains, and other hosts can take its instances. */
   readonly isEvacuating: boolean
-  /** That run there, as far as is known. */
+  /** The number of instances known to run on the host. */
   readonly instances: number
 }
 
@@ -65,9 +65,9 @@ export class FleetScheduler implements Scheduler {
   readonly #reports: AwaitedReports
   readonly #placement: Placement
   readonly #mover: ServiceMover
-  /** Calls that change a service's count, one after the other. */
+  /** Serializes the calls that change a service's count. */
   readonly #turns = new Map<ServiceId, Promise<void>>()
-  /** Services deleted while a host that ran them was away: to be deleted there when it is back. */
+  /** Services that were deleted while their host was unreachable. They are deleted there when it reconnects. */
   readonly #forgotten = new Map<string, Set<ServiceId>>()
   readonly #ready = Promise.withResolvers<void>()
   #isReady = false
@@ -123,7 +123,7 @@ export class FleetScheduler implements Scheduler {
     this.#judgeDraining()
   }
 
-  /** How each host is. */
+  /** Reports the state of each host. */
   describeHosts(): readonly HostReport[] {
     return [...this.#followers.values()].map(
       ({ host: { hostId }, contact, isReachable, drains, isEvacuating, mirror }) => ({
@@ -161,7 +161,7 @@ export class FleetScheduler implements Scheduler {
     })
   }
 
-  /** Hosts that have not started what was requested of them request less. */
+  /** Lowers the count on hosts that have not started all their requested instances. */
   async lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
     let isLowered = false
     await this.#inTurn(id, fence, async () => {
@@ -244,7 +244,7 @@ export class FleetScheduler implements Scheduler {
     return (await Promise.all(answers)).flat()
   }
 
-  /** Ends watches; nothing that runs is touched. */
+  /** Ends all watches. Instances keep running. */
   stop(): void {
     this.#isStopped = true
     this.#firstWordTimer?.cancel()
@@ -394,7 +394,7 @@ export class FleetScheduler implements Scheduler {
     return owner
   }
 
-  /** A host that has only just fallen silent is often reachable again at once: another process serves it. */
+  /** Waits briefly for a host that just became unreachable, because another of its processes often takes over. */
   async #requireHeard(follower: HostFollower): Promise<void> {
     if (!follower.isReachable && follower.contact === 'up')
       await this.#reports.until(() => follower.isReachable || follower.contact !== 'up')

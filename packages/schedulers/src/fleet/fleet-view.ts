@@ -4,15 +4,15 @@ import { EventHub } from '../event-hub.ts'
 import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import type { HostFollower } from './host-follower.ts'
 
-/** All hosts as one: the view that watchers get. */
+/** Merges the state of all hosts into the single view that watchers get. */
 export class FleetView {
   readonly #followers: ReadonlyMap<string, HostFollower>
   readonly #hub = new EventHub(() => this.#list())
   /** The leader's latest definitions. A host that was disconnected may have older ones. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
-  /** Services whose only host has left: nothing of them runs, but the leader decides what follows. */
+  /** Services whose only host has left. They have no instances, and stay listed until the leader acts on them. */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
-  /** Services on their way from host to host count as they did before. */
+  /** The frozen counts of services that are being moved between hosts. */
   readonly #counts = new Map<ServiceId, number>()
 
   constructor(followers: ReadonlyMap<string, HostFollower>) {
@@ -27,7 +27,7 @@ export class FleetView {
     this.#hub.close()
   }
 
-  /** A host runs it, or is asked to; a host that was declared dead does not count. */
+  /** Whether a host runs the service or was asked to. Hosts that were declared dead are ignored. */
   counts(id: ServiceId): boolean {
     if (this.#orphans.has(id) || this.#counts.has(id)) return true
     return [...this.#followers.values()].some(({ mirror, contact }) => contact !== 'given-up' && mirror.has(id))
@@ -41,7 +41,7 @@ export class FleetView {
     return this.#definitions.get(id)
   }
 
-  /** It has been deleted. */
+  /** Removes a deleted service. */
   forget(id: ServiceId): void {
     this.#orphans.delete(id)
     this.#definitions.delete(id)
@@ -77,7 +77,7 @@ export class FleetView {
     }
   }
 
-  /** Does something in the course of which the service's count must not be seen to change. */
+  /** Runs `work` while watchers see the service's count as unchanged. */
   async whileCounting(id: ServiceId, work: () => Promise<void>): Promise<void> {
     const service = this.describe(id)
     if (service === undefined) return
@@ -111,7 +111,7 @@ export class FleetView {
     this.#hub.publish({ kind: 'instance', instance: this.#decorate(follower, record) })
   }
 
-  /** All that a host runs: its contact has changed. */
+  /** Republishes all services and instances of a host whose reachability has changed. */
   publishHost(follower: HostFollower): void {
     for (const id of follower.mirror.serviceIds) {
       this.publishService(id)
@@ -119,7 +119,7 @@ export class FleetView {
     }
   }
 
-  /** It is not among the followers any more. */
+  /** Publishes the removal of a host, which must already be gone from the followers. */
   hostLeft(follower: HostFollower, wallMs: Millis): void {
     const away = follower.contact === 'up' ? {} : { hostContact: follower.contact }
     for (const id of follower.mirror.serviceIds) {

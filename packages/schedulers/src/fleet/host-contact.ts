@@ -1,10 +1,13 @@
 import type { Millis } from '@waiter/base'
 
 /**
- * - `up`: the host answers.
- * - `lost`: it does not, for a while by now. What runs there is unknown, not dead: it is the last choice, and is not stopped.
- * - `given-up`: for so long that what it ran does not count any more; others may run instead. If it comes back, there are
- *   more than wanted, and the surplus goes as always.
+ * The reachability of a host.
+ *
+ * - `up`: the host responds.
+ * - `lost`: it has not responded for a while. Its instances may still be alive, so they are used as a last resort and
+ *   are not stopped.
+ * - `given-up`: it has been unreachable for so long that its instances no longer count and may be replaced. If it
+ *   returns, the surplus instances are scaled down as usual.
  */
 export type HostContact = 'up' | 'lost' | 'given-up'
 

@@ -5,13 +5,13 @@ import { pause, type Timer, type Timers } from '../timers.ts'
 import type { HostCapacity } from './choose-hosts.ts'
 import { type ContactLimits, type HostContact, judgeContact } from './host-contact.ts'
 
-/** A lost watch is opened anew after this, doubling up to the maximum. */
+/** The delay before a lost watch is reopened. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 20
 const RETRY_MS_MAX = 500
 
-/** One host of the cluster, as it is driven from here. */
+/** A host of the cluster, as the leader controls it. */
 export interface FleetHost {
-  /** Never changes. */
+  /** The permanent id of the host. */
   readonly hostId: string
   /** The scheduler of that host. Its watch ends or throws when the host becomes unreachable. */
   readonly scheduler: Scheduler
@@ -24,7 +24,7 @@ export interface HostFollowerOptions {
   readonly timers: Timers
   readonly limits: ContactLimits
   readonly log: Logger
-  /** The mirror has it already. */
+  /** Called after the mirror has applied an event. */
   readonly onEvent: (follower: HostFollower, event: SchedulerEvent) => void
   /** The host became reachable or unreachable, or was declared dead. */
   readonly onContact: (follower: HostFollower) => void
@@ -109,7 +109,7 @@ export class HostFollower {
     this.#judge()
   }
 
-  /** Looks how long it has been silent, and again when that makes a difference. */
+  /** Updates the host's state from how long it has been silent, and schedules the next check. */
   #judge(): void {
     const { timers, limits, host, log, onContact } = this.#options
     const nowMs = timers.nowMs()

@@ -16,7 +16,7 @@ export interface PlacementOptions {
   readonly log: Logger
 }
 
-/** Has instances started on hosts: where {@link chooseHosts} says, and elsewhere if that does not work. */
+/** Starts instances on the hosts that {@link chooseHosts} picks, and falls back to other hosts on failure. */
 export class Placement {
   readonly #options: PlacementOptions
 
@@ -72,7 +72,7 @@ export class Placement {
     } while (missing > 0)
   }
 
-  /** Requests less of a host. @returns how many less it is: never so many that anything would have to be stopped */
+  /** Lowers a host's requested count without stopping any instance. @returns by how much it was lowered */
   async lowerAt({ host, mirror }: HostFollower, id: ServiceId, count: number, fence: Fence): Promise<number> {
     const before = mirror.requested(id)
     if (!(await host.scheduler.lower?.(id, before - count, fence))) return 0
@@ -141,7 +141,7 @@ export class Placement {
   }
 }
 
-/** Instances that are requested of a host and do not run there. */
+/** Counts the instances that were requested from a host but do not run there. */
 export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
   return Math.max(0, mirror.requested(id) - mirror.running(id).length)
 }

@@ -5,7 +5,7 @@ import type { FleetView } from './fleet-view.ts'
 import type { HostFollower } from './host-follower.ts'
 import { countMissing, type Placement, type PlacementOptions } from './placement.ts'
 
-/** A service that failed so often in a row on a host, and never came up there, is moved to another one. */
+/** A service that never came up on a host is moved to another one after this many consecutive failures. */
 const FAILURES_BEFORE_MOVE = 2
 /** A full host tries a start once a second. After that time, the next host gets the missing instances. */
 const PASS_ON_MS = 1_000
@@ -108,7 +108,7 @@ export class ServiceMover {
     )
   }
 
-  /** @returns how many were requested there */
+  /** Deletes the service on one host. @returns how many instances had been requested there */
   async #clear(from: HostFollower, { definition: { id }, requested }: ServiceRecord, fence: Fence): Promise<number> {
     await from.host.scheduler.delete(id, fence, 'The service moves to another host.')
     await this.#options.reports.until(() => !from.isReachable || !from.mirror.has(id))

@@ -3,9 +3,9 @@ import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
 import type { InstanceState } from '../scheduler.ts'
 import type { ProbeResult } from './health-probe.ts'
 
-/** An answer that an instance gives only while it starts does not last so long. */
+/** A response that an instance gives only during startup does not persist for this long. */
 const STEADY_MS = 1_000
-/** While an instance starts it is checked many times a second; one failure in this time counts. */
+/** A starting instance is checked many times a second, but at most one failure counts in this interval. */
 const START_FAILURE_EVERY_MS = 1_000
 
 /** One health check and its result. */
@@ -13,7 +13,7 @@ export interface HealthCheck {
   readonly result: ProbeResult
   readonly beganAtMs: Millis
   readonly endedAtMs: Millis
-  /** Requests run on the instance, and have not run for suspiciously long. */
+  /** Whether the instance has requests in flight that have not run suspiciously long. */
   readonly isBusy: boolean
 }
 
@@ -27,10 +27,10 @@ export type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
 export class HealthJudge {
   readonly #startedAtMs: Millis
   #state: InstanceState
-  /** Answers without a status page are its usual ones: it was put into service with them. */
+  /** Whether the instance was accepted without a status page, so that such responses count as healthy. */
   #isAccepted: boolean
   #hasStatusPage = false
-  /** The latest answer, and since when it has been the same. */
+  /** The latest response status, and since when it has been unchanged. */
   #answer: { readonly status: number; readonly sinceMs: Millis } | undefined
   #failures = 0
   #countedAtMs: Millis = Number.NEGATIVE_INFINITY
@@ -51,7 +51,7 @@ export class HealthJudge {
     return this.#isGivenUp
   }
 
-  /** It answers as an application without a status page does: soon it will have done so for long enough. */
+  /** Whether it responds like an application without a status page, but not yet for long enough to be accepted. */
   get isSettling(): boolean {
     return this.#state === 'starting' && this.#answer !== undefined
   }
@@ -83,7 +83,9 @@ export class HealthJudge {
     return this.#isAccepted || endedAtMs - sinceMs >= STEADY_MS
   }
 
-  /** Checks come more often than their interval while an instance starts or is out of service: not each of them counts. */
+  /**
+   * Counts a failure, at a limited rate, because starting and unhealthy instances are checked more often than usual.
+   */
   #count({ beganAtMs, endedAtMs }: HealthCheck, { effective }: HealthRules): void {
     const graceMs = effective['grace-period-secs'] * 1_000
     if (graceMs === 0 || beganAtMs < this.#startedAtMs + graceMs) return

@@ -5,36 +5,33 @@ import type { Timer, Timers } from '../timers.ts'
 import { HealthJudge, type HealthRules } from './health-judge.ts'
 import { findListener, type ProbeResult, probeHealth } from './health-probe.ts'
 
-/** First look at a new process: nothing listens sooner. */
+/** The delay before the first probe of a new process. Nothing listens sooner. */
 const FIRST_PROBE_MS = 2
-/** Distance of probes while an instance starts. A refused connection costs some 100 µs. */
+/** The shortest probe interval while an instance starts. A refused connection costs about 100 µs. */
 const STARTING_PROBE_MS_MIN = 4
-/** Distance at the very beginning: a small server listens within 10 ms of its start. */
+/** The shortest probe interval right after the spawn. A small server listens within 10 ms. */
 const EARLY_PROBE_MS_MIN = 1
 const EARLY_MS = 40
-/** Distance while it answers, but not with 2xx: its status page may do work. */
+/** The shortest probe interval while responses are not 2xx. It is longer because a status page may be expensive. */
 const NOT_READY_PROBE_MS_MIN = 10
-/**
- * The probe interval while the instance answers like an application without a status page, and only has to keep doing
- * so.
- */
+/** The probe interval while an instance without a status page must show that its response is stable. */
 const SETTLING_PROBE_MS_MIN = 50
-/** Later probes are this part of the waiting time apart: a slow start is noticed at most 2 % late, however slow. */
+/** The probe interval as a fraction of the time since the start. Readiness is thus detected at most 2 % late. */
 const PROBE_DISTANCE_PART = 0.02
-/** With more than this many instances starting at once, probes are thinned so that probing never takes the machine. */
+/** With more starting instances than this, probes slow down so that they cannot saturate the machine. */
 const FULL_RATE_STARTS_MAX = 8
 /** The shortest interval between checks of an unhealthy instance. */
 const RECOVERY_PROBE_MS_MIN = 250
 /** The check interval for a healthy instance of an unused service, unless its description sets one. */
 const RESTING_INTERVAL_MS = 60_000
-/** On a host with hundreds of instances they are checked less often: each adds so much to the interval. */
+/** Each instance on the host adds this much to the interval, so hundreds of them are checked less often. */
 const RESTING_INTERVAL_MS_EACH = 200
 const RESTING_INTERVAL_MS_MAX = 300_000
-/** Instances of which the service is used again, or that are adopted, all at once are checked one after the other. */
+/** The offset between the first checks of instances that are adopted or used again at the same time. */
 const CROWD_DISTANCE_MS = 2
-/** The first interval of a healthy instance is cut by up to this part: checks that began together do not stay together. */
+/** The first interval of a healthy instance is shortened by up to this fraction, as jitter. */
 const FIRST_INTERVAL_CUT_MAX = 0.5
-/** First patience with an instance that starts; doubled with each time-out, because slow health pages are slow, not dead. */
+/** The initial timeout of a check during startup. It doubles after each timeout, to allow slow health pages. */
 const ANSWER_MS_MIN = 1000
 /** The timeout of a check for an instance that has served. */
 const ANSWER_MS_MAX = 5000
@@ -44,10 +41,9 @@ const LATE_MS = 1000
 /** An instance whose health page passes has this long to open `$PORT0`. Then it is healthy anyway: a worker may never open it. */
 const PORT_WAIT_MS = 5_000
 
-/** The options of a monitor. */
 export interface HealthMonitorOptions {
   readonly rules: () => HealthRules
-  /** Where the service is looked for, preferred addresses first. */
+  /** The addresses to probe, in order of preference. */
   readonly hosts: readonly string[]
   /** The port that clients are sent to. */
   readonly port: number
@@ -56,7 +52,7 @@ export interface HealthMonitorOptions {
   readonly password: string
   readonly startedAtMs: Millis
   readonly timers: Timers
-  /** Chance from 0 up to 1. */
+  /** Returns a random number in [0, 1). */
   readonly chance: () => number
   /** How many instances are starting now, this one included. */
   startingCount(): number
@@ -72,14 +68,14 @@ export interface HealthReport {
   readonly state: InstanceState
   /** It has failed too many checks in a row and must be replaced. */
   readonly isGivenUp: boolean
-  /** Where clients reach the service; null: not known better than before. */
+  /** The address at which clients reach the service, or null if the check did not determine it. */
   readonly host: string | null
   readonly status: number | null
   readonly flags: readonly InstanceFlag[]
   readonly check: HealthCheckFinding
 }
 
-/** A check and the port that it ended at. */
+/** The result of a health check, with the state of the service's port. */
 interface Checked {
   readonly result: ProbeResult
   readonly port: number
@@ -103,10 +99,10 @@ export class HealthMonitor {
   #unhealthySinceMs: Millis
   #timer: Timer | undefined
   #dueAtMs: Millis = 0
-  /** When the last check ended; before the first: never. */
+  /** When the last check ended. Negative infinity before the first check. */
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #isSpread = false
-  /** Requests run there: until then, a check that is not answered says nothing. */
+  /** Until this time, check timeouts are ignored because the instance is busy with requests. */
   #busyUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(options: HealthMonitorOptions, known: { state: InstanceState; flags: readonly InstanceFlag[] }) {
@@ -118,12 +114,12 @@ export class HealthMonitor {
     this.#unhealthySinceMs = options.timers.nowMs()
   }
 
-  /** Begins. */
+  /** Starts checking a new instance. */
   start(): void {
     this.#schedule(FIRST_PROBE_MS)
   }
 
-  /** Begins with an instance that has been running for a while; `place` is its place among those adopted with it. */
+  /** Starts checking an instance that is already running. `place` is its index among those adopted with it. */
   resume(place: number): void {
     this.#schedule(place * CROWD_DISTANCE_MS)
   }
@@ -134,8 +130,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Checks that had become rarer come at their usual distance from now on: at once, when the last one is longer ago than
-   * that. `place` is that of the instance among those of its service.
+   * Restores the normal check interval, and checks immediately if a check is overdue. `place` is the instance's index
+   * within its service.
    */
   wake(place: number): void {
     const nowMs = this.#options.timers.nowMs()
@@ -233,7 +229,7 @@ export class HealthMonitor {
     this.#timeouts = result.kind === 'timeout' ? this.#timeouts + 1 : 0
   }
 
-  /** An instance that has served takes its time to answer. Nothing follows yet. */
+  /** Reports that a check of a previously healthy instance is slow. It does not count as a failure yet. */
   #reportLate(): void {
     if (this.#judge.state === 'starting' || this.#abort.signal.aborted) return
     const { port, page } = this.#options

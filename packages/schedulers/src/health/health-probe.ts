@@ -3,16 +3,16 @@ import { connect as connectTcp, isIPv4, type Socket } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import type { BackendProto } from '@waiter/services'
 
-/** A status line longer than this is no HTTP. */
+/** A longer status line is not valid HTTP. */
 const STATUS_LINE_BYTES_MAX = 8 * 1024
-/** After the status the body is read so far, so that a simple server does not see its answer cut off. */
+/** Up to this much of the body is read, so that a simple server does not see its response aborted. */
 const BODY_BYTES_MAX = 64 * 1024
 /** How long the rest of the answer may take after the status; nothing waits for it. */
 const BODY_MS_MAX = 1000
 
-/** A time-out that comes so much too late says something about this process, not about the instance. */
+/** A timer that fires this late means that this process stalled, not the instance. */
 const HELD_UP_MS = 500
-/** Errors of this process or machine, whatever listens at the other end. */
+/** Errors that this process or machine causes, regardless of the instance. */
 const OWN_PROBLEMS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])
 
 /** Where to connect. */
@@ -20,11 +20,11 @@ export interface ListenerTarget {
   /** Addresses in order of preference; the first that accepts a connection is taken. */
   readonly hosts: readonly string[]
   readonly port: number
-  /** For connecting and answering together. */
+  /** The total timeout for connecting and getting the response. */
   readonly timeoutMs: number
 }
 
-/** What to ask there. */
+/** The target and request of a health check. */
 export interface ProbeTarget extends ListenerTarget {
   readonly proto: BackendProto
   readonly path: string
@@ -40,7 +40,7 @@ type NoConnection =
   /** This process could not even try, for example because it has no file descriptor left. */
   | { readonly kind: 'not-tried' }
 
-/** What came of it. `host` is the address that accepted the connection. */
+/** The result of a probe. `host` is the address that accepted the connection. */
 export type ProbeResult =
   | NoConnection
   | { readonly kind: 'hangup'; readonly host: string }
@@ -65,7 +65,7 @@ export function findListener(target: ListenerTarget, signal: AbortSignal): Promi
   return connectFirst<ListenerResult>(target, signal, (_socket, host, finish) => finish({ kind: 'found', host }))
 }
 
-/** Connects to the first address that accepts, and lets `use` go on from there. A result other than a response closes it. */
+/** Connects to the first address that accepts and passes the socket to `use`. Any result but a response closes it. */
 function connectFirst<Result extends { readonly kind: string }>(
   target: ListenerTarget,
   signal: AbortSignal,
@@ -86,7 +86,7 @@ function connectFirst<Result extends { readonly kind: string }>(
     const onAbort = (): void => finish({ kind: 'timeout', host })
     const dueAtMs = performance.now() + target.timeoutMs
     const onTime = (): void => {
-      // This process was held up itself: the answer may be here, and only wait to be read.
+      // This process stalled, so the response may have arrived and be waiting to be read.
       if (performance.now() > dueAtMs + HELD_UP_MS) timer = setTimeout(onAbort, HELD_UP_MS)
       else onAbort()
     }
@@ -103,7 +103,7 @@ function connectFirst<Result extends { readonly kind: string }>(
       const attempt = connectTcp({ host: candidate, port: target.port, noDelay: true })
       socket = attempt
       const onRefused = ({ code = '' }: NodeJS.ErrnoException): void => {
-        // No port is left for a connection; of IPv6 it means that this machine has none.
+        // For IPv4 this means that local ports have run out. For IPv6 it means that the machine has no IPv6.
         const isOutOfPorts = code === 'EADDRNOTAVAIL' && isIPv4(candidate)
         if (isOutOfPorts || OWN_PROBLEMS.has(code)) finish({ kind: 'not-tried' })
         else tryHost(index + 1)
@@ -130,7 +130,7 @@ function ask(target: ProbeTarget, socket: Socket, host: string, finish: Finish):
   }
   const secure = connectTls({
     socket,
-    // The instance runs on this machine with a certificate of its own making.
+    // The instance runs on this machine with a self-signed certificate.
     rejectUnauthorized: false,
     ALPNProtocols: [target.proto === 'h2' ? 'h2' : 'http/1.1'],
   })
@@ -224,7 +224,7 @@ function askH2(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
     ...credentialsOf(target),
   })
   const onReset = (): void => {
-    // Of this stream only: what is no HTTP/2 ends the session.
+    // This reset affects only the stream. A peer that does not speak HTTP/2 ends the whole session.
     if (request.rstCode === constants.NGHTTP2_PROTOCOL_ERROR && !session.destroyed)
       finish({ kind: 'response', host, status: constants.HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE })
     onHangup()

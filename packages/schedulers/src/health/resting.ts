@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** A service rests after it has been unused for this long. */
+/** A service counts as resting, and is checked less often, after it has been unused for this long. */
 export const REST_AFTER_MS = 30_000
 /** Any other interval was chosen on purpose. */
 const DEFAULT_HEALTH_CHECK_INTERVAL_SECS = 10

@@ -2,7 +2,7 @@ import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 
 /** Lines that one instance wrote at about the same time. */
 export interface OutputChunk {
-  /** Grows from chunk to chunk of one source. */
+  /** Increases with each chunk of one source. */
   readonly position: number
   /** By the wall clock of the host. Null: the platform does not record it. */
   readonly timeMs: Millis | null
@@ -10,13 +10,13 @@ export interface OutputChunk {
   readonly instanceId: InstanceId
   /** `waiter`: Waiter wrote this about the instance. */
   readonly stream: 'stdout' | 'stderr' | 'waiter'
-  /** Without the last line feed. */
+  /** The lines, without the final line feed. */
   readonly text: string
 }
 
 export interface OutputQuery {
   readonly serviceIds: readonly ServiceId[]
-  /** The end of an instance's id. Empty: all instances. */
+  /** A suffix of an instance id. Empty selects all instances. */
   readonly instance: string
   readonly sinceMs: Millis
   readonly untilMs: Millis

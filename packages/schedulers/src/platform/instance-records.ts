@@ -13,7 +13,7 @@ export type InstanceFacts = Pick<
 export interface Ending extends Partial<Pick<InstanceRecord, 'exitCode' | 'stderrTail' | 'flags'>> {
   readonly state: 'failed' | 'killed'
   readonly message: string
-  /** Absent: now. */
+  /** The time of the end. Default: now. */
   readonly atMs?: Millis | undefined
 }
 

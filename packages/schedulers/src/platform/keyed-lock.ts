@@ -1,4 +1,4 @@
-/** Lets work of the same key happen one after the other. */
+/** Serializes work that has the same key. */
 export class KeyedLock {
   readonly #last = new Map<string, Promise<unknown>>()
 

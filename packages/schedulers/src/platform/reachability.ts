@@ -7,7 +7,7 @@ const TOLERATED_MS = 1_000
 const REASON_CHARS_MAX = 500
 
 export interface ReachabilityOptions {
-  /** For the log. */
+  /** The platform's name, for the log. */
   readonly platform: string
   readonly timers: Timers
   readonly log: Logger
@@ -17,7 +17,7 @@ export interface ReachabilityOptions {
 export class Reachability {
   readonly #options: ReachabilityOptions
   #failure: PlatformOutage | null = null
-  /** By the monotonic clock. */
+  /** When the failure began, by the monotonic clock. */
   #failedAtMs: Millis = 0
 
   constructor(options: ReachabilityOptions) {

@@ -1,10 +1,10 @@
 import type { Readable } from 'node:stream'
 
-/** Kubernetes keeps no larger objects (1.5 MiB); their JSON may be longer. */
+/** The limit on one line. Kubernetes objects are at most 1.5 MiB, but their JSON may be longer. */
 const LINE_CHARS_MAX = 8 * 1024 * 1024
 
 /**
- * The lines of a stream as they come, without empty ones.
+ * Yields the non-empty lines of a stream as they arrive.
  *
  * @throws Error when a line is too long, or the connection breaks
  */

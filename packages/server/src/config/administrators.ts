@@ -3,7 +3,7 @@ import { ownUserName } from '../own-user.ts'
 import type { Settings } from './schema.ts'
 import { oneUserOf } from './services-config.ts'
 
-/** Who may do what, as configured. */
+/** Builds the entitlements from the configuration. */
 export function toEntitlements(settings: Settings): Entitlements {
   const domain = settings['authenticator-config']['trusted-domain']
   return createSimpleEntitlements([...ownAdministrators(settings), ...entriesOf(settings)], domain, {
@@ -59,7 +59,7 @@ function entriesOf(settings: Settings): readonly string[] {
   return settings['entitlement-config'].simple.administrators
 }
 
-/** Users that are known before they come. */
+/** Lists the users that the configuration names, which are known before any login. */
 function knownPrincipals(settings: Settings): readonly string[] {
   const config = settings['authenticator-config']
   if (config.kind === 'one-user') return [oneUserOf(settings)]

@@ -5,7 +5,7 @@ import { SETTINGS_SHAPE, type SettingShape, shapeOfKey } from './settings-shape.
 
 const PREFIX = 'WAITER_'
 const FILE_SUFFIX = '_FILE'
-/** A secret or a list is small. */
+/** The size limit of a `_FILE` value. Secrets and lists are small. */
 export const VALUE_FILE_BYTES_MAX: number = 64 * 1024
 
 /** The variables that Waiter gives its instances. One Waiter may be an instance of another. */
@@ -22,18 +22,18 @@ const KUBERNETES_VALUE = /^(?:tcp|udp|sctp):\/\//
 
 /** One key of the configuration that an environment variable or an option of the command line sets. */
 export interface Override {
-  /** Its name; an option's begins with `--`. */
+  /** The name of the variable, or of the option including its `--`. */
   readonly variable: string
   readonly path: readonly string[]
   readonly value: unknown
 }
 
 /**
- * Configuration by environment variables: `WAITER_` and the key's path in capitals, `_` for `-` and `__` between levels
- * (`WAITER_SCALING__DECISION_FLOOR_MS`), without question marks. Values are taken as they are where the key takes text, else read as YAML. The
- * same name with `_FILE` behind names a file that holds the value.
+ * Reads configuration from environment variables. A name is `WAITER_` plus the key's path in capitals, with `_` for
+ * `-`, `__` between levels and no question marks (`WAITER_SCALING__DECISION_FLOOR_MS`). Values of string keys are taken
+ * literally, and others are parsed as YAML. With the suffix `_FILE`, the value is read from the named file.
  *
- * @throws WaiterError WTR_CONFIG naming all variables that no key has: they would be silently without effect
+ * @throws WaiterError WTR_CONFIG listing all variables that match no key, which would otherwise be silently ignored
  */
 export function readOverrides(environment: Readonly<Record<string, string | undefined>>): readonly Override[] {
   const overrides = new Map<string, Override>()
@@ -55,7 +55,7 @@ export function readOverrides(environment: Readonly<Record<string, string | unde
   return [...overrides.values()]
 }
 
-/** Puts the overrides into what was read from the file. */
+/** Applies the overrides to the parsed configuration file. */
 export function applyOverrides(document: unknown, overrides: readonly Override[]): unknown {
   for (const { variable, path, value } of overrides) {
     let map = document
@@ -70,7 +70,7 @@ export function applyOverrides(document: unknown, overrides: readonly Override[]
   return document
 }
 
-/** How people call it. */
+/** Names a variable or option in messages. */
 export function nameOfOverride(variable: string): string {
   return variable.startsWith('--') ? `option ${variable}` : `environment variable ${variable}`
 }
@@ -102,7 +102,7 @@ function findKey(variable: string): { path: readonly string[]; shape: SettingSha
   const path: string[] = []
   let shape: SettingShape = SETTINGS_SHAPE
   for (const part of parts) {
-    // No variable can have the question mark of some keys.
+    // Some keys end with a question mark, which a variable name cannot contain.
     const key = shapeOfKey(shape, part) === undefined ? `${part}?` : part
     const found = part === '' ? undefined : shapeOfKey(shape, key)
     if (found === undefined) return undefined

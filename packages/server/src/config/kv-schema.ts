@@ -56,7 +56,7 @@ const redis = z
   })
   .refine(where => (where.host === undefined) !== (where.sentinel === undefined), 'set either host or sentinel')
 
-/** `kv-config`. */
+/** The schema of `kv-config`. */
 export const kvConfig = z
   .strictObject({
     kind: z

@@ -6,9 +6,9 @@ import type { HostContext } from '../process/messages.ts'
 import type { Settings } from './schema.ts'
 import { instanceNetworkOf } from '../host.ts'
 
-/** Routers attach to a new leader within a second; until then nothing that runs is judged superfluous. */
+/** Routers attach to a new leader within a second. No instance is considered surplus during this time. */
 const SETTLE_MS = 5_000
-/** A new version is compared with the one before it for ten minutes; that one keeps its size for the first of them. */
+/** A new version is compared with the previous one for ten minutes. The previous one keeps its size for a minute. */
 const SUCCESSION: SuccessionSettings = {
   takeover: DEFAULT_TAKEOVER,
   judge: DEFAULT_JUDGE,
@@ -24,7 +24,7 @@ export function toContactLimits({ 'scheduler-config': { hosts } }: Settings): Co
 /** The leader's part of the configuration. */
 export function toLeaderSettings(settings: Settings, host: HostContext): LeaderSettings {
   const { scaling } = settings
-  // On one machine instances pretend to run on several hosts; where there are others, each says where it is.
+  // On a single machine, instances pretend to run on several hosts. In a multi-host cluster they use real addresses.
   const minHosts = instanceNetworkOf(host).network === undefined ? undefined : 1
   return {
     decisionFloorMs: scaling['decision-floor-ms'],

@@ -15,30 +15,29 @@ const MISTAKES_SHOWN_MAX = 20
 
 /** Where each key was written. */
 interface Source {
-  /** What the file says, as plain data. */
+  /** The contents of the file, as plain data. */
   readonly plain: unknown
   readonly overrides: readonly Override[]
   placeOf(key: readonly (string | number)[]): Place
 }
 
 interface Place {
-  /** 0 outside of the file. */
+  /** The line number, or 0 if the value is not from the file. */
   readonly line: number
-  /** `waiter.yaml:7` */
+  /** The location as shown to users, such as `waiter.yaml:7`. */
   readonly name: string
 }
 
-/** One thing to correct. */
+/** An error in the configuration. */
 interface Mistake extends Place {
   /** The key, and what is wrong with it. */
   readonly problem: string
 }
 
 /**
- * Reads and checks the configuration: defaults, then the YAML file, then environment variables,
- * then what the command line sets.
+ * Loads and validates the configuration. Later sources win: defaults, YAML file, environment, command line.
  *
- * @throws WaiterError WTR_CONFIG naming all mistakes: file and line or the variable, the key, and what would be right
+ * @throws WaiterError WTR_CONFIG listing every error with its file and line or variable, its key, and what is expected
  */
 export function loadSettings(
   file: string | undefined,
@@ -67,7 +66,7 @@ function explain(source: Source, issue: z.core.$ZodIssue): readonly Mistake[] {
   })
 }
 
-/** What a map of the configuration may have. */
+/** Lists the keys that are allowed at this path. */
 function keysAt(path: readonly (string | number)[]): readonly string[] {
   let shape: SettingShape | undefined = SETTINGS_SHAPE
   for (const part of path) {
@@ -81,7 +80,7 @@ function itemOf({ items }: SettingShape): SettingShape | undefined {
   return typeof items === 'object' ? items : undefined
 }
 
-/** The command line counts more. */
+/** Merges overrides. The command line takes precedence over the environment. */
 function mergeOverrides(environment: readonly Override[], options: readonly Override[]): readonly Override[] {
   const taken = new Set(options.map(({ path }) => path.join('.')))
   return [...environment.filter(({ path }) => !taken.has(path.join('.'))), ...options]
@@ -95,7 +94,7 @@ function readSource(file: string, overrides: readonly Override[]): Source {
   const lines = new LineCounter()
   const text = readConfig(file)
   const document = parseDocument(text, { lineCounter: lines, uniqueKeys: true })
-  // What follows the first syntax error may follow from it.
+  // Syntax errors after the first one may be caused by it.
   const errors = document.errors.filter((error, index) => index === 0 || error.code === 'DUPLICATE_KEY')
   if (errors.length > 0)
     throw configError(
@@ -118,7 +117,7 @@ function readSource(file: string, overrides: readonly Override[]): Source {
   }
 }
 
-/** @throws WaiterError when aliases lead nowhere, or to more than anybody would write */
+/** @throws WaiterError when YAML aliases are unresolved or expand excessively */
 function toPlain(file: string, document: Document): unknown {
   try {
     return withoutEmptySections(document.toJS() ?? {}, SETTINGS_SHAPE)
@@ -127,7 +126,7 @@ function toPlain(file: string, document: Document): unknown {
   }
 }
 
-/** `cluster-config:` without any key, because all of them are commented out, is as good as none. */
+/** Treats an empty section as absent, such as a `cluster-config:` whose keys are all commented out. */
 function withoutEmptySections(value: unknown, shape: SettingShape): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
   const entries = Object.entries(value).flatMap(([key, item]): [string, unknown][] => {
@@ -160,14 +159,14 @@ function lineOf(document: Document, lines: LineCounter, key: readonly (string | 
   return 1
 }
 
-/** The key itself, whose line is the one to look at: its value may begin further down. In a list, the value. */
+/** Returns the YAML node of a key, because its value may begin on a later line. In a list, returns the item. */
 function nodeOf(document: Document, path: readonly (string | number)[]): unknown {
   const parent = path.length === 1 ? document.contents : document.getIn(path.slice(0, -1), true)
   if (!isMap(parent)) return document.getIn(path, true)
   return parent.items.map(pair => pair.key).find(key => isScalar(key) && String(key.value) === String(path.at(-1)))
 }
 
-/** A variable's name is the place of what it set; everything else is in the file. */
+/** Locates a key by the variable that set it, or else by its line in the file. */
 function locate({ overrides, placeOf }: Source, key: readonly (string | number)[], problem: string): Mistake {
   const override = overrides.find(({ path }) => path.every((part, index) => String(key[index]) === part))
   const place = override === undefined ? placeOf(key) : { line: 0, name: nameOfOverride(override.variable) }

@@ -7,7 +7,7 @@ const portRange = z
   .tuple([z.int().min(1024).max(65_535), z.int().min(1024).max(65_535)])
   .refine(([from, to]) => from <= to, 'the first port must not be above the last')
 
-/** Of a namespace: a label of DNS. */
+/** A namespace name, which must be a DNS label. */
 const kubernetesName = z
   .string()
   .regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, 'lower-case letters, digits and dashes, at most 63')

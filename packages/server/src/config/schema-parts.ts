@@ -4,7 +4,7 @@ export const userName = z.string().min(1).max(256)
 export const ms = (fallback: number, meaning: string) => z.int().min(0).default(fallback).describe(meaning)
 export const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
 
-/** A map of keys: all of them may be left out. */
+/** Creates the schema of a section whose keys are all optional. */
 export const section = <Shape extends z.core.$ZodShape>(meaning: string, shape: Shape) =>
   z
     .strictObject(shape)

@@ -365,9 +365,9 @@ const requestLog = section(
 )
 
 /**
- * The configuration, under the original's names where the meaning is the same. Unknown keys are refused, so
- * that a misspelt one cannot be silently without effect. Every key has a description: `npm run gen:docs` makes
- * docs/configuration.md of them. `.meta({ secret: true })` hides a value in `/settings`.
+ * The schema of the configuration. Keys have the original Waiter's names where the meaning is the same. Unknown keys
+ * are rejected, so that a typo is not silently ignored. `npm run gen:docs` builds docs/configuration.md from the
+ * descriptions. `.meta({ secret: true })` hides a value in `/settings`.
  */
 export const settingsSchema = z.strictObject({
   host: z

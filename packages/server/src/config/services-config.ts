@@ -25,7 +25,7 @@ export function toServicesConfig(settings: Settings): ServicesConfig {
 
 /** A part of the configuration that has the right type, but breaks a rule of services or tokens. */
 export interface ServicesProblem {
-  /** Where it is written. */
+  /** The path of the key in the configuration. */
   readonly key: readonly (string | number)[]
   readonly message: string
 }
@@ -75,7 +75,7 @@ function notAPattern(problem: string): string {
   return `not a supported regular expression: it ${problem}`
 }
 
-/** Under these a host is reached by others; in a URL and in `host` IPv6 has brackets. */
+/** Returns the addresses at which others reach this host. IPv6 addresses get brackets, as in URLs and `host`. */
 function ownAddresses({ host, 'cluster-config': { advertise } }: Settings): string[] {
   const WILDCARDS = ['0.0.0.0', '::']
   return [host, advertise]
@@ -130,7 +130,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
         'queue-timeout-ms': properties['queue-timeout-ms'],
         'socket-timeout-ms': properties['initial-socket-timeout-ms'],
         'streaming-timeout-ms': properties['streaming-timeout-ms'],
-        // Judged with everything else, below.
+        // These defaults are validated below, with the rest.
         ...(settings['token-config']['token-defaults'] as Partial<ServicesConfig['token']['defaults']>),
       },
       exclusivePromotionStartTimeMs: Date.parse(settings['token-config']['exclusive-promotion-start-time']),

@@ -7,7 +7,7 @@ export interface SettingShape {
   readonly description?: string
   readonly default?: unknown
   readonly properties?: Readonly<Record<string, SettingShape>>
-  /** False: no other keys. A shape: of every value of a map with free keys. */
+  /** False if no other keys are allowed. For a map with arbitrary keys, the shape of its values. */
   readonly additionalProperties?: boolean | SettingShape
   readonly anyOf?: readonly SettingShape[]
   readonly items?: boolean | SettingShape

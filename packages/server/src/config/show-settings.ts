@@ -13,7 +13,7 @@ const ORIGINAL_KEYS = {
   statsd: 'disabled',
 }
 
-/** What `/settings` shows: what is in force, also where the configuration says nothing; secrets are hidden. */
+/** Returns the effective settings for `/settings`, with defaults filled in and secrets hidden. */
 export function showSettings(settings: Settings): Readonly<Record<string, unknown>> {
   const { defaults, token } = toServicesConfig(settings)
   const shown = redactSettings(settings) as Record<string, unknown>

@@ -14,13 +14,13 @@ export function selfOf(
   return stampAddress({ id: raft.id, nodeId, hostId: host.hostId, ...where }, known, Date.now())
 }
 
-/** What other nodes may call of it. */
+/** Exposes the calls that other nodes may make to this member. */
 export function asClusterNode(
   message: ControlStart,
   member: RaftMember,
   parts: {
     readonly calls: ClusterCalls
-    /** What only a leader knows. */
+    /** Returns the state that only the leader has. */
     readonly view: () => Pick<MembersView, 'hosts' | 'routers'>
     readonly countInstances: () => ControlReport['services']
     readonly describeRedis: () => ControlReport['redis']

@@ -9,7 +9,7 @@ import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
 
 const DAY_MS = 86_400_000
 
-/** Opens the scheduler of this host, as the configuration says; what runs already is adopted. */
+/** Opens this host's scheduler as configured, and adopts the instances that are already running. */
 export function openHostScheduler(
   message: ControlStart,
   log: Logger,

@@ -49,7 +49,7 @@ Ctrl-C stops everything.
 `)
 }
 
-/** Below everything else that a start prints, where nobody overlooks it. */
+/** Prints the warning after all other startup output, so that it is not overlooked. */
 export function warnOfOpenAccess({ problem, mends }: OpenAccess): void {
   const title = styleText(['bold', 'red'], 'WARNING', { stream: process.stderr })
   const lines = mends.map(mend => `  - ${mend}`)

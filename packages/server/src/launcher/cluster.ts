@@ -20,33 +20,33 @@ import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
 import type { StartOptions } from './options.ts'
 import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 
-/** What runs on a node that leaves may take so long to end. */
+/** The grace period for the requests of a node that leaves the cluster. */
 const LEAVE_GRACE_MS = 120_000
 
 /** One started node, as it is announced. */
 export interface RunningNode {
   readonly id: string
   /**
-   * Of a single node, this process. Of several, the node's control process, or its first router if it has none: what may
-   * die without the others.
+   * The launcher's pid if there is a single node. Otherwise the pid of the node's control process, or of its first
+   * router if it has none, which can be killed without affecting other nodes.
    */
   readonly pid: number
   readonly roles: readonly ('control' | 'router')[]
   /** Where clients send requests. */
   readonly http: string
-  /** The same over TLS; undefined without. */
+  /** The HTTPS URL, or undefined without TLS. */
   readonly https: string | undefined
   /** Router processes that share that port. */
   readonly workers: number
-  /** Where nodes reach its control process, or one that its routers follow. */
+  /** The gRPC address of the node's control process, or of one that its routers use. */
   readonly grpc: string
 }
 
 export interface RunningCluster {
   readonly nodes: readonly RunningNode[]
-  /** Resolves when the cluster has let all nodes of this host go: there is nothing to run any more. */
+  /** Resolves when the cluster has removed all nodes of this host. */
   readonly left: Promise<void>
-  /** How long a stop may take until what runs here runs on other hosts; 0: there are none. */
+  /** How long a stop may wait for instances to move to other hosts. 0 if there are no other hosts. */
   readonly moveMs: number
   readonly handover: Handover
   stop(graceMs: number): Promise<void>
@@ -76,9 +76,9 @@ interface RouterSeat {
 }
 
 /**
- * Starts the nodes of this host: their routers, and, of the first one, three or five of them, a control process each.
- * Control processes and routers are processes of their own, so that a burst of proxy work cannot starve the control plane;
- * this process only keeps them alive.
+ * Starts the nodes of this host. Each gets routers, and the first one, three or five also get a control process. They
+ * are separate processes, so that a burst of proxy work cannot starve the control plane. This process only supervises
+ * them.
  */
 export async function startCluster(given: ClusterSpec): Promise<RunningCluster> {
   const opened = await openHostOf(given, (host, nodeId) => contextOf({ ...given, host }, nodeId, 'launcher'))
@@ -86,7 +86,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   const spec: HostSpec = { ...given, host }
   const { data, log } = spec
   const left = Promise.withResolvers<void>()
-  // A host is left when all its nodes are.
+  // The host drains when all its nodes drain.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
   // Another router of this host reports the end, so that the leader need not wait for a time-out.
   const onEnd = (routerId: string): void => {
@@ -115,7 +115,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     },
     log,
   })
-  // Routers first: no request is accepted any more when the instances go.
+  // Stop the routers first, so that no request is accepted while the instances stop.
   const stop = async (graceMs: number): Promise<void> => {
     await Promise.all(routers.map(({ workers }) => workers.stop(graceMs)))
     await controls.stop(graceMs)
@@ -165,7 +165,7 @@ async function settleMembers(spec: HostSpec, { members, nodeIds }: OpenedHost, c
     )
 }
 
-/** Waits for all of them, also when one fails: nothing is left half started. */
+/** Waits for all promises even if one rejects, so that nothing is left half started. */
 async function settleAll<T>(promises: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(promises)
   return await Promise.all(promises)
@@ -192,11 +192,11 @@ function describeNode(
 interface SeatSpec {
   readonly nodeId: string
   readonly index: number
-  /** Of this host. */
+  /** The number of nodes on this host. */
   readonly nodes: number
-  /** Its workers drain, or do not any more. */
+  /** Called when the node's workers start or stop draining. */
   readonly onDrain: () => void
-  /** One of its workers has ended. */
+  /** Called when one of the node's workers has exited. */
   readonly onEnd: (routerId: string) => void
 }
 
@@ -249,13 +249,13 @@ function requestLogFileOf({ settings, data }: ClusterSpec, nodeId: string, role:
   return join(settings['request-log'].directory ?? data.paths.logs, `${nodeId}-${role}-requests.log`)
 }
 
-/** The configured ones; else the one that the data directory keeps. */
+/** Returns the configured cluster secrets, or else the one stored in the data directory. */
 function clusterSecretsOf({ settings, data }: ClusterSpec): ClusterSecrets {
   const [newest, ...older] = settings['password-store-config'].configured.passwords
   return newest === undefined ? [data.clusterSecret] : [newest, ...older]
 }
 
-/** The nodes of this machine take ports one after the other. */
+/** Assigns consecutive ports to the nodes of this machine. */
 function portOfNode(first: number, index: number): number {
   return first === 0 ? 0 : first + index
 }

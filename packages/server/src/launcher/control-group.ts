@@ -10,9 +10,9 @@ import type { ChildContext, ChildNews, ControlStart, HostContext } from '../proc
 import { SupervisedChild } from '../process/supervised-child.ts'
 import { portOf } from './router-workers.ts'
 
-/** The first leader is there within a second; a machine that does other things as well may take some more. */
+/** The timeout for the first election. It usually takes under a second, but longer on a busy machine. */
 const FIRST_LEADER_MS_MAX = 30_000
-/** A member that was let go has nothing to finish. */
+/** The grace period of a removed member. It is short, because the member has no work to finish. */
 const RETIRE_GRACE_MS = 1_000
 
 export interface ControlGroupOptions {
@@ -23,11 +23,11 @@ export interface ControlGroupOptions {
   readonly schedulerDirectory: string
   /** What a control process of this node needs. */
   readonly context: (nodeId: string) => ChildContext
-  /** Control processes came or went, or have other addresses. */
+  /** Called when control processes are added or removed, or change their addresses. */
   readonly onChange: (members: readonly MemberAddress[]) => void
-  /** The group has let this node go. Its control process ends when that resolves. */
+  /** Called when the group has removed this node. Its control process stops once the promise resolves. */
   readonly onRemoved: (nodeId: string) => Promise<void>
-  /** That has ended. */
+  /** Called when the control process of a removed node has stopped. */
   readonly onRetired: () => void
   readonly onOutdated: (why: string) => void
   readonly log: Logger
@@ -41,20 +41,20 @@ interface Seat extends SeatPlace {
 interface SeatPlace {
   readonly id: number
   readonly nodeId: string
-  /** Which of the host's, from 0. */
+  /** The index among this host's control processes, from 0. */
   readonly index: number
 }
 
-/** The control processes of this host: keeps them alive and lets them find each other, and those of other hosts. */
+/** Supervises the control processes of this host, and tells them the addresses of all control nodes. */
 export class ControlGroup {
   readonly #options: ControlGroupOptions
   readonly #seats = new Map<number, Seat>()
   readonly #retiring = new Set<number>()
   readonly #led = Promise.withResolvers<void>()
   readonly #settled = Promise.withResolvers<void>()
-  /** Read while the shell that started Waiter is still there. */
+  /** Read early, while the shell that started Waiter still exists. */
   readonly #openFiles: number | null = findOpenFilesLimit()
-  /** This host is to be left. */
+  /** Whether this host is draining. */
   #drains = false
   #isDeparting = false
   #departed = Promise.withResolvers<string>()
@@ -68,7 +68,7 @@ export class ControlGroup {
     for (const { id, node } of options.members.file.members) this.#createSeat(id, node)
   }
 
-  /** Those that run here, and where; and those of other hosts, as far as is known. */
+  /** The addresses of this host's members, and the known addresses of those on other hosts. */
   get members(): readonly MemberAddress[] {
     const { hostId } = this.#options.host
     const own = [...this.#seats.values()].flatMap(({ id, nodeId, child }) => {
@@ -80,7 +80,7 @@ export class ControlGroup {
     return [...own, ...this.#options.known.others(hostId)]
   }
 
-  /** Whether nothing can be decided without other hosts. */
+  /** Whether a quorum depends on other hosts. */
   get hasOthers(): boolean {
     return this.#options.known.others(this.#options.host.hostId).length > 0
   }
@@ -94,7 +94,7 @@ export class ControlGroup {
   }
 
   /**
-   * Starts all; resolves when they can be called. The first leader comes a moment later.
+   * Starts all control processes, and resolves when they accept calls. A leader is elected shortly afterwards.
    *
    * @throws WaiterError if one fails to start; none is left running then
    */
@@ -111,7 +111,7 @@ export class ControlGroup {
     this.#announce()
   }
 
-  /** Starts one more: the group has given it this id. */
+  /** Starts a control process with the id that the group has assigned. */
   async add(id: number, nodeId: string): Promise<void> {
     const { members } = this.#options
     members.add(id, nodeId)
@@ -121,10 +121,10 @@ export class ControlGroup {
   }
 
   /**
-   * Resolves when one of them, or of another host, serves as the leader; where others have a say, after a while also
-   * without: it may take as long as they are away.
+   * Resolves when a control node on any host is the leader. If the quorum depends on other hosts, it also resolves
+   * after a timeout, because they may be down indefinitely.
    *
-   * @throws WaiterError WTR_NO_LEADER when none does in time
+   * @throws WaiterError WTR_NO_LEADER when no leader is elected in time
    */
   async led(): Promise<void> {
     if (this.isEmpty) return
@@ -148,12 +148,12 @@ export class ControlGroup {
     }
   }
 
-  /** Everything of this host has started: from now on members that were let go may end. */
+  /** Marks startup as complete. From now on, removed members may be stopped. */
   settle(): void {
     this.#settled.resolve()
   }
 
-  /** Stops all; the last one, the leader if there is one, stops the instances, too. */
+  /** Stops all control processes. The last one, which is the leader if it runs here, also stops the instances. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
     const seats = [...this.#seats.values()]
@@ -162,16 +162,16 @@ export class ControlGroup {
     await last?.child.stop(graceMs, true)
   }
 
-  /** This host is to be left, or not any more: the leader has what it runs started elsewhere. */
+  /** Starts or cancels a drain of this host, in which the leader moves its instances to other hosts. */
   drain(drains: boolean): void {
-    // What stops does not go on because a router of it has just been started anew.
+    // A restarted router must not cancel the drain of a host that is stopping.
     if (drains === this.#drains || (this.#isDeparting && !drains)) return
     this.#drains = drains
     this.#departed = Promise.withResolvers()
     for (const { child } of this.#seats.values()) child.send({ kind: 'drain', drains })
   }
 
-  /** Has what runs here started elsewhere. @returns why there is nothing to wait for any longer; `too-late` after that time */
+  /** Waits for this host's instances to move. @returns why the wait ended; `too-late` after `msMax` */
   async depart(msMax: number): Promise<string> {
     this.drain(true)
     this.#isDeparting = true
@@ -184,10 +184,10 @@ export class ControlGroup {
     }
   }
 
-  /** A child of this host says where all control nodes are. */
+  /** Records the addresses of all control nodes, as reported by a child process. */
   learn(members: readonly MemberAddress[], version: number): void {
     const { known } = this.#options
-    // A restored cluster counts from a lower version. Without control nodes here, the routers' judgement is all there is.
+    // A restored cluster restarts from a lower version. Without control nodes here, trust the list from the routers.
     if (this.isEmpty && !isDeepStrictEqual(known.all, members)) known.begin(members)
     if (known.take(members, version)) this.#announce()
   }
@@ -239,7 +239,7 @@ export class ControlGroup {
       known: known.all,
       schedulerDirectory,
       openFiles: this.#openFiles,
-      // The others know it by its ports.
+      // Keep the same ports, because other members know this one by them.
       bind: { host: host.listen, port: ports.grpc(index) || portOf(address), isFixed: ports.isFixed },
       raftBind: { host: host.listen, port: ports.raft(index) || portOf(raftAddress), isFixed: ports.isFixed },
     }
@@ -280,7 +280,7 @@ export class ControlGroup {
     }
   }
 
-  /** The group has let this one go: it has nothing to do any more. */
+  /** Stops the process of a member that the group has removed. */
   async #retire(seat: Seat): Promise<void> {
     const { members, log, onRemoved } = this.#options
     if (this.#isStopping || this.#retiring.has(seat.id)) return

@@ -6,11 +6,11 @@ import { replaceFile } from '@waiter/base/node'
 import { type HostIdentity, openHost } from '@waiter/cluster/host'
 import { lockDirectory } from './directory-lock.ts'
 
-/** Where one cluster on this machine keeps everything. */
+/** The paths within a data directory. */
 export interface DataPaths {
   readonly path: string
   readonly logs: string
-  /** Which host this is, and where the control nodes of all hosts are. */
+  /** The files with this host's identity and the addresses of all control nodes. */
   readonly host: string
   readonly controls: string
   /** The logs of the control nodes, one directory for each. */
@@ -18,22 +18,22 @@ export interface DataPaths {
   readonly scheduler: string
 }
 
-/** The directory, taken for this process. */
+/** A data directory that this process has locked. */
 export interface DataDirectory {
   readonly paths: DataPaths
-  /** Which host it belongs to; `host.json`. */
+  /** The identity of this host, from `host.json`. */
   readonly host: HostIdentity
   /** Shared by the nodes of the cluster; proves membership. Created once, readable by the owner only. */
   readonly clusterSecret: string
-  /** Gives the directory back to the next start. */
+  /** Unlocks the directory for the next start. */
   release(): void
-  /** Takes it again after `release`. */
+  /** Locks the directory again after `release`. */
   retake(): void
 }
 
 const SECRET_BYTES = 32
 const DIRECTORY_MODE = 0o700
-/** Others may pass through, but not list: what is secret below has its own rights. */
+/** Other users may traverse the directory but not list it. Secret files below have their own permissions. */
 const PASSABLE_MODE = 0o711
 
 /** No Waiter has used this directory yet. It may exist all the same, for example as an empty volume. */
@@ -42,7 +42,7 @@ export function isNewDataDirectory(path: string): boolean {
 }
 
 /**
- * Makes the directory ready and takes it for this process.
+ * Prepares the data directory and locks it for this process.
  *
  * @throws WaiterError WTR_DATA_DIR when it cannot be written or another Waiter uses it
  */
@@ -81,7 +81,7 @@ export function openDataDirectory(path: string, terms: SecretTerms = {}): DataDi
   }
 }
 
-/** With its parents. Node's own `recursive` never ends where the system refuses a new entry with ENOENT, as /proc does. */
+/** Creates a directory and its parents. Node's `recursive` loops forever where mkdir fails with ENOENT (/proc). */
 function makeDirectory(path: string, mode = DIRECTORY_MODE, mayNeedParent = true): void {
   try {
     mkdirSync(path, { mode })
@@ -95,8 +95,8 @@ function makeDirectory(path: string, mode = DIRECTORY_MODE, mayNeedParent = true
 }
 
 /**
- * Instances of root's Waiter run as other users. Their own directories are below this one, and many programs (git, for
- * example) end when they cannot look at the path of their working directory.
+ * Lets other users traverse the directory. Under root, instances run as other users in directories below it, and many
+ * programs, such as git, fail if they cannot access the path of their working directory.
  */
 function openToInstances(path: string): void {
   for (const name of ['', 'scheduler']) {
@@ -107,9 +107,9 @@ function openToInstances(path: string): void {
 
 /** Where a cluster's secret comes from. */
 export interface SecretTerms {
-  /** A copy of another host's. */
+  /** A file with the secret, copied from another host. */
   readonly secretFile?: string | undefined
-  /** One made here would be nobody else's. */
+  /** Whether other hosts must share the secret, in which case one generated here would be useless. */
   readonly isShared?: boolean
 }
 

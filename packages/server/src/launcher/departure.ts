@@ -11,7 +11,7 @@ export interface DepartureParts {
   readonly log: Logger
 }
 
-/** How long this host may take to be left before it stops; 0: there is nobody to leave it to. */
+/** Returns how long a stop may wait for instances to move, or 0 if there is no other host. */
 export function moveMsOf({ controls, settings }: Pick<DepartureParts, 'controls' | 'settings'>): number {
   const isOneOfSeveral = controls.hasOthers && !controls.isEmpty
   return isOneOfSeveral ? settings['scheduler-config'].hosts['move-timeout-ms'] : 0

@@ -10,18 +10,18 @@ const SQLITE_BUSY = 5
 interface Owner {
   readonly pid: number
   readonly startTime: string
-  /** A container's is its id. Missing in files of Waiter 0.1.0. */
+  /** The host name, which in a container is its id. Missing in files of Waiter 0.1.0. */
   readonly hostname?: string
 }
 
 /**
- * Takes a directory for this process; the answer gives it back.
+ * Locks a directory for this process, and returns a function that unlocks it.
  *
- * The kernel's lock on the file `lock.held` decides. It holds between containers, which do not see each other's
- * processes, and ends with its process, however that ends. The file `lock` names the owner for people, and for Waiter
- * 0.1.0, which looks at nothing else.
+ * The kernel lock on `lock.held` is authoritative. It works between containers, which cannot see each other's
+ * processes, and is released however its process exits. The file `lock` names the owner for operators, and for Waiter
+ * 0.1.0, which checks nothing else.
  *
- * @throws WaiterError WTR_DATA_DIR when another Waiter has it
+ * @throws WaiterError WTR_DATA_DIR when another Waiter holds the lock
  */
 export function lockDirectory(directory: string): () => void {
   const file = `${directory}/lock`
@@ -42,7 +42,7 @@ export function lockDirectory(directory: string): () => void {
 
 /** Node has no call for file locks. SQLite takes one for an exclusive transaction, and writes nothing to the file. */
 function takeKernelLock(file: string): (() => void) | null {
-  // Nobody else may open it: a lock for reading would keep Waiter out.
+  // Other users must not open the file, because even a read lock would block Waiter.
   if (!existsSync(file)) writeFileSync(file, '', { mode: 0o600 })
   const database = new DatabaseSync(file)
   try {
@@ -85,7 +85,7 @@ function readOwner(file: string): Owner | undefined {
 function startTimeOf(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // Behind the name, which may hold anything: the state first, the start time 19 fields later.
+    // Skip the name, which may contain any character. The state comes next, and the start time 19 fields later.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     return /^[ZXx]$/.test(fields[0] ?? '') ? undefined : fields[19]
   } catch {

@@ -18,7 +18,7 @@ export function seatOffsetAfter(predecessor: Predecessor | undefined): number {
   return predecessor?.seatOffset === 0 ? WORKERS_MAX : 0
 }
 
-/** What this host does when its supervisor replaces it. */
+/** Creates the steps that this host runs when its supervisor replaces it. */
 export function createHandover(parts: HandoverParts): Handover {
   const { routers, controls, data, log, noteRouterEnded } = parts
   const graceMs = parts.settings['shutdown-grace-ms']

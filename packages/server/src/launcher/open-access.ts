@@ -5,13 +5,13 @@ import { ownUserName } from '../own-user.ts'
 
 /** A warning for the operator about who may use this Waiter. */
 export interface OpenAccess {
-  /** One sentence, for the log as well. */
+  /** The problem in one sentence. It is also logged. */
   readonly problem: string
-  /** What can be done, one way a line. */
+  /** The possible fixes, one per line. */
   readonly mends: readonly string[]
 }
 
-/** Other machines reach this Waiter and it does not tell users apart: undefined when that is not so. */
+/** Returns a warning if Waiter is reachable remotely without authentication. */
 export function findOpenAccess(settings: Settings): OpenAccess | undefined {
   const { host, 'authenticator-config': authenticator } = settings
   if (authenticator.kind !== 'one-user' || isLoopback(host)) return undefined

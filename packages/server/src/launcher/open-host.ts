@@ -20,11 +20,11 @@ import type { ChildContext, HostContext } from '../process/messages.ts'
 /** A running cluster answers at once, but the network of a new pod may need some seconds. */
 const BOOTSTRAP_PATIENCE_MS = 10_000
 
-/** What this host is to run, and whom it knows. */
+/** The nodes that this host should run, and the cluster members that it knows. */
 export interface OpenedHost {
   readonly host: HostContext
   readonly nodeIds: readonly string[]
-  /** Those with a control process. */
+  /** The nodes that get a control process. */
   readonly controlIds: readonly string[]
   readonly known: AddressFile
   readonly members: Members
@@ -79,7 +79,7 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
   return { host, nodeIds, controlIds, known, members }
 }
 
-/** A host that has been a member before does not depend on seeds; but what they say must fit. */
+/** Checks that the seeds belong to this host's cluster. A former member can start even if no seed responds. */
 async function checkSeeds(
   ask: (patienceMs: number) => ReturnType<typeof joinGroup>,
   known: AddressFile,
@@ -96,7 +96,7 @@ async function checkSeeds(
   }
 }
 
-/** Lets the group give ids to nodes of this host that have none. */
+/** Asks the group for ids for the nodes of this host that have none. */
 export async function takeIn(
   newcomers: readonly Newcomer[],
   parts: { readonly seeds: () => readonly string[]; readonly access: ClusterAccess; readonly log: Logger },

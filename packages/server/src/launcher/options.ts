@@ -5,29 +5,29 @@ import { HOST_NAME } from '@waiter/cluster/host'
 import type { Override } from '../config/environment.ts'
 import { WORKERS_MAX } from '../count-workers.ts'
 
-/** What the command line asks for; everything else is configuration. */
+/** The command-line options. All other settings come from the configuration. */
 export interface StartOptions {
-  /** Absent: three, or one on a host that joined. */
+  /** The number of nodes. Default: three, or one on a host that joined. */
   readonly nodes: number | undefined
-  /** Router processes of each node. Absent: configuration. */
+  /** The number of router processes per node. Default: from the configuration. */
   readonly workers: number | 'auto' | undefined
-  /** The first router's port; the next routers take the following ones. 0: the system chooses. Absent: configuration. */
+  /** The first router's port; further routers take the next ones. 0 picks a free port. Default: as configured. */
   readonly port: number | undefined
-  /** Where clients are listened to. Absent: configuration. */
+  /** The address to listen on for clients. Default: from the configuration. */
   readonly host: string | undefined
-  /** What other hosts call this one. Absent: configuration. */
+  /** The address at which other hosts reach this one. Default: from the configuration. */
   readonly advertise: string | undefined
-  /** What the names of this host's nodes begin with. Absent: `node`, or what the host was given when it joined. */
+  /** The prefix of this host's node names. Default: `node`, or the name that the host got when it joined. */
   readonly name: string | undefined
   /** `host:port` of control nodes of the cluster to join; empty: none. */
   readonly join: readonly string[]
   /** The name of the host that starts a new cluster if none of those answers at its first start. */
   readonly bootstrap: string | undefined
-  /** A copy of the cluster's secret. */
+  /** The path of a file with the cluster's secret. */
   readonly secretFile: string | undefined
-  /** What its nodes are. */
+  /** The roles of this host's nodes. */
   readonly roles: 'both' | 'router'
-  /** The first port for other nodes. Absent: configuration. */
+  /** The first port for traffic between nodes. Default: from the configuration. */
   readonly clusterPort: number | undefined
   readonly dataDirectory: string
   readonly configFile: string | undefined
@@ -59,9 +59,9 @@ export function renderUsage(command: string = DEFAULT_COMMAND): string {
 }
 
 export const NODES_MAX = 9
-/** One may fail, whatever it has to do. */
+/** Three nodes tolerate the failure of any one. */
 export const NODES_DEFAULT = 3
-/** Seeds to ask; more would not help. */
+/** The limit on seed addresses. */
 const SEEDS_MAX = 16
 const SEED = /^(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):[1-9]\d{0,4}$/
 const PORT_MAX = 65_535
@@ -100,7 +100,7 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
   }
 }
 
-/** Keys of the configuration that options set: the command line counts more than file and environment. */
+/** Converts options to configuration overrides, which take precedence over the file and the environment. */
 export function overridesOf({ host, advertise, clusterPort }: StartOptions): readonly Override[] {
   const all: Override[] = [
     { variable: '--host', path: ['host'], value: host },

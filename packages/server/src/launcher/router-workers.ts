@@ -28,15 +28,15 @@ export interface RouterAddresses {
 const NODE_24_FLAGS = ['--no-separate-gc-phases', '--no-async-context-frame']
 
 /**
- * How V8 manages a router's memory. Nearly everything that a request allocates is garbage when it ends.
+ * The V8 flags for a router's memory. Nearly everything that a request allocates is garbage when it ends.
  *
- * - A first burst, in which requests wait and so outlive a collection or two, made V8 decide for good that requests
- *   live long and are better allocated among old objects: pauses of 20 to 35 ms twice a second, and 100 MiB of garbage
- *   between full collections. Without that guess: 0.4 ms.
- * - The young generation has a fixed size. V8 would begin with 1 MiB, which is collected fifty times a second, and
- *   would grow it under load until the process takes 100 MiB more.
- * - Threads that help to collect cost more than they save where little survives: 4 to 8 % of a small request. Pauses
- *   are as long without them (benchmarks/proxy/README.md). A router is one of many processes on its machine anyway.
+ * - Pretenuring is off. In a first burst, waiting requests survive a collection or two, so V8 would allocate all later
+ *   ones in the old generation. That caused pauses of 20 to 35 ms twice a second, and 100 MiB of garbage between full
+ *   collections. Without it, pauses take 0.4 ms.
+ * - The young generation has a fixed size. V8 would start with 1 MiB, collect it fifty times a second, and grow it
+ *   under load until the process takes 100 MiB more.
+ * - GC helper threads cost more than they save when little survives: 4 to 8 % of a small request. Pauses are no longer
+ *   without them (benchmarks/proxy/README.md), and a router shares its machine with many processes anyway.
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
@@ -51,28 +51,28 @@ export interface RouterWorkersOptions {
   readonly entry: string
   readonly count: number
   readonly bind: Bind
-  /** For HTTPS; absent: none. */
+  /** The HTTPS port, or undefined without TLS. */
   readonly securePort: number | undefined
   /** The rest of a worker's start message. */
   readonly startMessage: (worker: number) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'tls'>
   readonly onNews?: (news: ChildNews) => void
-  /** One of them has ended; a new one gets another name. */
+  /** Called when a worker has exited. Its replacement gets a new router id. */
   readonly onEnd?: (routerId: string) => void
-  /** Workers drain that did not, or the other way round. */
+  /** Called when workers start or stop draining. */
   readonly onDrain?: () => void
   readonly log: Logger
 }
 
 /**
- * The router processes of one node: they share its port (the kernel spreads connections over them) and nothing else.
- * One that dies takes its own connections with it and is started again on the same port.
+ * Supervises the router processes of one node. They share only its port, and the kernel spreads connections over them.
+ * A worker that dies loses its own connections, and is restarted on the same port.
  */
 export class RouterWorkers {
   readonly #options: RouterWorkersOptions
   readonly #children: SupervisedChild[] = []
   /** Workers that drain. */
   readonly #draining = new Set<number>()
-  /** Where they listen; known once the first does, when the system chose the port. */
+  /** The address that the workers listen on. If the system picks the port, it is known once the first one listens. */
   #address: string | undefined
   #secureAddress: string | undefined
   /** New for each start of the node, so that a later leak does not expose recorded traffic. */
@@ -83,7 +83,7 @@ export class RouterWorkers {
   }
 
   /**
-   * Makes sure that nobody else uses its ports. To be asked before anything is started.
+   * Checks that no other process uses the node's ports. Call it before starting anything.
    *
    * @param inherited the ports of the routers that these replace
    * @throws WaiterError WTR_LISTEN_FAILED
@@ -106,7 +106,7 @@ export class RouterWorkers {
     for (let worker = 1; worker <= count; worker++) this.#children.push(this.#create(worker))
     try {
       const [first, ...others] = this.#children
-      // With port 0 the first one's is for all; else nobody has to wait for anybody.
+      // With port 0, the other workers wait to reuse the first one's port. Otherwise all start in parallel.
       const leading = first?.start().then(address => {
         this.#address = address
         this.#secureAddress = first.secureAddress
@@ -120,17 +120,17 @@ export class RouterWorkers {
     }
   }
 
-  /** Of the first worker. */
+  /** The pid of the first worker. */
   get pid(): number | undefined {
     return this.#children[0]?.pid
   }
 
-  /** All of them ask to be left out. */
+  /** Whether all workers are draining. */
   get isDraining(): boolean {
     return this.#draining.size === this.#options.count
   }
 
-  /** Tells all who the control processes are, or to drain. */
+  /** Sends a message to all workers. */
   send(message: MembersMessage | DrainMessage | RouterEndedMessage): void {
     for (const child of this.#children) child.send(message)
   }
@@ -149,7 +149,7 @@ export class RouterWorkers {
     )
   }
 
-  /** Tells each where the others are. */
+  /** Sends each worker the addresses of the others. */
   #introduce(): void {
     if (this.#options.count === 1) return
     for (const child of this.#children) {
@@ -206,7 +206,7 @@ export class RouterWorkers {
   }
 }
 
-/** Where the system can, also for a single worker, which then accepts with several sockets. */
+/** Whether to share the port. Where supported, a single worker does so too, and accepts on several sockets. */
 function isPortShared(workers: number): boolean {
   return workers > 1 || process.platform === 'linux'
 }

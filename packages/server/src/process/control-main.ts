@@ -1,4 +1,4 @@
-/** A control process: a member of the group that keeps the store, and the leader, when the group has chosen this one. */
+/** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import {
   ClusterFleet,
@@ -162,7 +162,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   }
 })
 
-/** A member that cannot go on (its disk has failed, its log is damaged) ends this process; it is started again. */
+/** Follows Raft's events. After a fatal error (a failed disk, a damaged log) this process exits and is restarted. */
 function followRaft(member: RaftMember, leadership: Leadership<ControlSession>, log: Logger): void {
   const { node } = member.store
   const follow = (): void => leadership.set(node.role === 'leader' ? node.status().hardState.term : undefined)
@@ -184,7 +184,7 @@ function followRaft(member: RaftMember, leadership: Leadership<ControlSession>, 
   })
 }
 
-/** What the leader, wherever it is, says of the hosts. */
+/** Asks the leader, on whichever host it runs, for the states of the hosts. */
 async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<readonly HostState[]> {
   const { address } = member.leaderNews()
   return address === '' ? [] : (await calls.members(onlyControl(address))).hosts
@@ -196,7 +196,7 @@ interface SessionParts {
   readonly store: KeyValueStore
   readonly keeper: HostKeeper
   readonly forwarder: OutputForwarder | undefined
-  /** Of this host. */
+  /** The capacity of this host. */
   readonly capacity: HostCapacity
   readonly auth: NodeAuth
   /** Whether this host is about to stop. */
@@ -204,7 +204,7 @@ interface SessionParts {
   readonly log: Logger
 }
 
-/** Takes the scheduler over and begins to decide. The term fences everything that it orders. */
+/** Takes over the scheduler and starts the leader. The term fences all its scheduler calls. */
 async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal): Promise<ControlSession> {
   const { message, member, keeper, capacity, auth, drains, log } = parts
   const { settings, nodeId } = message
@@ -292,7 +292,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   }
 }
 
-/** On the port it had before, if nobody has taken that meanwhile; a fixed one must be free. */
+/** Listens on the previous port if it is still free, else on another one. A configured port must be free. */
 async function serve(
   bind: Bind & { readonly advertise: string },
   services: readonly RpcService[],

@@ -8,15 +8,15 @@ const RETRY_MS = 30_000
 /** A goodbye reaches the others within half a second, so a longer wait is useless. */
 const LEAVE_MS_MAX = 2_000
 
-/** This process's place in the gossip group. */
+/** This process's membership in the gossip group. */
 export interface KeptGossip {
-  /** Where it gossips; empty: it does not at present. */
+  /** Returns the gossip address, or an empty string while gossip is not running. */
   address(): string
-  /** Says goodbye and ends. */
+  /** Announces the departure and stops gossip. */
   stop(): Promise<void>
 }
 
-/** Keeps a router in the gossip group. Without gossip a router serves as well: nothing that goes wrong here is thrown. */
+/** Keeps a router in the gossip group. It never throws, because a router can serve without gossip. */
 export async function keepGossip(message: RouterStart, gossip: RouterGossip, log: Logger): Promise<KeptGossip> {
   let node: GossipNode | undefined
   let timer: NodeJS.Timeout | undefined
@@ -62,7 +62,7 @@ export async function keepGossip(message: RouterStart, gossip: RouterGossip, log
   }
 }
 
-/** The seat of a router process: the next one on it takes the place of this one at once. */
+/** Returns the gossip id of a router. It survives restarts, so a new process replaces the old one immediately. */
 function seatOf({ nodeId, seat }: RouterStart): string {
   return `${nodeId}-worker-${seat}`
 }

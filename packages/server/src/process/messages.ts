@@ -8,9 +8,9 @@ export type ClusterSecrets = readonly [newest: string, ...older: string[]]
 
 /** The host: one data directory, and the processes of one launcher. */
 export interface HostContext {
-  /** Never changes. */
+  /** The permanent id of the host. */
   readonly hostId: string
-  /** Names this start: routers of earlier ones are gone. */
+  /** Identifies this start of the host. Routers of earlier starts are known to be gone. */
   readonly startId: string
   /**
    * The address that nodes listen on, and the one that they advertise. Loopback unless other hosts are to reach this
@@ -25,7 +25,7 @@ export interface ChildContext {
   readonly nodeId: string
   readonly host: HostContext
   readonly settings: Settings
-  /** The first makes cookies, proofs and passwords; all are accepted. */
+  /** The first secret creates cookies, proofs and passwords. All secrets are accepted. */
   readonly clusterSecrets: ClusterSecrets
   readonly log: LogTarget
 }
@@ -34,21 +34,21 @@ export interface ChildContext {
 export interface Bind {
   readonly host: string
   readonly port: number
-  /** The port is configured, so no other will do. */
+  /** Whether the port is configured, which forbids falling back to another one. */
   readonly isFixed?: boolean
 }
 
 export interface ControlStart extends ChildContext {
   readonly kind: 'start-control'
   readonly raft: RaftStart
-  /** Where this member was before, and where others were. */
+  /** The last known addresses of this member and the others. */
   readonly known: readonly MemberAddress[]
   readonly schedulerDirectory: string
   /** Soft limit of open files in the shell that started Waiter; null: unknown. */
   readonly openFiles: number | null
-  /** Where routers and other nodes call it. */
+  /** The gRPC listen address, for routers and other nodes. */
   readonly bind: Bind
-  /** Where other members reach its log. */
+  /** The Raft listen address, for other members. */
   readonly raftBind: Bind
 }
 
@@ -58,7 +58,7 @@ export interface RouterStart extends ChildContext {
   readonly worker: number
   /** Its number for the leader and for gossip. It differs from that of the worker that it replaces in a reload. */
   readonly seat: number
-  /** How many the node has. */
+  /** The number of workers in the node. */
   readonly workers: number
   readonly bind: Bind & {
     /** Other workers listen on the same port. */
@@ -75,9 +75,9 @@ export interface RouterStart extends ChildContext {
   readonly shownSettings: Readonly<Record<string, unknown>>
   /** Where its request log goes; no other router writes there. */
   readonly requestLogFile: string
-  /** Where snapshots wait while they are sent or checked; files there have no names. */
+  /** The directory for snapshots that are being sent or checked. Its files are unlinked. */
   readonly spoolDirectory: string
-  /** The control nodes, as of now. */
+  /** The current addresses of the control nodes. */
   readonly controls: readonly MemberAddress[]
   /** Where other routers reach this one to borrow slots. */
   readonly peerBind: Bind
@@ -93,7 +93,7 @@ export interface StopMessage {
   readonly graceMs: number
   /** For a control process: it is the last one, so it also stops its instances. */
   readonly stopsInstances: boolean
-  /** To a router that is replaced: before the grace begins, open connections get this long to send a last request. */
+  /** For a router that is being replaced: how long open connections may send a last request before the grace period. */
   readonly lingerMs: number
 }
 
@@ -106,7 +106,7 @@ export interface MembersMessage {
 /** The addresses where a router gets the measurements of its node's other workers. Sent again when one changes. */
 export interface SiblingsMessage {
   readonly kind: 'siblings'
-  /** `host:port` of each. */
+  /** The `host:port` of each worker. */
   readonly addresses: readonly string[]
 }
 
@@ -122,10 +122,10 @@ export interface RouterEndedMessage {
   readonly routerId: string
 }
 
-/** News of others, while a child runs. */
+/** Updates that the launcher sends to a running child. */
 export type NewsForChild = MembersMessage | SiblingsMessage | DrainMessage | RouterEndedMessage
 
-/** Parent to child. */
+/** Messages from the launcher to a child. */
 export type ToChild = StartMessage | StopMessage | NewsForChild
 
 /** Where a child serves: a URL or `host:port`. */
@@ -138,13 +138,13 @@ export interface ChildAddresses {
   readonly sinceMs?: number | undefined
   /** For a router: the address that other routers connect to. */
   readonly peerAddress?: string | undefined
-  /** Of a router: its name for as long as it lives. */
+  /** For a router: its id, which is unique to this process. */
   readonly routerId?: string | undefined
 }
 
 /** The messages of a running child. */
 export type ChildNews =
-  /** It serves as the leader, or does not any more. */
+  /** This control process has become the leader, or has stopped leading. */
   | { readonly kind: 'leadership'; readonly leads: boolean }
   /** Another host's control node leads. */
   | { readonly kind: 'led-elsewhere' }
@@ -152,16 +152,18 @@ export type ChildNews =
   | { readonly kind: 'drains'; readonly drains: boolean }
   /** There is no need to wait any longer for this host's instances. */
   | { readonly kind: 'departed'; readonly why: string }
-  /** It ends what it started, which may take this long: services may ask for more time than Waiter itself needs. */
+  /**
+   * The child is stopping its instances. That may take this long, because services can ask for longer grace periods.
+   */
   | { readonly kind: 'stops-instances'; readonly withinMs: number }
   /** The group has removed this member permanently. */
   | { readonly kind: 'removed' }
   /** This release cannot read the cluster's records. The whole host must end. */
   | { readonly kind: 'outdated'; readonly why: string }
-  /** Where all control nodes are; of a later version counts more. */
+  /** The addresses of all control nodes. A higher version wins. */
   | { readonly kind: 'controls'; readonly members: readonly MemberAddress[]; readonly version: number }
 
-/** Child to parent. */
+/** Messages from a child to the launcher. */
 export type FromChild =
   | ({ readonly kind: 'ready' } & ChildAddresses)
   | { readonly kind: 'failed'; readonly code: string; readonly message: string }

@@ -149,7 +149,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   }
 })
 
-/** Where the control nodes are, and what is asked of them as a group. */
+/** Opens the directory of control nodes, and the client for cluster-wide calls. */
 function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, log: Logger) {
   const siblings = openSiblings(message, auth, parent, log)
   const directory = new ControlDirectory({
@@ -193,7 +193,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
   }
 }
 
-/** Never used again: what was lent to a router that died is not lent to its successor. */
+/** Creates an id that is never reused, so that a restarted router does not inherit its predecessor's slots. */
 function createRouterId({ settings, nodeId, worker }: RouterStart): string {
   const prefix = settings['router-id-prefix'].replaceAll(/[@.]/g, '-')
   const seat = worker === 1 ? nodeId : `${nodeId}-worker-${worker}`

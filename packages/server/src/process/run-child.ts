@@ -15,17 +15,17 @@ import { releaseMemoryWhenIdle } from './release-memory.ts'
 
 /** The role of a child process. It is started once and stopped once. */
 export interface ChildRole extends ChildAddresses {
-  /** Finishes what runs within `graceMs`, then releases everything. */
+  /** Finishes work in progress within `graceMs`, then releases all resources. */
   stop(graceMs: number, message: StopMessage): Promise<void>
 }
 
-/** A child's line to its parent while it runs. */
+/** A running child's IPC channel to its parent. */
 export interface ParentLink {
   /** Sets the one listener for the list of control processes. It gets the latest list at once, then each change. */
   onMembers(listener: (members: MembersMessage['members']) => void): void
-  /** The same for the addresses of the node's other workers. */
+  /** Sets the one listener for the addresses of the node's other workers, like `onMembers`. */
   onSiblings(listener: (addresses: SiblingsMessage['addresses']) => void): void
-  /** The same for the order to drain. */
+  /** Sets the one listener for drain requests, like `onMembers`. */
   onDrain(listener: (drains: boolean) => void): void
   /** Sets the one listener for routers of this host that end from now on. */
   onRouterEnded(listener: (routerId: string) => void): void
@@ -37,8 +37,8 @@ const EXIT_FAILED = 1
 const EXIT_BUG = 70
 
 /**
- * The life of a child process: start on the parent's message, report, stop on the parent's message. When the parent
- * dies, however it dies, so does the child, at once: what must survive is on disk, and instances live on to be adopted.
+ * Runs a child process, which starts and stops on its parent's messages. If the parent dies, the child exits
+ * immediately. All durable state is on disk, and instances keep running until they are adopted.
  */
 export function runChild<Start extends StartMessage>(
   kind: Start['kind'],

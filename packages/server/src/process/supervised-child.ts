@@ -2,24 +2,24 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { type Logger, WaiterError } from '@waiter/base'
 import type { ChildAddresses, ChildNews, FromChild, NewsForChild, StartMessage, ToChild } from './messages.ts'
 
-/** Restarts of a child that keeps dying: at once, then doubling up to this. */
+/** The longest restart delay of a crash-looping child. The first restart is immediate, and then the delay doubles. */
 const RESTART_DELAY_MS_MAX = 5_000
 const RESTART_DELAY_MS_FIRST = 100
-/** A child that ran this long had started well: the next death restarts it at once again. */
+/** A child that has run this long resets the restart back-off. */
 const HEALTHY_AFTER_MS = 10_000
-/** Beyond its own grace a child gets this much to say good-bye before SIGKILL. */
+/** The time that a child gets to exit after its grace period, before SIGKILL. */
 const STOP_SLACK_MS = 2_000
 /** By default glibc gives each thread a heap of its own, which wastes 2 to 3 MiB in a process. */
 export const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
 
 /** The flags of a child, and the listeners for its events. */
 export interface SupervisedChildOptions {
-  /** For Node and V8, beside those of this process. */
+  /** Flags for Node and V8, in addition to those of this process. */
   readonly engineFlags?: readonly string[]
-  /** It serves, for the first time or again, perhaps elsewhere. */
+  /** Called when the child is ready, also after a restart, when its addresses may differ. */
   readonly onReady?: (addresses: ChildAddresses) => void
   readonly onNews?: (news: ChildNews) => void
-  /** It has died, and is started again. */
+  /** Called when the child has died and will be restarted. */
   readonly onDeath?: () => void
 }
 
@@ -40,8 +40,8 @@ export class SupervisedChild {
   #deadline: NodeJS.Timeout | undefined
 
   /**
-   * @param entry file that the child runs
-   * @param startMessage made anew for each start; given the address of the earlier life, so that it can be kept
+   * @param entry the file that the child runs
+   * @param startMessage called for each start with the child's previous address, so that it can be reused
    */
   constructor(
     entry: string,
@@ -59,7 +59,7 @@ export class SupervisedChild {
     return this.#process?.pid
   }
 
-  /** Where it serves, or did when it died; undefined before that. */
+  /** The child's current or last addresses. Undefined before its first start. */
   get addresses(): ChildAddresses | undefined {
     return this.#addresses
   }
@@ -136,7 +136,7 @@ export class SupervisedChild {
             this.#options.onNews?.(message)
         }
       })
-      // For as long as the child lives: an error event without a listener would end this process.
+      // Keep this listener for the child's lifetime, because an unhandled error event would crash this process.
       child.on('error', error => reject(error))
       child.once('exit', (code, signal) =>
         reject(

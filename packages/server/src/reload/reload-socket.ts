@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { type Release, THIS_RELEASE } from './protocol.ts'
 
-/** Two paths, or the mistakes of a configuration. */
+/** The size limit of a message, which holds two paths or a list of configuration errors. */
 const MESSAGE_CHARS_MAX = 64 * 1024
 const CLIENTS_MAX = 8
 /** A client sends its request at once. */

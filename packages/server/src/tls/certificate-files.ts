@@ -17,7 +17,7 @@ export interface CertificateFilesOptions {
   readonly sources: readonly CertificateSource[]
   readonly minVersion: TlsVersion
   readonly checkIntervalMs: number
-  /** Some certificate was replaced. */
+  /** Called when a certificate has been reloaded. */
   readonly onChange: (certificates: Certificates) => void
   readonly log: Logger
 }
@@ -30,7 +30,7 @@ interface Entry {
   triedStamp: string
   /** The stamp of the files at the last check. */
   seenStamp: string
-  /** Why the files as they are now are not in use. */
+  /** Why the current files are not in use, or null if they are. */
   problem: string | null
 }
 
@@ -96,7 +96,7 @@ export class CertificateFiles {
     })
   }
 
-  /** For `/state/tls`. */
+  /** Returns the body of `/state/tls`. */
   state(): unknown {
     return {
       certificates: this.#entries.map(({ source, certificate, loadedAtMs, problem }) => ({
@@ -119,7 +119,7 @@ export class CertificateFiles {
   #schedule(): void {
     if (this.#isStopped) return
     this.#timer = setTimeout(() => {
-      // Owns its failures: nothing in it is left unhandled.
+      // The check handles its own errors, so this promise never rejects.
       void this.#check().finally(() => this.#schedule())
     }, this.#options.checkIntervalMs)
     this.#timer.unref()
@@ -130,7 +130,7 @@ export class CertificateFiles {
     if (changes.includes(true) && !this.#isStopped) this.#options.onChange(this.certificates)
   }
 
-  /** @returns true when it has another certificate now */
+  /** @returns true if a new certificate was loaded */
   async #checkOne(entry: Entry): Promise<boolean> {
     const { log, minVersion } = this.#options
     const { source } = entry
@@ -154,7 +154,7 @@ export class CertificateFiles {
   }
 }
 
-/** Differs whenever the files do; also when they are links to others now. */
+/** Returns a stamp that changes whenever the files do, also when a symlink gets a new target. */
 async function stampOf({ cert, key }: CertificateSource): Promise<string> {
   const stamps = await Promise.all(
     [cert, key].map(async file => {

@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises'
 import { decodePem, WaiterError } from '@waiter/base'
 
-/** Certificates are small; something else under their name must not fill the memory. */
+/** The size limit of a PEM file. Certificates are small, and a wrong file must not exhaust memory. */
 const FILE_BYTES_MAX = 1024 * 1024
 
 /** @throws WaiterError WTR_CERTIFICATE naming the file and why it cannot be read */

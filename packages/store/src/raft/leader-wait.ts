@@ -4,9 +4,9 @@ import type { RaftNode } from 'raft-ts/node'
 export interface LeaderWait {
   /** Resolves when leadership changes, or after `ms`. */
   change(ms: number): Promise<void>
-  /** Calls the listener once, when leadership changes. @returns what ends that */
+  /** Calls the listener once, on the next leadership change. @returns a function that unsubscribes */
   onChange(listener: () => void): () => void
-  /** Calls the listener each time that leadership changes. @returns what ends that */
+  /** Calls the listener on every leadership change. @returns a function that unsubscribes */
   onEach(listener: () => void): () => void
   end(): void
 }

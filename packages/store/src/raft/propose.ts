@@ -6,7 +6,7 @@ export type ProposeOutcome =
   | { readonly kind: 'applied'; readonly result: KeyValueResult }
   | {
       readonly kind: 'failed'
-      /** Whether it may have happened nevertheless. */
+      /** Whether the command may have been committed despite the failure. */
       readonly mayHaveHappened: boolean
       /** The node to ask instead, or 0 if no leader is known. */
       readonly leader: NodeId

@@ -19,19 +19,19 @@ import { type ProposeOutcome, proposeHere } from './propose.ts'
 import { ReplicatedMap } from './replicated-map.ts'
 import { WriteGate } from './write-gate.ts'
 
-/** How long a caller waits while the group finds a leader: several elections, and less than a caller's own patience. */
+/** How long a call waits for a leader. It covers several elections, and is below the caller's own timeout. */
 const PATIENCE_MS = 3_000
-/** One attempt at the leader; a leader that has lost its majority does not answer. */
+/** The timeout of one attempt. A leader that has lost its quorum does not respond. */
 const ATTEMPT_MS = 1_000
-/** Many writes in one entry are some megabytes, which have to reach a majority and its disks. */
+/** The timeout for large entries, whose megabytes must reach the disks of a quorum. */
 const LARGE_PATIENCE_MS = 30_000
 const LARGE_ATTEMPT_MS = 10_000
-/** Before another attempt, unless leadership changes sooner. */
+/** The delay before a retry, unless leadership changes sooner. */
 const RETRY_MS = 50
-/** A watch begins with what is known here when the group does not confirm it by then. */
+/** A watch starts from local data if the group does not confirm the read within this time. */
 const WATCH_BARRIER_MS = 1_000
 
-/** Little data that changes seldom: snapshots come early, so that a start replays little. */
+/** The data is small and rarely changes, so snapshots are taken early to keep the replay at startup short. */
 const NODE_LIMITS: Partial<RaftNodeLimits> = {
   snapshotEveryEntries: 20_000,
   snapshotEveryBytes: 16 * 2 ** 20,
@@ -43,7 +43,7 @@ export interface RaftStoreOptions
     RaftNodeOptions<KeyValueResult>,
     'id' | 'storage' | 'transport' | 'bootstrap' | 'bootstrapTerm' | 'raft' | 'ticker' | 'limits' | 'onEvent'
   > {
-  /** Puts a command to the leader, another node; rejects only when it could not even be sent. */
+  /** Forwards a command to the leader on another node. Rejects only if the command could not be sent. */
   readonly forward: (leader: NodeId, command: Uint8Array, timeoutMs: number) => Promise<ProposeOutcome>
   readonly watchLimits?: Partial<WatchLimits>
   readonly patienceMs?: number
@@ -64,10 +64,10 @@ export interface RaftStore extends KeyValueStore, WriteSessions {
   compareAndSetAsLeader(term: Term, write: Write): Promise<Outcome>
 }
 
-/** How a command is put to the group. */
+/** The options for submitting a command. */
 interface Submission {
   readonly isLarge?: boolean
-  /** Only here, and only while this node leads in this term. */
+  /** If set, the command is not forwarded, and is only proposed while this node leads in this term. */
   readonly term?: Term | undefined
 }
 
@@ -200,7 +200,7 @@ class Member implements RaftStore {
     if (result.kind === 'written') return { kind: 'written', version: result.version }
     if (result.kind === 'conflict') return { kind: 'conflict', current: result.current }
     assert(result.kind === 'refused', `a write came to ${result.kind}`)
-    // The group has forgotten this session: many others were used since. It may have forgotten an earlier attempt too.
+    // Newer sessions have evicted this one, so the outcome of an earlier attempt may be lost too.
     return { kind: 'refused', mayHaveHappened: isRetried }
   }
 

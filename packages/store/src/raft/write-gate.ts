@@ -1,10 +1,10 @@
 import { storeUnavailable } from '../errors.ts'
 import { WRITES_QUEUED_MAX } from '../limits.ts'
 
-/** Writes of one node on their way at once. Less than the results that the group remembers for a session (1,024). */
+/** The limit on one node's writes in flight. It is below the 1,024 results that the group keeps per session. */
 const WRITES_UNDER_WAY_MAX = 512
 
-/** Lets a bounded number of writes through at a time, in order, and numbers them as a session of the group wants it. */
+/** Limits the writes in flight, admits them in order, and assigns their session sequence numbers. */
 export class WriteGate {
   readonly #waiting: (() => void)[] = []
   /** In order of their numbers: a Set keeps the order of insertion. */
@@ -28,7 +28,7 @@ export class WriteGate {
     this.#waiting.shift()?.()
   }
 
-  /** No write below this number will be tried again. */
+  /** No write with a lower sequence number will be retried. */
   get firstPending(): number {
     const [first] = this.#underWay
     return first ?? this.#last + 1

@@ -15,7 +15,7 @@ const ADVICE: readonly (readonly [reply: RegExp, advice: string])[] = [
 
 /** Why a command failed. It has no `cause`, because errors of the client carry arguments: passwords and values. */
 export class RedisFailure extends Error {
-  /** Trying again does not help. */
+  /** Whether an operator must act, so that retrying does not help. */
   readonly needsOperator: boolean
 
   constructor(reply: string) {

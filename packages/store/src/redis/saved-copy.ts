@@ -26,7 +26,7 @@ export interface SavedCopyOptions {
 interface Parts extends SavedCopyOptions {
   readonly copy: LocalCopy
   readonly state: StoreState
-  /** The database and the key prefix. A copy of another place says nothing about this one. */
+  /** The database and the key prefix. A copy that was saved for a different one is not comparable. */
   readonly place: string
   readonly signal: AbortSignal
   readonly log: Logger
