@@ -153,7 +153,7 @@ function serveWatch(
     call.on('error', end)
     call.on('close', end)
   } catch (error) {
-    log.warn({ err: error }, 'a watch of instances was refused')
+    log.warn({ err: error }, 'instance watch refused')
     call.emit('error', toServiceError(error))
   }
 }

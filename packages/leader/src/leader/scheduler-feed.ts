@@ -25,7 +25,7 @@ export class SchedulerFeed {
       try {
         for await (const event of scheduler.watch(signal)) this.#onEvent(event)
       } catch (error) {
-        log.error({ err: error, scheduler: scheduler.name }, 'lost the scheduler; what runs goes on, nothing is scaled')
+        log.error({ err: error, scheduler: scheduler.name }, 'scheduler watch lost; scaling is paused')
       }
       if (!signal.aborted) await new Promise<void>(resolve => clock.schedule(WATCH_RETRY_MS, resolve))
     }
@@ -69,7 +69,7 @@ export class SchedulerFeed {
     // A service that is being created may not be listed yet.
     for (const service of this.#state.services.values())
       if (!listed.has(service.id) && (service.isCreated || !service.isScaling)) this.#lifecycle.forget(service)
-    log.info({ services: listing.length }, 'the scheduler said what runs')
+    log.info({ services: listing.length }, 'synced the running services from the scheduler')
     this.#lifecycle.onListed(hasAdopted)
   }
 

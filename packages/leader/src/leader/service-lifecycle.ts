@@ -217,7 +217,7 @@ export class ServiceLifecycle implements ServiceCommands {
     const { scheduler, log } = this.#state
     scheduler
       .update(service.definition, this.#state.fence)
-      .catch(error => log.error({ err: error, serviceId: service.id }, 'the scheduler did not take changed overrides'))
+      .catch(error => log.error({ err: error, serviceId: service.id }, 'could not update the service in the scheduler'))
   }
 
   forget(service: ManagedService): void {

@@ -49,7 +49,7 @@ export class ServiceReviewer {
   create(service: ManagedService, countMin = 0): void {
     const { clock, scheduler, fence, log } = this.#state
     const count = this.#autoscaler.decideFirst(service, countMin)
-    log.info({ serviceId: service.id, count }, 'starting a service: a request asks for it')
+    log.info({ serviceId: service.id, count }, 'starting a service on demand')
     changeRequested(this.#state, service, 'start', async () => {
       try {
         await scheduler.create(service.definition, count, fence)
@@ -162,7 +162,8 @@ export class ServiceReviewer {
     const { startFailure: reason, healthyCount: healthy } = service
     if ((reason !== null) === service.isFailureLogged) return
     service.isFailureLogged = reason !== null
-    if (reason !== null) this.#state.log.warn({ serviceId: service.id, healthy, reason }, 'instances do not start')
+    if (reason !== null)
+      this.#state.log.warn({ serviceId: service.id, healthy, reason }, 'instances are failing to start')
   }
 
   /** The scheduler checks unused services less often. @returns when to report ongoing use again */

@@ -98,7 +98,7 @@ export class RouterLifecycle implements SessionSource {
   drain(session: RouterSession): void {
     if (session.isDraining) return
     session.isDraining = true
-    this.#state.log.info({ routerId: session.routerId }, 'a router drains: it gets no slots any more')
+    this.#state.log.info({ routerId: session.routerId }, 'router is draining; reassigning its slots')
     for (const service of this.#state.services.values()) {
       service.ledger.routerDraining(session.routerId)
       this.#state.touch(service)
@@ -109,7 +109,7 @@ export class RouterLifecycle implements SessionSource {
   serve(session: RouterSession): void {
     if (!session.isDraining) return
     session.isDraining = false
-    this.#state.log.info({ routerId: session.routerId }, 'a router does not drain any more')
+    this.#state.log.info({ routerId: session.routerId }, 'router stopped draining')
     for (const service of this.#state.services.values()) {
       service.ledger.routerServing(session.routerId)
       this.#state.touch(service)
@@ -163,11 +163,11 @@ export class RouterLifecycle implements SessionSource {
     const { settings, log } = this.#state
     if (session.isDraining) {
       this.#departed.add(routerId)
-      log.info({ routerId }, 'a drained router has gone')
+      log.info({ routerId }, 'drained router disconnected')
     } else
       log.warn(
         { routerId, deadAfterMs: settings.routerDeadAfterMs },
-        'lost a router; its slots stay reserved for a while',
+        'lost a router; its slots stay reserved until it is declared dead',
       )
     this.#lost.add(routerId, session, true)
   }
@@ -176,7 +176,7 @@ export class RouterLifecycle implements SessionSource {
   ended(routerId: RouterId): void {
     const session = this.#state.sessions.get(routerId)
     if (session === undefined && !this.#lost.has(routerId)) return
-    this.#state.log.info({ routerId }, 'a router has ended: its host says so')
+    this.#state.log.info({ routerId }, 'host reported that a router exited')
     this.#end(routerId, session)
   }
 

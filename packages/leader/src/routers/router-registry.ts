@@ -105,7 +105,7 @@ export class RouterRegistry {
         const routers = await this.#claimAll()
         if (!this.#isOver) return routers
       } catch (error) {
-        log.warn({ err: error }, 'could not read which routers there are; trying again before anything is decided')
+        log.warn({ err: error }, 'could not read the router registry; retrying before assigning slots')
         await new Promise<void>(resolve => clock.schedule(STORE_RETRY_MS, resolve))
       }
     }
@@ -184,7 +184,7 @@ export class RouterRegistry {
       try {
         if (!(await this.#put(key, wanted.record))) continue
       } catch (error) {
-        log.warn({ err: error, key }, 'could not record a router; trying again, its slots stay as they are')
+        log.warn({ err: error, key }, 'could not write a router record; retrying with its slots unchanged')
         await new Promise<void>(resolve => clock.schedule(STORE_RETRY_MS, resolve))
         continue
       }

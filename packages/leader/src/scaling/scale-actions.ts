@@ -126,7 +126,7 @@ export function changeRequested(
     state.touch(service)
   }
   work().then(done, error => {
-    state.log.error({ err: error, serviceId: service.id, what }, 'the scheduler failed a call; trying again')
+    state.log.error({ err: error, serviceId: service.id, what }, 'scheduler call failed; retrying')
     state.clock.schedule(RETRY_MS, done)
   })
 }

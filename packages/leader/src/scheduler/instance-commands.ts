@@ -23,7 +23,7 @@ export class InstanceCommands {
     const record = service?.instances.get(instanceId)
     if (service === undefined || record === undefined || isEnded(record)) return false
     const sinceMs = clock.nowMs()
-    log.info({ serviceId, instanceId, kind, drainTimeoutMs }, 'somebody wants an instance gone')
+    log.info({ serviceId, instanceId, kind, drainTimeoutMs }, 'received a request to stop or replace an instance')
     if (kind === 'expire') service.requestExpiry(instanceId)
     else if (!service.removals.get(instanceId)?.isStopping)
       service.beginRemoval(instanceId, {

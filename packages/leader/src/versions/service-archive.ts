@@ -68,7 +68,7 @@ export class ServiceArchive {
         onRestored(service, this.#restore(service, value))
       }
     } catch (error) {
-      this.#log.warn({ err: error }, 'could not read what is recorded about services')
+      this.#log.warn({ err: error }, 'could not read the stored service records')
     }
   }
 
@@ -80,7 +80,7 @@ export class ServiceArchive {
       service.references.addOthers(archived['other-references'] ?? [])
       return archived.takeovers ?? []
     } catch (error) {
-      this.#log.warn({ err: error, serviceId: service.id }, 'could not read what is recorded about a service')
+      this.#log.warn({ err: error, serviceId: service.id }, 'could not read the stored service record')
       return []
     }
   }

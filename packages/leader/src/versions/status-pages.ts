@@ -114,7 +114,7 @@ export class StatusPages {
   #change(token: string, change: (stored: StatusPageRecord | undefined) => StatusPageRecord | undefined): void {
     const { store, log } = this.#state.options
     changeRecord({ store, mirror: this.#mirror, prefix: STORE_PREFIXES.statusPages, name: token, change }).catch(
-      error => log.warn({ err: error, token }, 'could not remember whether an application has a status page'),
+      error => log.warn({ err: error, token }, 'could not store the status page record'),
     )
   }
 }

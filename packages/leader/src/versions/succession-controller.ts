@@ -46,7 +46,10 @@ export class SuccessionController {
     if (successor.successions.size > SUCCESSIONS_MAX)
       successor.successions = withoutEntry(successor.successions, successor.successions.keys().next().value ?? '')
     const { token } = request
-    log.info({ serviceId: successor.id, predecessorId: predecessor.id, token, wanted }, 'a new version is to take over')
+    log.info(
+      { serviceId: successor.id, predecessorId: predecessor.id, token, wanted },
+      'starting the rollout of a new version',
+    )
     this.#state.touch(successor)
     this.#state.publish(successor)
     return wanted
@@ -102,7 +105,7 @@ export class SuccessionController {
 
   #tookOver(service: ManagedService, succession: Succession): void {
     const { predecessorId, reason } = succession.describe()
-    this.#state.log.info({ serviceId: service.id, predecessorId, reason }, 'a new version takes over')
+    this.#state.log.info({ serviceId: service.id, predecessorId, reason }, 'switching traffic to the new version')
     succession.tookOverAtMs = this.#state.clock.wallMs()
     this.#archive.save(service)
     service.journal.note('took-over', reason, this.#state.clock)

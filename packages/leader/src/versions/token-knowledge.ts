@@ -136,7 +136,7 @@ export class TokenKnowledge {
       stored && pruneWithdrawals(stored, this.#tokens.find(token)?.())
     if (prune(known)?.withdrawals.length === known.withdrawals.length) return
     this.#write(token, prune).catch(error =>
-      this.#options.log.warn({ err: error, token }, 'could not forget withdrawals of versions that are gone'),
+      this.#options.log.warn({ err: error, token }, 'could not prune the withdrawals of old versions'),
     )
   }
 

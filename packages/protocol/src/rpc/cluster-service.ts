@@ -79,7 +79,7 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
     try {
       callback(null, await work())
     } catch (error) {
-      log.warn({ err: error }, 'a call of another node failed')
+      log.warn({ err: error }, 'could not serve a call from another node')
       callback(toServiceError(error))
     }
   }

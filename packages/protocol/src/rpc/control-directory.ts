@@ -151,7 +151,7 @@ export class ControlDirectory implements ControlLocator {
   #setLeader({ term, leaderId, address }: KnownLeader): void {
     this.#known = { term, leaderId, address }
     this.#generation += 1
-    this.#options.log.debug({ term, leaderId, address }, 'a control node says who leads')
+    this.#options.log.debug({ term, leaderId, address }, 'discovered the leader')
     for (const listener of [...this.#listeners]) listener()
   }
 
@@ -184,7 +184,7 @@ export class ControlDirectory implements ControlLocator {
       const { leaderId } = news
       log.warn(
         { term, knownTerm: known?.term, leaderId },
-        'the cluster was restored or founded again; following its leader',
+        'cluster was restored or bootstrapped again; following its new leader',
       )
       this.#restored = { term, leaderId, address: news.address }
       this.#setLeader(news)
