@@ -538,7 +538,7 @@ t.test('a router that dies with the leader does not delay the use of what the ne
   t.equal(survivor.slots(narrow.id, inherited), 1, 'until it is given up')
 })
 
-t.test('a new leader with beliefs does not give what others may have', async t => {
+t.test('a new leader does not assign slots that other routers may still hold', async t => {
   const w = await world(t)
   const wide = service('wide', { 'concurrency-level': 6, 'max-instances': 1 })
   const [a, b] = [w.router('a'), w.router('b')]

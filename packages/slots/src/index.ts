@@ -18,18 +18,7 @@
  *
  * Rules are numbered in SPEC.md.
  */
-export type { Accusation } from './reservation/advice.ts'
-export {
-  ASYNC_CHECK_INTERVAL_MS_MIN,
-  ASYNC_SLOT_MS_MAX,
-  type AsyncCall,
-  AsyncMonitor,
-  type AsyncTimes,
-  type AsyncVerdict,
-  endsAsyncRequest,
-  type LocationKind,
-  type StatusCheck,
-} from './reservation/async-monitor.ts'
+
 export {
   type BorrowedInstance,
   type BorrowedUse,
@@ -44,17 +33,32 @@ export {
   type SlotReturn,
 } from './borrowing/borrow-types.ts'
 export { BorrowedSlot } from './borrowing/borrowed-slot.ts'
-export { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES } from './ledger/choose-homes.ts'
 export { chooseLenders } from './borrowing/choose-lenders.ts'
+export { type BorrowerNews, SlotBorrower, type SlotBorrowerOptions } from './borrowing/slot-borrower.ts'
+export { SlotLender, type SlotLenderOptions } from './borrowing/slot-lender.ts'
+export { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES } from './ledger/choose-homes.ts'
 export { type DealRouter, dealOut } from './ledger/deal-out.ts'
 export { type DistributeInput, type DistributeRouter, distribute } from './ledger/distribute.ts'
-export { LARGE_CROWD, SMALL_LACK_TURNS } from './ledger/is-move-due.ts'
-export type { Shares } from './ledger/shares.ts'
 export { ExpectedRouters } from './ledger/expected-routers.ts'
-export type { EjectionKind } from './reservation/instance-entry.ts'
-export type { LedgerInstance, LedgerRouterState, RouterAssignment, RouterBelief } from './ledger/ledger-types.ts'
+export { LARGE_CROWD, SMALL_LACK_TURNS } from './ledger/is-move-due.ts'
+export type { LedgerInstance, LedgerRouterState, ReportedSlots, RouterAssignment } from './ledger/ledger-types.ts'
+export type { Shares } from './ledger/shares.ts'
+export { SlotLedger } from './ledger/slot-ledger.ts'
 export { QueuedRequest, type QueueFailure, type QueueLink, type ServiceFailure } from './queue/queued-request.ts'
 export { flowOf, hashText, preferenceOf } from './rendezvous.ts'
+export type { Accusation } from './reservation/advice.ts'
+export {
+  ASYNC_CHECK_INTERVAL_MS_MIN,
+  ASYNC_SLOT_MS_MAX,
+  type AsyncCall,
+  AsyncMonitor,
+  type AsyncTimes,
+  type AsyncVerdict,
+  endsAsyncRequest,
+  type LocationKind,
+  type StatusCheck,
+} from './reservation/async-monitor.ts'
+export type { EjectionKind } from './reservation/instance-entry.ts'
 export {
   type InstanceSlotState,
   type ReservationCounts,
@@ -69,6 +73,3 @@ export {
   type ReleaseStatus,
   type Slot,
 } from './slot.ts'
-export { type BorrowerNews, SlotBorrower, type SlotBorrowerOptions } from './borrowing/slot-borrower.ts'
-export { SlotLedger } from './ledger/slot-ledger.ts'
-export { SlotLender, type SlotLenderOptions } from './borrowing/slot-lender.ts'

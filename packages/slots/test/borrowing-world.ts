@@ -7,9 +7,9 @@ import {
   QueuedRequest,
   type QueueFailure,
   type ReleaseStatus,
+  type ReportedSlots,
   ReservationMachine,
   type RouterAssignment,
-  type RouterBelief,
   type SharedService,
   type Slot,
   SlotBorrower,
@@ -234,11 +234,11 @@ export class ModelRouter implements SharedService {
     this.borrower.adoptAll()
     this.version = 0
     const states = this.machine.instanceStates()
-    const belief = {
+    const reported = {
       slotsByInstance: new Map(states.map(({ instanceId, slots, isRetired }) => [instanceId, isRetired ? 0 : slots])),
       inUseByInstance: new Map(states.map(({ instanceId, inUse }) => [instanceId, inUse])),
     }
-    this.#world.toLeader(this, () => this.#world.joined(this.id, belief))
+    this.#world.toLeader(this, () => this.#world.joined(this.id, reported))
     this.#world.noteDemand(this)
   }
 
@@ -477,8 +477,8 @@ export class World {
     })
   }
 
-  joined(routerId: string, belief: RouterBelief): void {
-    this.ledger.routerJoined(routerId, belief)
+  joined(routerId: string, reported: ReportedSlots): void {
+    this.ledger.routerJoined(routerId, reported)
     this.#expected.settle(routerId)
   }
 

@@ -118,14 +118,14 @@ t.test('L5 who is not expected was given up: what it believes counts, and is not
   const ledger = new SlotLedger(expected)
   ledger.setInstances(instances({ a: 1 }))
   expected.expect('heir')
-  const belief = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: NONE }
-  ledger.routerJoined('lost', belief)
+  const reported = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: NONE }
+  ledger.routerJoined('lost', reported)
   ledger.setDemand('lost', 1)
   t.same(brief(ledger.rebalance(0)), ['lost v1:'], 'it lets go before its heir is heard')
   t.equal(ledger.heldSlots('a'), 1)
   ledger.ack('lost', 1, NONE)
   t.equal(ledger.heldSlots('a'), 0)
-  ledger.routerJoined('heir', belief)
+  ledger.routerJoined('heir', reported)
   expected.settle('heir')
   ledger.rebalance(0)
   t.equal(ledger.assignmentOf('lost')?.version, 1, 'there is nothing for it before its heir has let go')
@@ -161,10 +161,10 @@ t.test('L1 who comes back from the dead does not get back what others have by no
 })
 
 t.test('L1 nor does he when he comes again and again, or was heard of before he came', async t => {
-  const belief = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: new Map([['a', 1]]) }
+  const reported = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: new Map([['a', 1]]) }
   for (const begin of [
-    (ledger: SlotLedger) => ledger.routerJoined('lost', belief),
-    (ledger: SlotLedger) => ledger.noteUse('lost', belief.inUseByInstance),
+    (ledger: SlotLedger) => ledger.routerJoined('lost', reported),
+    (ledger: SlotLedger) => ledger.noteUse('lost', reported.inUseByInstance),
     (ledger: SlotLedger) => ledger.routerJoined('lost'),
   ]) {
     const ledger = ledgerOf(['lost'], { a: 1 })
@@ -177,7 +177,7 @@ t.test('L1 nor does he when he comes again and again, or was heard of before he 
     t.equal(heirs?.instances.length, 1)
     begin(ledger)
     ledger.rebalance(0)
-    ledger.routerJoined('lost', belief)
+    ledger.routerJoined('lost', reported)
     ledger.setDemand('heir', 0)
     ledger.setDemand('lost', 1)
     const sent = ledger.rebalance(0).find(({ routerId }) => routerId === 'lost')

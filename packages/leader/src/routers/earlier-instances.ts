@@ -1,4 +1,4 @@
-import type { ServiceBeliefRow } from '@waiter/protocol'
+import type { ServiceSlotsRow } from '@waiter/protocol'
 import type { InstanceRef } from '@waiter/schedulers'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -10,8 +10,8 @@ const CHECKS_MAX = 30
  * Finds the unreachable instances among those that an attaching router reports, and notifies all routers. The router
  * may have missed the event, or the host was lost before this leader could list its instances.
  */
-export function checkEarlierInstances(state: LeaderState, beliefs: readonly ServiceBeliefRow[]): void {
-  const instances = beliefs.flatMap(({ serviceId, instances }) =>
+export function checkEarlierInstances(state: LeaderState, slotRows: readonly ServiceSlotsRow[]): void {
+  const instances = slotRows.flatMap(({ serviceId, instances }) =>
     instances.map(({ instanceId }) => ({ serviceId, instanceId })),
   )
   check(state, instances, CHECKS_MAX)

@@ -119,7 +119,7 @@ export class RouterLifecycle implements SessionSource {
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
     // This leader was deposed and has no successor yet. Nothing would ever close a new session.
     if (this.#state.isStopped) throw notLeader('')
-    const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs } = router
+    const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs: slotRows } = router
     // Until all routers have acknowledged its death, they disagree about which of the slots lent to it are free. No
     // assignment could be right for all of them, so the router keeps what it has and retries.
     if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
@@ -144,8 +144,8 @@ export class RouterLifecycle implements SessionSource {
     this.#state.sessions.set(routerId, session)
     for (const deadId of this.#deaths.unacknowledgedBy(routerId)) session.markDead(deadId)
     for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
-    this.#subscriptions.attached(session, beliefs)
-    checkEarlierInstances(this.#state, beliefs)
+    this.#subscriptions.attached(session, slotRows)
+    checkEarlierInstances(this.#state, slotRows)
     session.begin(leaderId)
     session.reportPlatforms(this.#platforms)
     // The router may hold slots only after the store has recorded it, so that a later leader waits for it.

@@ -1,5 +1,5 @@
 import type { Logger, RouterId, Term } from '@waiter/base'
-import type { ServiceBeliefRow, Turns } from '@waiter/protocol'
+import type { ServiceSlotsRow, Turns } from '@waiter/protocol'
 import type { KeyValueStore, Version } from '@waiter/store'
 import type { HostStart } from '../state/leader-options.ts'
 
@@ -30,7 +30,7 @@ export interface RouterIntroduction extends RegisteredRouter {
   readonly relatedRouterIds?: readonly RouterId[]
   /** True if the router accepts assignments that are split into several messages. */
   readonly joinsPieces?: boolean
-  readonly beliefs: readonly ServiceBeliefRow[]
+  readonly beliefs: readonly ServiceSlotsRow[]
 }
 
 /** The node and worker number of a router. A seat holds one process at a time. */

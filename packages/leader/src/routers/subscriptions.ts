@@ -1,5 +1,5 @@
 import type { Millis, RouterId } from '@waiter/base'
-import type { ServiceBeliefRow } from '@waiter/protocol'
+import type { ServiceSlotsRow } from '@waiter/protocol'
 import { chooseHomes, EVERYBODY_MAX, ExpectedRouters, type HashedRouter, hashText, preferenceOf } from '@waiter/slots'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -35,19 +35,19 @@ export class Subscriptions {
   /**
    * A router has attached, perhaps again, and reports all the slots that it has. After this it can get assignments.
    */
-  attached(session: RouterSession, beliefs: readonly ServiceBeliefRow[]): void {
+  attached(session: RouterSession, slotRows: readonly ServiceSlotsRow[]): void {
     const { services } = this.#state
     const { routerId } = session
-    const beliefByService = new Map(beliefs.map(row => [row.serviceId, row.instances]))
+    const reportedByService = new Map(slotRows.map(row => [row.serviceId, row.instances]))
     this.#join(routerId)
     for (const service of services.values()) {
-      const belief = beliefByService.get(service.id)
+      const reported = reportedByService.get(service.id)
       const { subscribers } = service
-      if (belief === undefined && !subscribers.has(routerId) && !subscribers.homes.includes(routerId)) continue
+      if (reported === undefined && !subscribers.has(routerId) && !subscribers.homes.includes(routerId)) continue
       subscribers.note(routerId, this.#state.clock.nowMs())
       service.ledger.routerJoined(routerId, {
-        slotsByInstance: new Map(belief?.map(row => [row.instanceId, row.slots])),
-        inUseByInstance: new Map(belief?.map(row => [row.instanceId, row.inUse])),
+        slotsByInstance: new Map(reported?.map(row => [row.instanceId, row.slots])),
+        inUseByInstance: new Map(reported?.map(row => [row.instanceId, row.inUse])),
       })
       this.#leaveOutIfDraining(service, routerId)
       this.#state.touch(service)

@@ -194,7 +194,7 @@ export interface ServiceUseRow {
 }
 
 /** The assigned slots and in-flight requests of one service, which a router reports when it attaches. */
-export interface ServiceBeliefRow {
+export interface ServiceSlotsRow {
   readonly serviceId: ServiceId
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number; readonly inUse: number }[]
 }
@@ -215,7 +215,7 @@ export interface AgentHost {
    */
   collectReducedUse(): readonly ServiceUseRow[]
   /** Returns the router's slots and in-flight requests, for a leader that does not know them yet. */
-  collectBeliefs(): readonly ServiceBeliefRow[]
+  collectBeliefs(): readonly ServiceSlotsRow[]
   /**
    * Returns the services that have waiting requests but no instance. They are requested again from every new leader.
    */

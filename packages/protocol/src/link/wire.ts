@@ -7,10 +7,10 @@ import type {
   InstanceLease,
   InstancesChange,
   ReferenceRow,
-  ServiceBeliefRow,
   ServiceLeases,
   ServiceLoadRow,
   ServiceProblem,
+  ServiceSlotsRow,
   ServiceSummary,
   ServiceUseRow,
   ServiceView,
@@ -205,7 +205,7 @@ export function toUse(row: ServiceUseRow): proto.ServiceUse {
   return { serviceId: row.serviceId, instances: row.instances.map(instance => ({ ...instance })) }
 }
 
-export function toBelief(row: ServiceBeliefRow): proto.ServiceBelief {
+export function fromSlotsRow(row: ServiceSlotsRow): proto.ServiceBelief {
   return { serviceId: row.serviceId, instances: row.instances.map(instance => ({ ...instance })) }
 }
 

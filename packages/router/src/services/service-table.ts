@@ -5,8 +5,8 @@ import type {
   LeaderLink,
   PeerChange,
   ReferenceRow,
-  ServiceBeliefRow,
   ServiceLoadRow,
+  ServiceSlotsRow,
   ServiceUseRow,
   SourceToken,
   SuccessionRequest,
@@ -340,7 +340,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return rows
   }
 
-  collectBeliefs(): readonly ServiceBeliefRow[] {
+  collectBeliefs(): readonly ServiceSlotsRow[] {
     // Their lenders may never attach to this leader.
     this.#exchange?.adoptAll()
     return [...this.#runtimes.values()].map(runtime => ({

@@ -16,7 +16,7 @@ export interface RouterAssignment {
 }
 
 /** The earlier assignment that a router reports when it attaches. */
-export interface RouterBelief {
+export interface ReportedSlots {
   readonly slotsByInstance: ReadonlyMap<InstanceId, number>
   readonly inUseByInstance: ReadonlyMap<InstanceId, number>
 }

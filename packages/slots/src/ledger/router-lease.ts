@@ -1,6 +1,6 @@
 import type { InstanceId, RouterId } from '@waiter/base'
 import type { AssignedInstance } from '../slot.ts'
-import type { RouterAssignment, RouterBelief } from './ledger-types.ts'
+import type { ReportedSlots, RouterAssignment } from './ledger-types.ts'
 import { isEqual, leastOf, mostOf, NOTHING, positive, type Shares } from './shares.ts'
 
 interface SentShares {
@@ -45,7 +45,7 @@ export class RouterLease {
   sentInstances: readonly AssignedInstance[] | undefined
   #acked: Shares = NOTHING
   /** The slots that the router reported when it attached. They count until it acknowledges a newer assignment. */
-  #believed: Shares = NOTHING
+  #reported: Shares = NOTHING
   #unacked: readonly SentShares[] = NONE_SENT
   #held: Shares = NOTHING
 
@@ -105,18 +105,18 @@ export class RouterLease {
   }
 
   /** @param isTrusted no other router can hold the slots that it reports; otherwise it owns only what it was given */
-  applyBelief(belief: RouterBelief | undefined, isTrusted: boolean): void {
+  applyReportedSlots(reported: ReportedSlots | undefined, isTrusted: boolean): void {
     this.isLeaving = false
-    const believed = positive(belief?.slotsByInstance ?? NOTHING)
-    const given = isTrusted ? believed : this.#given()
-    this.#acked = isTrusted ? believed : leastOf(believed, given)
-    this.#believed = isEqual(this.#acked, believed) ? NOTHING : believed
+    const reportedShares = positive(reported?.slotsByInstance ?? NOTHING)
+    const given = isTrusted ? reportedShares : this.#given()
+    this.#acked = isTrusted ? reportedShares : leastOf(reportedShares, given)
+    this.#reported = isEqual(this.#acked, reportedShares) ? NOTHING : reportedShares
     this.#unacked = NONE_SENT
     this.ackedVersion = 0
     this.sentVersion = 0
     this.sentInstances = undefined
     this.aim(this.#acked)
-    this.inUse = positive(belief?.inUseByInstance ?? NOTHING)
+    this.inUse = positive(reported?.inUseByInstance ?? NOTHING)
     this.#settle()
   }
 
@@ -143,7 +143,7 @@ export class RouterLease {
       const index = this.#unacked.findIndex(sent => sent.version === version)
       if (index < 0) return false
       this.#acked = this.#unacked[index]!.shares
-      this.#believed = NOTHING
+      this.#reported = NOTHING
       this.ackedVersion = version
       this.#unacked = index + 1 === this.#unacked.length ? NONE_SENT : this.#unacked.slice(index + 1)
     } else if (isEqual(this.inUse, inUse)) return false
@@ -170,7 +170,7 @@ export class RouterLease {
   }
 
   #settle(): void {
-    this.#held = mostOf(mostOf(this.#given(), this.#believed), this.inUse)
+    this.#held = mostOf(mostOf(this.#given(), this.#reported), this.inUse)
   }
 }
 

@@ -9,17 +9,17 @@ import {
   withoutEntry,
   withoutMember,
 } from '@waiter/base'
+import type { AssignedInstance } from '../slot.ts'
 import { EVERYBODY_MAX } from './choose-homes.ts'
 import { dealOut } from './deal-out.ts'
 import { distribute, followDemand } from './distribute.ts'
 import { ExpectedRouters } from './expected-routers.ts'
 import { HeldSlots } from './held-slots.ts'
 import { isMoveDue, LARGE_CROWD } from './is-move-due.ts'
-import type { LedgerInstance, LedgerRouterState, RouterAssignment, RouterBelief } from './ledger-types.ts'
+import type { LedgerInstance, LedgerRouterState, ReportedSlots, RouterAssignment } from './ledger-types.ts'
 import { RouterLease } from './router-lease.ts'
 import { areSameInstances, isSameInstance } from './same-instances.ts'
 import { covers, NOTHING, only, type Shares } from './shares.ts'
-import type { AssignedInstance } from '../slot.ts'
 
 /** A router that has demand but starts no request for this many turns cannot borrow, so it gets its own slot. */
 const TURNS_PER_ROUND = 10
@@ -146,19 +146,19 @@ export class SlotLedger {
    * even if it is empty. A router that returns after it was declared dead keeps only the slots that no other router has
    * received since.
    */
-  routerJoined(routerId: RouterId, belief?: RouterBelief): void {
+  routerJoined(routerId: RouterId, reported?: ReportedSlots): void {
     const known = this.#leases.get(routerId)
     const lease = known ?? new RouterLease(routerId)
     const isTrusted = this.#expected.has(routerId)
     this.#leases.set(routerId, lease)
     const { held } = lease
-    lease.applyBelief(belief, isTrusted)
+    lease.applyReportedSlots(reported, isTrusted)
     this.#held.recount(held, lease.held)
     this.#want(lease)
     this.#sorted = undefined
     this.#holdersRevision += 1
     // With many routers, a new router without slots can wait for the next regular rebalance.
-    if (known === undefined && belief === undefined && this.#leases.size > EVERYBODY_MAX) this.#isAtRest = false
+    if (known === undefined && reported === undefined && this.#leases.size > EVERYBODY_MAX) this.#isAtRest = false
     else this.#isTargetStale = true
   }
 
@@ -453,7 +453,7 @@ export class SlotLedger {
   }
 
   /**
-   * The slots of an instance that no router may believe it holds. While an expected router is missing, others may use
+   * The slots of an instance that no router may consider its own. While an expected router is missing, others may use
    * slots that it lent, so use does not become a lease. A missing router holds no slots of a fresh instance.
    */
   #spareOf({ instanceId, slots, isFresh = false }: LedgerInstance): number {
