@@ -9,14 +9,14 @@ import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
  */
 export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
-/** What decides which program runs, and how it finds its way. */
+/** The parameters that determine which program runs, and in which environment. */
 const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'scheduler']
 /** Parameters that give a pod credentials. They follow the same rule as `env`. */
 const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-account'] as const
 /** What changes a pod's program or its node. Even an empty value does, because it replaces the token's value. */
 const WHAT_PODS_RUN = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
 
-/** One of the things that a request's description comes from. */
+/** A token or service that contributes to a request's description. */
 export interface DescriptionSource {
   /** A token as it is stored, or the core description of a service that is named by its id. */
   readonly description: PreviousToken
@@ -24,7 +24,7 @@ export interface DescriptionSource {
   readonly owner?: string | undefined
 }
 
-/** What a request says itself. */
+/** The parameters that a request sets in its own headers. */
 export interface SourceHeaders {
   readonly parameters: JsonObject
   readonly params: JsonObject
@@ -45,7 +45,7 @@ export function mayReadTokenEnv(
 ): boolean {
   if (subject === undefined) return false
   if (isPermitted('read-env', roleTowardsToken(subject, token, entitlements))) return true
-  // This user sees them in the service anyway.
+  // The run-as user can read the variables inside the service anyway.
   return token['run-as-user'] === entitlements.nameOf(subject)
 }
 
