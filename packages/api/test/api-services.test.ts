@@ -39,8 +39,8 @@ t.test('instances: expire, kill, force', async t => {
     const answer = await post(`/apps/${ID}/instance/${instance}/${query}`)
     t.equal(answer.status, 200, query)
     const message = `${kind} successfully sent to ${instance}`
-    t.same(JSON.parse(answer.text), { 'signal-response': { message, success: true } })
-    t.same(link.signals.at(-1), { serviceId: ID, instanceId: instance, kind, drainTimeoutMs })
+    t.strictSame(JSON.parse(answer.text), { 'signal-response': { message, success: true } })
+    t.strictSame(link.signals.at(-1), { serviceId: ID, instanceId: instance, kind, drainTimeoutMs })
   }
   const gone = await post(`/apps/${ID}/instance/${ID}.4/kill`)
   t.equal(gone.status, 404, 'an instance that has ended')
@@ -75,7 +75,7 @@ t.test('suspension: refused on this router, with who and when; back after the re
   const { json: get, link, router } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   router.table.open(exampleView(ID).definition)
-  t.same(await get({ path: `/apps/${ID}/suspend` }), { action: 'suspend', 'service-id': ID, success: true })
+  t.strictSame(await get({ path: `/apps/${ID}/suspend` }), { action: 'suspend', 'service-id': ID, success: true })
   t.match(link.questions.at(-1), { topic: 'refresh', argument: { serviceId: ID } })
   t.match(router.table.get(ID)?.suspension, { suspended: true, 'last-updated-by': 'alice' })
   t.match((await get({ path: `/apps/${ID}` }))['service-suspended-state'], {
@@ -106,18 +106,18 @@ t.test('overrides', async t => {
   link.services = [exampleView(ID)]
   const path = `/apps/${ID}/override`
   const post = (body: string) => call({ method: 'POST', path, headers: json, body })
-  t.same(await get({ path }), { overrides: {}, 'service-id': ID })
+  t.strictSame(await get({ path }), { overrides: {}, 'service-id': ID })
   t.equal((await post('{"scale-factor":0.5}')).status, 200)
   t.equal((await post('{"min-instances":2}')).status, 200)
   const stored = await get({ path })
-  t.same(stored.overrides, { 'min-instances': 2, 'scale-factor': 0.5 }, 'merged')
+  t.strictSame(stored.overrides, { 'min-instances': 2, 'scale-factor': 0.5 }, 'merged')
   t.match(stored, { 'last-updated-by': 'alice', time: /^\d{4}-.*Z$/, 'service-id': ID })
-  t.same((await get({ path: `/apps/${ID}` }))['service-description-overrides'].overrides, stored.overrides)
+  t.strictSame((await get({ path: `/apps/${ID}` }))['service-description-overrides'].overrides, stored.overrides)
   t.match(messageOf(await post('{"cmd":"x","cpus":2}')), /^Cannot override the following parameter\(s\): cmd, cpus/)
   for (const body of ['[]', '1', '{', '', '{"min-instances":0}'])
     t.equal((await post(body)).status, 400, `refused: ${body}`)
   t.equal((await call({ method: 'DELETE', path })).status, 200)
-  t.same(await get({ path }), { overrides: {}, 'service-id': ID })
+  t.strictSame(await get({ path }), { overrides: {}, 'service-id': ID })
   t.equal((await call({ path: '/apps/absent/override' })).status, 404)
 })
 
@@ -133,7 +133,7 @@ t.test('reports of load from outside', async t => {
       body: JSON.stringify({ cluster, 'service-metrics': { [ID]: { [`${ID}.1`]: row } } }),
     })
   const answer = await report({ 'updated-at': time, metrics: { 'active-request-count': 3, 'last-request-time': time } })
-  t.same(JSON.parse(answer.text), { 'no-op': false })
+  t.strictSame(JSON.parse(answer.text), { 'no-op': false })
   const atMs = Date.parse(time)
   t.hasStrict(link.externalRows, [
     { serviceId: ID, instanceId: `${ID}.1`, updatedAtMs: atMs, activeRequests: 3, lastRequestMs: atMs },
@@ -195,7 +195,7 @@ t.test('healthy instances as they come and go', async t => {
     const ids = (list: { id: string }[] | undefined) => list?.map(({ id }) => id)
     return [type, ids(updated), ids(removed)]
   })
-  t.same(seen, [
+  t.strictSame(seen, [
     ['initial', [first!.instanceId], undefined],
     ['events', [other.instanceId], []],
     ['events', [], [first!.instanceId, other.instanceId]],
@@ -208,7 +208,7 @@ t.test('drain: load balancers are told, users are served', async t => {
   t.match(await get({ path: '/drain' }), { 'drain-mode?': false })
   t.match(await get({ method: 'POST', path: '/drain?drain-timeout-secs=1' }), { 'drain-mode?': true })
   const status = await call({ path: '/status' })
-  t.same([status.status, JSON.parse(status.text)], [503, { message: 'Router is in drain mode.' }])
+  t.strictSame([status.status, JSON.parse(status.text)], [503, { message: 'Router is in drain mode.' }])
   t.equal((await call({ path: '/apps' })).status, 200)
 })
 
@@ -322,17 +322,17 @@ t.test('who does not manage a service changes nothing of it and sees none of its
     const answer = await call({ method, path, headers: json, ...(body === undefined ? {} : { body }) })
     t.equal(answer.status, status, `${method} ${path}: ${answer.text}`)
   }
-  t.same([link.deleted, link.signals, link.externalRows], [[], [], []], 'nothing came of any of it')
+  t.strictSame([link.deleted, link.signals, link.externalRows], [[], [], []], 'nothing came of any of it')
   t.equal(router.table.get(bobs)?.suspension, undefined)
   t.equal((await call({ path: '/status' })).status, 200)
 
   const ids = (apps: { 'service-id': string }[]) => apps.map(app => app['service-id'])
-  t.same(ids(await get({ path: '/apps' })), [ID], 'only what one manages')
-  t.same(ids(await get({ path: '/apps?run-as-user=*' })), [ID, bobs])
-  t.same(ids(await get({ path: '/apps?run-as-user=*&env.COLOUR=red' })), [ID], 'a filter finds out nothing')
+  t.strictSame(ids(await get({ path: '/apps' })), [ID], 'only what one manages')
+  t.strictSame(ids(await get({ path: '/apps?run-as-user=*' })), [ID, bobs])
+  t.strictSame(ids(await get({ path: '/apps?run-as-user=*&env.COLOUR=red' })), [ID], 'a filter finds out nothing')
   const shown = await get({ path: `/apps/${bobs}?effective-parameters=true` })
-  t.same(shown['effective-parameters'].env, { COLOUR: '<hidden>' })
-  t.same(shown['service-description'].env, { COLOUR: '<hidden>' })
+  t.strictSame(shown['effective-parameters'].env, { COLOUR: '<hidden>' })
+  t.strictSame(shown['service-description'].env, { COLOUR: '<hidden>' })
   t.notOk('log-url' in shown.instances['active-instances'][0])
   for (const path of [`/state/${bobs}`, '/state/maintainer', '/metrics'])
     t.notMatch((await call({ path })).text, '"COLOUR":"red"', path)

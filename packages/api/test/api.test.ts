@@ -16,12 +16,12 @@ t.test('the small ones', async t => {
   const { call, json: get } = await startTestRouter(t)
   await t.test('GET /', async t => {
     const page = await get({ path: '/', headers: { accept: 'application/json' } })
-    t.same(keys(page), ['cid', 'host', 'hostname', 'message', 'port', 'support-info', 'timestamp'])
+    t.strictSame(keys(page), ['cid', 'host', 'hostname', 'message', 'port', 'support-info', 'timestamp'])
     t.match((await call({ path: '/' })).text, /^Welcome to Waiter\n/)
     t.match((await call({ path: '/', headers: { accept: 'text/html' } })).headers['content-type'], /^text\/html/)
   })
   await t.test('GET /status', async t => {
-    t.same(await get({ path: '/status' }), { status: 'ok' })
+    t.strictSame(await get({ path: '/status' }), { status: 'ok' })
     const headers = { cookie: 'secret=1', authorization: 'Basic secret', 'x-other': 'yes' }
     const full = await get({ path: '/status?include=request-info&include=server-info', headers })
     t.match(full['server-info'], { version: '1.2.3' })
@@ -31,10 +31,10 @@ t.test('the small ones', async t => {
   })
   await t.test('GET /settings', async t => {
     const response = await call({ path: '/settings' })
-    t.same(keys(JSON.parse(response.text)), ['cluster-config', 'git-version', 'port', 'started-at'])
+    t.strictSame(keys(JSON.parse(response.text)), ['cluster-config', 'git-version', 'port', 'started-at'])
     t.notMatch(response.text, PASSWORD)
   })
-  await t.test('GET /profiles', async t => t.same(await get({ path: '/profiles' }), []))
+  await t.test('GET /profiles', async t => t.strictSame(await get({ path: '/profiles' }), []))
   await t.test('GET /waiter-auth', async t => {
     const response = await call({ path: '/waiter-auth' })
     t.equal(response.text, 'alice')
@@ -81,7 +81,7 @@ t.test('what is not there, and what may not be done', async t => {
     const response = await call({ method, path, headers: { accept: 'application/json' } })
     t.equal(response.status, status, `${method} ${path}`)
     const error = JSON.parse(response.text)['waiter-error']
-    t.same(keys(error), ERROR_KEYS.toSorted(), `${method} ${path}: keys`)
+    t.strictSame(keys(error), ERROR_KEYS.toSorted(), `${method} ${path}: keys`)
     t.match(error, { message, status, 'request-method': method, uri: path.split('?')[0] }, `${method} ${path}: message`)
   }
   const star = await rawRequest({ port, bytes: 'OPTIONS * HTTP/1.1\r\nhost: localhost\r\n\r\n' })
@@ -107,7 +107,7 @@ t.test('pages of other origins', async t => {
     t.equal(response.status, 403, `${method} ${path}`)
     t.match(response.text, 'Cross-origin request not allowed')
   }
-  t.same(link.deleted, [])
+  t.strictSame(link.deleted, [])
   t.equal((await call({ path: '/status', headers: evil })).status, 200, 'reading a public page is no harm')
   const description = {
     ...evil,
@@ -130,7 +130,7 @@ t.test('pages of other origins', async t => {
   }
   const readByName = { path: '/token?token=hello', headers: { host: `evil.example.com:${port}` } }
   t.equal((await call(readByName)).status, 403, 'nor may it read a token by name')
-  t.same(link.needs, [])
+  t.strictSame(link.needs, [])
   for (const origin of [
     'null',
     'https://localhost.evil.com',
@@ -164,7 +164,7 @@ t.test('tokens', async t => {
   const created = await post(TOKEN)
   t.equal(created.status, 200)
   t.match(created.headers, { etag: /^E-[0-9a-f]{32}$/, 'x-waiter-operation-result': 'token-created' })
-  t.same(keys(JSON.parse(created.text)), ['message', 'service-description'])
+  t.strictSame(keys(JSON.parse(created.text)), ['message', 'service-description'])
   t.equal((await post(TOKEN)).headers['x-waiter-operation-result'], 'token-no-op')
   t.equal((await post({ ...TOKEN, version: '2' })).headers['x-waiter-operation-result'], 'token-updated')
   t.equal((await post(TOKEN, '/token?token=hello', { 'if-match': 'E-0' })).status, 412)
@@ -173,20 +173,20 @@ t.test('tokens', async t => {
   t.match(JSON.parse(read.text), { ...TOKEN, version: '2', owner: 'alice' })
   t.match(read.headers.etag, /^E-/)
   const full = await get({ path: '/token?token=hello&include=metadata' })
-  t.same(
+  t.strictSame(
     ['cluster', 'last-update-time', 'last-update-user', 'owner', 'previous', 'root'].filter(key => !(key in full)),
     [],
   )
-  t.same(
+  t.strictSame(
     await get({ path: '/token', headers: { 'x-waiter-token': 'hello' } }),
     JSON.parse(read.text),
     'named by header',
   )
 
   const [listed] = await get({ path: '/tokens' })
-  t.same(keys(listed), ['maintenance', 'owner', 'reference-type->reference-name', 'token'])
+  t.strictSame(keys(listed), ['maintenance', 'owner', 'reference-type->reference-name', 'token'])
   const [detailed] = await get({ path: '/tokens?include=metadata&include=deleted' })
-  t.same(keys(detailed), [
+  t.strictSame(keys(detailed), [
     'deleted',
     'etag',
     'last-update-time',
@@ -197,7 +197,7 @@ t.test('tokens', async t => {
   ])
 
   const removed = await call({ method: 'DELETE', path: '/token?token=hello' })
-  t.same(JSON.parse(removed.text), { delete: 'hello', 'hard-delete': false, success: true })
+  t.strictSame(JSON.parse(removed.text), { delete: 'hello', 'hard-delete': false, success: true })
   t.equal(removed.headers['x-waiter-operation-result'], 'token-deleted')
   t.equal((await call({ path: '/token?token=hello' })).status, 404)
   t.equal((await call({ method: 'DELETE', path: '/token?token=absent' })).status, 404)
@@ -209,7 +209,7 @@ t.test('tokens', async t => {
   ] as const) {
     const response = await post(body, '/token?token=bad')
     t.equal(response.status, 400, sentence)
-    t.same(keys(JSON.parse(response.text)['waiter-error']), [...ERROR_KEYS, 'waiter-token'].sort(), sentence)
+    t.strictSame(keys(JSON.parse(response.text)['waiter-error']), [...ERROR_KEYS, 'waiter-token'].sort(), sentence)
   }
   t.equal((await post('x'.repeat(8 * 1024 * 1024), '/token?token=huge')).status, 413)
   t.equal(
@@ -229,7 +229,7 @@ t.test('services', async t => {
   link.services = [exampleView(ID), exampleView(`${ID}-other`)]
   await t.test('GET /apps', async t => {
     const [app] = await get({ path: '/apps' })
-    t.same(keys(app), [
+    t.strictSame(keys(app), [
       'instance-counts',
       'last-request-time',
       'request-metrics',
@@ -250,7 +250,7 @@ t.test('services', async t => {
     })
     const [detailed] = await get({ path: '/apps?effective-parameters=true&include=healthy-instances' })
     t.equal(detailed['effective-parameters']['max-instances'], 500)
-    t.same(detailed.instances['healthy-instances'].map(keys), [['host', 'id', 'port', 'started-at']])
+    t.strictSame(detailed.instances['healthy-instances'].map(keys), [['host', 'id', 'port', 'started-at']])
   })
   await t.test('GET /apps with filters', async t => {
     const count = async (query: string): Promise<number> => (await get({ path: `/apps?${query}` })).length
@@ -267,7 +267,7 @@ t.test('services', async t => {
   })
   await t.test('GET /apps/:id', async t => {
     const app = await get({ path: `/apps/${ID}` })
-    t.same(keys(app), [
+    t.strictSame(keys(app), [
       'instances',
       'last-request-time',
       'num-active-instances',
@@ -283,13 +283,13 @@ t.test('services', async t => {
     ])
     t.match(app, { 'num-active-instances': 2, 'num-routers': 1, 'router-id': ROUTER_ID })
     const lists = app.instances
-    t.same(keys(lists), ['active-instances', 'failed-instances', 'killed-instances'])
+    t.strictSame(keys(lists), ['active-instances', 'failed-instances', 'killed-instances'])
     t.equal(lists['active-instances'].length, 2)
     const required = [
       ...['exit-code', 'extra-ports', 'flags', 'health-check-status', 'healthy?', 'host', 'id', 'log-directory'],
       ...['log-url', 'message', 'port', 'service-id', 'shell-scheduler/pid', 'started-at', 'status'],
     ]
-    t.same(
+    t.strictSame(
       required.filter(key => !(key in lists['active-instances'][0])),
       [],
     )
@@ -299,7 +299,7 @@ t.test('services', async t => {
   await t.test('DELETE /apps/:id', async t => {
     const response = await call({ method: 'DELETE', path: `/apps/${ID}?timeout=1000` })
     t.match(JSON.parse(response.text), { message: `Deleted ${ID}`, result: 'deleted', 'service-id': ID, success: true })
-    t.same(link.deleted, [ID])
+    t.strictSame(link.deleted, [ID])
     const absent = await call({ method: 'DELETE', path: '/apps/absent' })
     t.equal(absent.status, 404)
     t.match(JSON.parse(absent.text), { result: 'no-such-service-exists', success: false })
@@ -307,7 +307,7 @@ t.test('services', async t => {
   })
   await t.test('GET /apps/:id/logs', async t => {
     const base = `/apps/${ID}/logs?instance-id=${ID}.1&host=127.0.0.8`
-    t.same(await get({ path: base }), [
+    t.strictSame(await get({ path: base }), [
       { name: 'stdout', type: 'file', size: 5, url: `http://localhost:${port}${base}&file=stdout` },
       { name: 'sub', type: 'directory', path: 'sub' },
     ])
@@ -327,12 +327,12 @@ t.test('services', async t => {
 t.test('the state', async t => {
   const { json: get, link, call } = await startTestRouter(t)
   const index = await get({ path: '/state' })
-  t.same(keys(index), ['details', 'router-id', 'routers'])
-  t.same(index.routers, { [ROUTER_ID]: 'http://127.0.0.1:9091' })
+  t.strictSame(keys(index), ['details', 'router-id', 'routers'])
+  t.strictSame(index.routers, { [ROUTER_ID]: 'http://127.0.0.1:9091' })
   for (const [name, url] of Object.entries(index.details)) {
     const { pathname } = new URL(String(url))
     const part = await get({ path: pathname })
-    t.same(keys(part), ['router-id', 'state'], name)
+    t.strictSame(keys(part), ['router-id', 'state'], name)
   }
   t.match((await get({ path: '/state/leader' })).state, { 'leader-id': 'node-1', 'leader?': true, term: 3 })
   await call({
@@ -344,15 +344,16 @@ t.test('the state', async t => {
   const id = (await call({ path: '/service-id', headers: { 'x-waiter-token': 'app.test' } })).text
   const waiting = call({ path: '/x', headers: { host: 'app.test', 'x-waiter-queue-timeout': '200' } })
   t.equal((await waiting).status, 503)
-  t.same(link.needs, [id])
+  t.strictSame(link.needs, [id])
   const { state } = await get({ path: `/state/${id}` })
-  t.match(state, { 'responder-state': { 'instance-id->state': {}, 'waiting-requests': 0 } })
+  t.match(state, { 'responder-state': { 'waiting-requests': 0 } })
+  t.strictSame(state['responder-state']['instance-id->state'], {})
   t.match(state['request-counts'], { total: 1, outstanding: 0, 'generic-error': 1 })
   t.match(state.retries, { available: 20, granted: 0, denied: 0 })
-  t.same(keys((await get({ path: '/state/local-usage' })).state), [id])
+  t.strictSame(keys((await get({ path: '/state/local-usage' })).state), [id])
   t.equal((await get({ path: `/state/waiter-service-gone-${'0f'.repeat(16)}` })).state['responder-state'], null)
   link.failure = new Error('away')
-  t.same((await get({ path: '/state' })).routers, {}, 'without a leader, what this router knows')
+  t.strictSame((await get({ path: '/state' })).routers, {}, 'without a leader, what this router knows')
 })
 
 t.test('which service a request means', async t => {
@@ -407,5 +408,5 @@ t.test('a ping that finds no instance in time', async t => {
     path: '/waiter-ping?exclude=service-state',
     headers: { 'x-waiter-token': 'app.test', 'x-waiter-timeout': '50' },
   })
-  t.same(keys(brief['service-state']), ['result', 'service-id'])
+  t.strictSame(keys(brief['service-state']), ['result', 'service-id'])
 })

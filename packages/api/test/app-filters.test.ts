@@ -52,7 +52,10 @@ t.test('what nobody can mean is refused', async t => {
 t.test('a filter cannot find out a variable that whoever asks may not see', async t => {
   t.equal(selects('env.COLOUR=red', false), false)
   t.equal(selects('env.COLOUR=r.*', false), false)
-  t.same(visibleDescription({ env: { SECRET: 'x' }, name: 'a' }, false), { env: { SECRET: '<hidden>' }, name: 'a' })
+  t.strictSame(visibleDescription({ env: { SECRET: 'x' }, name: 'a' }, false), {
+    env: { SECRET: '<hidden>' },
+    name: 'a',
+  })
 })
 
 t.test('parts of a file', async t => {
@@ -71,6 +74,6 @@ t.test('parts of a file', async t => {
     ['lines=1-2', { kind: 'whole' }],
     ['bytes=99999999999999999999-', { kind: 'whole' }],
   ] as const)
-    t.same(parseByteRange(header, 10), wanted, String(header))
-  t.same(parseByteRange('bytes=0-', 0), { kind: 'unsatisfiable' }, 'an empty file has no part')
+    t.strictSame(parseByteRange(header, 10), wanted, String(header))
+  t.strictSame(parseByteRange('bytes=0-', 0), { kind: 'unsatisfiable' }, 'an empty file has no part')
 })

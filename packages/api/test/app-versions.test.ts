@@ -21,9 +21,9 @@ t.test('what answers in place of a service that is not healthy is shown on reque
   const sourceTokens = [[{ token: 'app', version: String(etag) }]]
   link.services = [{ ...example, summary: { ...example.summary, sourceTokens } }]
   const shown = await get({ path: `/apps/${latest}?include=token-fallback&include=references` })
-  t.same(shown['token-fallback'], { 'service-id': former })
-  t.same(shown['current-for-tokens'], ['app'])
-  t.same((await get({ path: '/apps?include=token-fallback' }))[0]['token-fallback'], { 'service-id': former })
+  t.strictSame(shown['token-fallback'], { 'service-id': former })
+  t.strictSame(shown['current-for-tokens'], ['app'])
+  t.strictSame((await get({ path: '/apps?include=token-fallback' }))[0]['token-fallback'], { 'service-id': former })
   t.notOk('token-fallback' in (await get({ path: `/apps/${latest}` })), 'only on request')
 })
 
@@ -62,21 +62,21 @@ t.test('ejecting by hand: an instance rests, unless it is unknown or in use', as
     const { status, text } = await call({ method: 'POST', path: '/eject', body: JSON.stringify(body) })
     return { status, body: JSON.parse(text) }
   }
-  t.same(await get({ path: `/ejected/${ID}` }), { 'ejected-instances': [] })
-  t.same(await eject(`${ID}.b`), { status: 200, body: { 'instance-id': `${ID}.b`, 'eject-period': 60_000 } })
-  t.same(await get({ path: `/ejected/${ID}` }), { 'ejected-instances': [`${ID}.b`] })
+  t.strictSame(await get({ path: `/ejected/${ID}` }), { 'ejected-instances': [] })
+  t.strictSame(await eject(`${ID}.b`), { status: 200, body: { 'instance-id': `${ID}.b`, 'eject-period': 60_000 } })
+  t.strictSame(await get({ path: `/ejected/${ID}` }), { 'ejected-instances': [`${ID}.b`] })
   const slot = router.table.get(ID)?.machine.reserve(performance.now())
   t.equal(slot?.instanceId, `${ID}.a`, 'the other one serves')
   const message = 'Unable to eject instance.'
-  t.same(await eject(`${ID}.a`), {
+  t.strictSame(await eject(`${ID}.a`), {
     status: 423,
     body: { 'instance-id': `${ID}.a`, message, reason: 'in-use' },
   })
-  t.same(await eject('other'), {
+  t.strictSame(await eject('other'), {
     status: 503,
     body: { 'instance-id': 'other', message, reason: 'no-such-instance' },
   })
-  t.same(await get({ path: '/ejected/unknown' }), { 'ejected-instances': [] })
+  t.strictSame(await get({ path: '/ejected/unknown' }), { 'ejected-instances': [] })
   if (slot !== undefined) router.table.get(ID)?.release(slot, 'success')
 })
 
@@ -120,11 +120,12 @@ t.test('a service that does not run can be looked at and overridden once somebod
   const { call, json: get } = await startTestRouter(t)
   await call({ method: 'POST', path: '/token?token=app', body: JSON.stringify({ ...TOKEN, version: '1' }) })
   const id = (await call({ path: '/service-id', headers: { 'x-waiter-token': 'app' } })).text
-  t.same(await get({ path: '/apps' }), [])
-  t.match(await get({ path: `/apps/${id}` }), {
+  t.strictSame(await get({ path: '/apps' }), [])
+  const inactive = await get({ path: `/apps/${id}` })
+  t.strictSame(inactive.instances, { 'active-instances': [], 'failed-instances': [], 'killed-instances': [] })
+  t.match(inactive, {
     status: 'Inactive',
     'service-description': { cmd: 'serve', version: '1' },
-    instances: { 'active-instances': [], 'failed-instances': [], 'killed-instances': [] },
     'num-active-instances': 0,
     'resource-usage': { cpus: 0, mem: 0 },
     'last-request-time': '',

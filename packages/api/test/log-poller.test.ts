@@ -15,21 +15,24 @@ async function poll(logs, probe) {
 const onlyBSpeaks = queries => queries.map(query => (query === 'b' ? null : 'nothing'))
 
 t.test('silent logs share one call, and clients of one log share a read', async t => {
-  t.same(await poll(['a', 'b', 'c', 'b'], onlyBSpeaks), {
+  t.strictSame(await poll(['a', 'b', 'c', 'b'], onlyBSpeaks), {
     calls: ['probe 3', 'read b'],
     answers: ['nothing', 'lines of b', 'nothing', 'lines of b'],
   })
 })
 
 t.test('a single log is read directly, and very many take several calls', async t => {
-  t.same((await poll(['a'], onlyBSpeaks)).calls, ['read a'])
-  t.same((await poll([...Array(70).keys()], onlyBSpeaks)).calls, ['probe 50', 'probe 20'])
+  t.strictSame((await poll(['a'], onlyBSpeaks)).calls, ['read a'])
+  t.strictSame((await poll([...Array(70).keys()], onlyBSpeaks)).calls, ['probe 50', 'probe 20'])
 })
 
 t.test('a leader of an earlier release is asked for each log', async t => {
-  t.same((await poll(['a', 'b'], () => undefined)).answers, ['lines of a', 'lines of b'])
+  t.strictSame((await poll(['a', 'b'], () => undefined)).answers, ['lines of a', 'lines of b'])
 })
 
 t.test('every client gets the error of a failed call', async t => {
-  t.same((await poll(['a', 'b'], () => Promise.reject(new Error('no leader')))).answers, ['no leader', 'no leader'])
+  t.strictSame((await poll(['a', 'b'], () => Promise.reject(new Error('no leader')))).answers, [
+    'no leader',
+    'no leader',
+  ])
 })

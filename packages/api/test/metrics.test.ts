@@ -38,7 +38,7 @@ t.test('a histogram counts what is below a power of two exactly', async t => {
   const clamped = new LogHistogram()
   clamped.record(-5)
   clamped.record(1e18)
-  t.same([clamped.quantiles()?.['0.0'], clamped.quantiles()?.['1.0']], [0, 2 ** 31 - 1], 'what no bucket holds')
+  t.strictSame([clamped.quantiles()?.['0.0'], clamped.quantiles()?.['1.0']], [0, 2 ** 31 - 1], 'what no bucket holds')
 })
 
 t.test('a meter follows the rate over about a minute', async t => {
@@ -65,18 +65,21 @@ t.test('metrics of several routers', async t => {
     timers: { process: { count: 3, value: { '0.0': 1, '0.5': 6, '1.0': 9 } } },
     meters: { 'request-rate': { count: 4, value: 1.5 } },
   }
-  t.same(aggregateMetrics([one, other]), {
+  t.strictSame(aggregateMetrics([one, other]), {
     counters: { total: 5, 'instance-counts': { healthy: 2 }, 'response-status': { 200: 1, 503: 2 } },
     timers: { process: { count: 4, value: { '0.0': 1, '0.5': 5, '1.0': 9 } } },
     meters: { 'request-rate': { count: 5, value: 2 } },
   })
-  t.same(aggregateMetrics([]), {})
-  t.same(aggregateMetrics([{ timers: { process: { count: 0, value: {} } } }, one]).timers, one.timers)
+  t.strictSame(aggregateMetrics([]), {})
+  t.strictSame(aggregateMetrics([{ timers: { process: { count: 0, value: {} } } }, one]).timers, one.timers)
 })
 
 t.test('metrics by a part of their name', async t => {
   const tree = { services: { a: { counters: { total: 1 } }, b: {} }, waiter: { core: { total: 2, other: 3 } } }
-  t.same(keepMatching(tree, 'total'), { services: { a: { counters: { total: 1 } } }, waiter: { core: { total: 2 } } })
-  t.same(keepMatching(tree, 'waiter.core'), { waiter: { core: { total: 2, other: 3 } } })
-  t.same(keepMatching(tree, 'nothing'), {})
+  t.strictSame(keepMatching(tree, 'total'), {
+    services: { a: { counters: { total: 1 } } },
+    waiter: { core: { total: 2 } },
+  })
+  t.strictSame(keepMatching(tree, 'waiter.core'), { waiter: { core: { total: 2, other: 3 } } })
+  t.strictSame(keepMatching(tree, 'nothing'), {})
 })

@@ -26,9 +26,9 @@ t.test('overrides are merged over what is stored, and known at once', async t =>
   t.equal(await service.read('s'), undefined)
   await merge({ 'min-instances': 2 })
   const expected = { overrides: { 'max-instances': 7, 'min-instances': 2 }, 'last-updated-by': 'bob', time: 5 }
-  t.same(await merge({ 'max-instances': 7 }, 'bob'), expected)
-  t.same(await service.read('s'), expected)
-  t.same(mirror.find('s'), expected)
+  t.strictSame(await merge({ 'max-instances': 7 }, 'bob'), expected)
+  t.strictSame(await service.read('s'), expected)
+  t.strictSame(mirror.find('s'), expected)
   t.equal(await service.clear('s'), true)
   t.equal(await service.clear('s'), false)
   t.equal(mirror.find('s'), undefined)
@@ -47,7 +47,7 @@ t.test('what the rules refuse is a 400 with their sentence', async t => {
 t.test('two writers at once both get through', async t => {
   const { service, merge } = setUp()
   await Promise.all([merge({ 'min-instances': 2 }), merge({ 'max-instances': 7 }), merge({ 'scale-factor': 0.5 })])
-  t.same((await service.read('s'))?.overrides, { 'max-instances': 7, 'min-instances': 2, 'scale-factor': 0.5 })
+  t.strictSame((await service.read('s'))?.overrides, { 'max-instances': 7, 'min-instances': 2, 'scale-factor': 0.5 })
 })
 
 t.test('a writer who never gets through is told to try again', async t => {

@@ -46,7 +46,7 @@ async function world(t: Test) {
 t.test("without run-as-user, an administrator reads the owner's idle service, and others do not", async t => {
   const { write, read } = await world(t)
   const id = await write(BASE)
-  t.same(await read('bob'), [id])
+  t.strictSame(await read('bob'), [id])
   t.ok((await read('alice')).includes(id))
   t.notOk((await read('eve')).includes(id))
 })
@@ -55,7 +55,7 @@ t.test('an incomplete version does not hide the logs of earlier ones', async t =
   const { write, read } = await world(t)
   const id = await write(BASE)
   await write({ cmd: 'serve' })
-  t.same(await read('bob'), [id])
+  t.strictSame(await read('bob'), [id])
 })
 
 t.test('a version that is written during a read is part of the answer', async t => {
@@ -67,5 +67,5 @@ t.test('a version that is written during a read is part of the answer', async t 
     ids.unshift(await write({ ...BASE, version: '2' }))
     return await readOutput(query)
   }
-  t.same(await read('bob', '&cursor=start'), ids)
+  t.strictSame(await read('bob', '&cursor=start'), ids)
 })

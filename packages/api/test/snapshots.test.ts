@@ -21,7 +21,7 @@ async function restoreSnapshot(store: KeyValueStore, bytes: Buffer, force: boole
     await take(bytes.subarray(0, half))
     await take(bytes.subarray(half))
   }, directory)
-  t.same(readdirSync(directory), [], 'what waits on the disk has no name')
+  t.strictSame(readdirSync(directory), [], 'what waits on the disk has no name')
   try {
     return await snapshot.restore(store, force)
   } finally {
@@ -45,8 +45,8 @@ t.test('a snapshot has what people have told, and goes into an empty cluster', a
   const told = { 'tokens/a': '1', 'overrides/s': '2', 'suspensions/s': '3', 'withdrawals/a': '4' }
   const bytes = await takeSnapshot(await storeWith({ ...told, 'members/1': 'x', 'routers/n/1': 'y' }), header)
   const empty = await storeWith({ 'members/7': 'z' })
-  t.same(await restoreSnapshot(empty, bytes, false), { written: 4, removed: 0, pieces: 1 })
-  t.same(await contentOf(empty), { ...told, 'members/7': 'z' }, 'who the members are is its own')
+  t.strictSame(await restoreSnapshot(empty, bytes, false), { written: 4, removed: 0, pieces: 1 })
+  t.strictSame(await contentOf(empty), { ...told, 'members/7': 'z' }, 'who the members are is its own')
 })
 
 t.test('what is there is replaced only by force', async t => {
@@ -58,9 +58,9 @@ t.test('what is there is replaced only by force', async t => {
     status: 409,
     message: /it has 3 entries\. With --force/,
   })
-  t.same(await contentOf(store), before)
-  t.same(await restoreSnapshot(store, bytes, true), { written: 2, removed: 1, pieces: 1 })
-  t.same(await contentOf(store), { 'tokens/a': 'new', 'tokens/b': 'same', 'members/1': 'x' })
+  t.strictSame(await contentOf(store), before)
+  t.strictSame(await restoreSnapshot(store, bytes, true), { written: 2, removed: 1, pieces: 1 })
+  t.strictSame(await contentOf(store), { 'tokens/a': 'new', 'tokens/b': 'same', 'members/1': 'x' })
 })
 
 t.test('only a forced restore makes other clusters drop the tokens that Redis has lost', async t => {
@@ -89,7 +89,7 @@ t.test('a damaged one changes nothing; one that is disturbed says so', async t =
   const bytes = await takeSnapshot(await storeWith({ 'tokens/a': '1' }), header)
   const store = await storeWith({})
   await t.rejects(restoreSnapshot(store, bytes.subarray(1), true), { code: 'WTR_SNAPSHOT_CORRUPT', status: 400 })
-  t.same(await contentOf(store), {})
+  t.strictSame(await contentOf(store), {})
   const disturbed: KeyValueStore = {
     ...store,
     list: prefix => store.list(prefix),
@@ -144,7 +144,7 @@ t.test('whenever whoever restores dies, the cluster has what it had, or all of t
       seen.add(is(Object.fromEntries(Object.entries(OLD).sort())) ? 'old' : is(restored) ? 'new' : 'half')
     }
   }
-  t.same([...seen].sort(), ['new', 'old'])
+  t.strictSame([...seen].sort(), ['new', 'old'])
 })
 
 t.test('what is too much for one write goes in small pieces; a store that writes single keys gets those', async t => {
@@ -153,11 +153,11 @@ t.test('what is too much for one write goes in small pieces; a store that writes
   const bytes = await takeSnapshot(await storeWith(large), header)
   const store = await storeWith({})
   t.match(await restoreSnapshot(store, bytes, false), { written: 13, pieces: 13 })
-  t.same(await contentOf(store), large)
+  t.strictSame(await contentOf(store), large)
   const { compareAndSetAll: _absent, ...single } = await storeWith({ 'tokens/z': '1' })
   const small = await takeSnapshot(await storeWith({ 'tokens/a': '1', 'tokens/b': '2' }), header)
   t.match(await restoreSnapshot(single, small, true), { written: 2, removed: 1, pieces: 3 })
-  t.same(await contentOf(single), { 'tokens/a': '1', 'tokens/b': '2' })
+  t.strictSame(await contentOf(single), { 'tokens/a': '1', 'tokens/b': '2' })
 })
 
 t.test('a large restoration that breaks off leaves each key old or new, and can be repeated', async t => {
@@ -168,14 +168,14 @@ t.test('a large restoration that breaks off leaves each key old or new, and can 
   const store = await storeWith(before)
   await t.rejects(restoreSnapshot(dyingAt(store, 7, true), bytes, true), /died at 7/)
   const half = await contentOf(store)
-  t.same(
+  t.strictSame(
     Object.entries(half).filter(([key, value]) => value !== before[key] && value !== after[key]),
     [],
   )
   const isNew = Object.entries(half).filter(([key, value]) => value === after[key]).length
   t.equal(isNew, 6)
   t.match(await restoreSnapshot(store, bytes, true), { written: 14, pieces: 1 })
-  t.same(await contentOf(store), after)
+  t.strictSame(await contentOf(store), after)
 })
 
 t.test('a control node that is away for a moment breaks nothing off, whatever became of the write', async t => {
@@ -194,8 +194,8 @@ t.test('a control node that is away for a moment breaks nothing off, whatever be
         return outcome as never
       },
     }
-    t.same(await restoreSnapshot(shaky, bytes, true), { written: 4, removed: 1, pieces: 1 })
-    t.same(await contentOf(store), { 'members/1': 'x', ...NEW })
+    t.strictSame(await restoreSnapshot(shaky, bytes, true), { written: 4, removed: 1, pieces: 1 })
+    t.strictSame(await contentOf(store), { 'members/1': 'x', ...NEW })
   }
 })
 

@@ -62,7 +62,7 @@ t.test('rows follow tokens, services, withdrawals and leaders', async t => {
   t.match(withdrawn, { 'serving-version': '1', reason: 'Version 2 was withdrawn. Slow.' })
   await call({ method: 'DELETE', path: '/token?token=shop' })
   const left = await rows({ epoch: 'b', changed: [one] })
-  t.same(
+  t.strictSame(
     left.map(({ name }: { name: string }) => name),
     [one.id],
     'the token is gone, and the new leader has one service',
@@ -99,7 +99,7 @@ t.test('a rollback skips withdrawn and equal versions, and keeps who controls th
   )
   t.equal((await post('/token-rollback?token=shop', {}, { 'if-match': 'E-0' })).status, 412)
   await post('/token-rollback?token=shop')
-  t.same(await json({ path: '/token?token=shop' }), {
+  t.strictSame(await json({ path: '/token?token=shop' }), {
     ...BASE,
     version: '1',
     owner: 'alice',
@@ -116,7 +116,7 @@ t.test('a withdrawn version shows its output while other instances still start',
   const successions = [{ kind: 'withdrawn' }] as unknown as typeof view.summary.successions
   const instances = view.instances.map(record => ({ ...record, stderrTail: 'no database' }))
   t.equal(detailsOfView({ ...view, instances }).failure, undefined)
-  t.same(detailsOfView({ ...view, instances, summary: { ...view.summary, successions } }).failure?.output, [
+  t.strictSame(detailsOfView({ ...view, instances, summary: { ...view.summary, successions } }).failure?.output, [
     'no database',
   ])
 })

@@ -131,13 +131,13 @@ t.test('what is done to a token, and how that is said', async t => {
     JSON.parse(answer.text).message,
   ]
   const created = await ask({ body: { ...TOKEN, editor: 'bob' } })
-  t.same(result(created), [200, 'token-created', 'Successfully created app'])
-  t.same(JSON.parse(created.text)['service-description'], TOKEN, 'parameters only')
+  t.strictSame(result(created), [200, 'token-created', 'Successfully created app'])
+  t.strictSame(JSON.parse(created.text)['service-description'], TOKEN, 'parameters only')
   const same = await ask({ body: { ...TOKEN, editor: 'bob' } })
-  t.same(result(same), [200, 'token-no-op', 'No changes detected for app'])
+  t.strictSame(result(same), [200, 'token-no-op', 'No changes detected for app'])
   t.equal(same.headers.etag, created.headers.etag)
   const edited = await ask({ user: 'bob', body: { ...TOKEN, editor: 'bob', version: '2' } })
-  t.same(result(edited), [200, 'token-updated', 'Successfully updated app'], 'by its editor')
+  t.strictSame(result(edited), [200, 'token-updated', 'Successfully updated app'], 'by its editor')
   const read = await ask({ method: 'GET', path: '/token?token=app&include=metadata' })
   t.match(JSON.parse(read.text), {
     cluster: 'waiter',
@@ -150,21 +150,21 @@ t.test('what is done to a token, and how that is said', async t => {
   })
   t.equal(read.headers.etag, edited.headers.etag)
   const shown = JSON.parse((await ask({ method: 'GET' })).text)
-  t.same(shown, { ...TOKEN, version: '2', editor: 'bob', owner: 'alice' }, 'without system metadata')
+  t.strictSame(shown, { ...TOKEN, version: '2', editor: 'bob', owner: 'alice' }, 'without system metadata')
 
   const removed = await ask({ method: 'DELETE', headers: { 'if-match': `"${edited.headers.etag}"` } })
-  t.same(JSON.parse(removed.text), { delete: 'app', 'hard-delete': false, success: true })
+  t.strictSame(JSON.parse(removed.text), { delete: 'app', 'hard-delete': false, success: true })
   t.match(removed.headers, { 'x-waiter-operation-result': 'token-deleted', etag: edited.headers.etag })
   t.equal((await ask({ method: 'DELETE' })).status, 404, 'it is gone')
   t.equal((await ask({ method: 'GET' })).status, 404)
   const deleted = await ask({ method: 'GET', path: '/token?token=app&include=deleted&include=metadata' })
   t.match(JSON.parse(deleted.text), { deleted: true, version: '2' })
-  t.same((await ask({ method: 'GET', path: '/tokens' })).text, '[]')
+  t.strictSame((await ask({ method: 'GET', path: '/tokens' })).text, '[]')
   t.match(JSON.parse((await ask({ method: 'GET', path: '/tokens?include=deleted,metadata' })).text), [
     { token: 'app', deleted: true, etag: null },
   ])
   const again = await ask({ body: { ...TOKEN, version: '3' } })
-  t.same(result(again), [200, 'token-created', 'Successfully created app'])
+  t.strictSame(result(again), [200, 'token-created', 'Successfully created app'])
   t.equal(
     JSON.parse((await ask({ method: 'GET', path: '/token?token=app&include=metadata' })).text).previous.version,
     '2',
@@ -195,6 +195,6 @@ t.test('what is done to a token, and how that is said', async t => {
     user: 'root',
     headers: { 'if-match': String(copied.headers.etag) },
   })
-  t.same(JSON.parse(erased.text), { delete: 'app', 'hard-delete': true, success: true })
+  t.strictSame(JSON.parse(erased.text), { delete: 'app', 'hard-delete': true, success: true })
   t.equal((await ask({ method: 'GET', path: '/token?token=app&include=deleted' })).status, 404, 'without a trace')
 })

@@ -34,12 +34,14 @@ t.test('a watch of tokens', async t => {
     const router = await startTestRouter(t)
     await post(router, 'first')
     const documents = await watch(t, router)
-    t.match(await documents.next(), {
+    const initial = await documents.next()
+    t.match(initial, {
       id: /./,
       type: 'INITIAL',
       'reference-type': 'token',
-      object: [{ token: 'first', owner: 'alice', maintenance: false, 'reference-type->reference-name': {} }],
+      object: [{ token: 'first', owner: 'alice', maintenance: false }],
     })
+    t.strictSame(initial.object[0]['reference-type->reference-name'], {})
     await post(router, 'second')
     const event = await documents.next()
     t.match(event, {
@@ -185,7 +187,7 @@ t.test('the small endpoints', async t => {
     router.watch.isDeaf = true
     const entry = await router.store.get('tokens/app')
     await router.store.compareAndSet('tokens/unheard', 0, entry?.value ?? '')
-    t.same(await router.json({ method: 'POST', path: '/tokens/reindex' }), {
+    t.strictSame(await router.json({ method: 'POST', path: '/tokens/reindex' }), {
       message: 'Successfully re-indexed',
       tokens: 3,
     })
@@ -194,8 +196,8 @@ t.test('the small endpoints', async t => {
   })
   await t.test('POST /tokens/refresh', async t => {
     const refresh = async (body: string) => await router.call({ method: 'POST', path: '/tokens/refresh', body })
-    t.same(JSON.parse((await refresh('{"token":"app","owner":"alice"}')).text), { success: true })
-    t.same(JSON.parse((await refresh('{"index":true}')).text), { success: true })
+    t.strictSame(JSON.parse((await refresh('{"token":"app","owner":"alice"}')).text), { success: true })
+    t.strictSame(JSON.parse((await refresh('{"index":true}')).text), { success: true })
     t.equal((await refresh('{}')).status, 400)
     t.equal((await refresh('no json')).status, 400)
   })

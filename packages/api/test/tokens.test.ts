@@ -355,9 +355,9 @@ t.test('the token service', async t => {
     await remove(false)
     t.equal(replica.find('app')?.record.deleted, true)
     await post('3')
-    t.match(await remove(true, replica.find('app')?.etag), {})
+    await remove(true, replica.find('app')?.etag)
     t.equal(replica.find('app'), undefined)
-    t.same(await tokens.read('app'), { record: undefined, version: 0 })
+    t.strictSame(await tokens.read('app'), { record: undefined, version: 0 })
   })
 
   await t.test('when somebody else was quicker, it decides anew on what is there now', async t => {
@@ -461,6 +461,6 @@ t.test('what one owner stores is bounded, and a token can always be deleted', as
     await remove('one')
     await remove('two')
     t.ok(replica.usageOf('alice').deletedBytes < 500)
-    t.same(replica.usageOf('bob'), { liveTokens: 0, liveBytes: 0, deletedBytes: 0 })
+    t.strictSame(replica.usageOf('bob'), { liveTokens: 0, liveBytes: 0, deletedBytes: 0 })
   })
 })

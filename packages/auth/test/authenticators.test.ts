@@ -102,14 +102,19 @@ t.test('API keys', async t => {
   t.equal(twice[0], twice[1], 'the second time it is remembered')
   t.match(keys.authenticate(exchangeOf({}), undefined), { error: { headers: [['www-authenticate', /^Basic realm/]] } })
   t.match(keys.authenticate(exchangeOf({ authorization: 'Bearer x' }), undefined), {
-    error: { headers: [[], ['www-authenticate', 'Bearer realm="waiter", error="invalid_token"']] },
+    error: {
+      headers: [
+        ['www-authenticate', /^Basic realm/],
+        ['www-authenticate', 'Bearer realm="waiter", error="invalid_token"'],
+      ],
+    },
   })
 })
 
 t.test('a proxy in front names the user', async t => {
   const isTrustedAddress = createAddressTest(['10.0.0.0/8', '::1'])
   const trusted = createTrustedHeader({ header: 'x-user', isTrustedAddress }, createIdentity)
-  t.same(trusted.privateHeaders, ['x-user'])
+  t.strictSame(trusted.privateHeaders, ['x-user'])
   t.equal(outcomeOf(trusted, { 'x-user': 'alice' }, '10.1.2.3'), 'alice')
   t.equal(outcomeOf(trusted, { 'x-user': 'alice' }, '::1'), 'alice')
   t.equal(outcomeOf(trusted, { 'x-user': 'alice' }, '::ffff:10.1.2.3'), 'alice', 'IPv4 on a socket for both')
@@ -207,9 +212,9 @@ t.test('a cookie first, unless a web token speaks for itself', async t => {
   const one = new RequestAuthentication(cookies, createOneUser('carol', createIdentity))
   t.equal(outcomeOf(one, { cookie }), 'carol', 'one user is who he is')
   const known = several.byCookie(exchangeOf({ cookie }))
-  t.same(known && several.cookiesFor(known, false), [], 'who came with a cookie gets none')
+  t.strictSame(known && several.cookiesFor(known, false), [], 'who came with a cookie gets none')
   const byToken = { kind: 'known', identity: createIdentity('alice', 'jwt', 'a.e30.c'), expiresAtMs: 1 } as const
-  t.same(several.cookiesFor(byToken, true), [], 'nor who shows a token each time')
+  t.strictSame(several.cookiesFor(byToken, true), [], 'nor who shows a token each time')
 })
 
 t.test('what the proxy in front says counts before a cookie', async t => {
@@ -267,5 +272,5 @@ t.test('a bounded map forgets its oldest', async t => {
   map.set('b', 2)
   map.set('a', 3)
   map.set('c', 4)
-  t.same([map.get('a'), map.get('b'), map.get('c'), map.size], [undefined, 2, 4, 2])
+  t.strictSame([map.get('a'), map.get('b'), map.get('c'), map.size], [undefined, 2, 4, 2])
 })

@@ -236,7 +236,7 @@ t.test('keys come and go', async t => {
   const answers = await Promise.all(
     Array.from({ length: 20 }, () => whoIs(router, bearer(provider.token(HOST, { key: createSigningKey('EdDSA') })))),
   )
-  t.same([...new Set(answers.map(({ status }) => status))], [401])
+  t.strictSame([...new Set(answers.map(({ status }) => status))], [401])
   t.equal(provider.keyFetches, 1)
   t.equal(
     (await whoIs(router, bearer(provider.token(HOST, { key: before })))).status,
@@ -254,7 +254,8 @@ t.test('while the provider is down', async t => {
   t.match(detailOf(answer), /key of the token is not known/)
   const asRoot = { host: HOST, ...HTTPS, ...bearer(ROOT_KEY) }
   const { state } = await router.json({ path: '/state/jwt-auth-server', headers: asRoot })
-  t.match(state, { 'key-ids': [], 'last-update-time': null, problem: /answered 503/ })
+  t.strictSame(state['key-ids'], [])
+  t.match(state, { 'last-update-time': null, problem: /answered 503/ })
 })
 
 t.test('without an identity provider a web token is none of anybody’s', async (t: Test) => {

@@ -99,7 +99,7 @@ t.test('while the provider fails, the keys from before remain, and it is asked l
     await world.tick()
     delays.push(world.timer?.delayMs)
   }
-  t.same(delays, [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000, 60_000])
+  t.strictSame(delays, [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000, 60_000])
   t.ok(await world.keys.find('one', 'EdDSA'))
   t.match(world.keys.state(), { 'key-ids': ['one'], problem: /it answered 500/ })
   world.publish(one)
@@ -155,7 +155,7 @@ t.test('answers that are no key sets, and keys that are none', async t => {
     world.answer = () => answer
     world.keys.start()
     await world.settle()
-    t.same(world.keys.state()['key-ids'], ids, story)
+    t.strictSame(world.keys.state()['key-ids'], ids, story)
     const key = ids[0] === 'leaked' ? await world.keys.find('leaked', 'EdDSA') : undefined
     if (key !== undefined) t.equal(key.type, 'public', 'only what everybody may know')
     world.keys.stop()

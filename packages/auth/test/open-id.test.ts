@@ -201,7 +201,7 @@ t.test('what the provider gives for the code', async t => {
     provider.extraClaims = claims
     const answer = await finish()
     t.match([answer.status, JSON.parse(answer.text)['waiter-error'].details.reason], [401, reason], story)
-    t.same(
+    t.strictSame(
       setCookiesOf(answer).filter(one => one.startsWith('x-waiter-auth=')),
       [],
       story,
@@ -286,10 +286,10 @@ t.test('does the token log people in?', async t => {
     const { status, text } = await world.get(host, '/.well-known/oidc/v1/openid-enabled')
     return [status, JSON.parse(text)]
   }
-  t.same(await enabled('hello'), [200, { 'client-id': 'hello', enabled: true, token: 'hello' }])
-  t.same(await enabled('no'), [404, { 'client-id': 'no', enabled: false, token: 'no' }])
-  t.same(await enabled('open'), [404, { 'client-id': 'open', enabled: false, token: 'open' }])
-  t.same(await enabled('waiter.example.com'), [404, { 'client-id': 'waiter.example.com', enabled: false }])
+  t.strictSame(await enabled('hello'), [200, { 'client-id': 'hello', enabled: true, token: 'hello' }])
+  t.strictSame(await enabled('no'), [404, { 'client-id': 'no', enabled: false, token: 'no' }])
+  t.strictSame(await enabled('open'), [404, { 'client-id': 'open', enabled: false, token: 'open' }])
+  t.strictSame(await enabled('waiter.example.com'), [404, { 'client-id': 'waiter.example.com', enabled: false }])
 })
 
 t.test('modes and signs', async t => {

@@ -25,16 +25,18 @@ async function find(settings: EndpointSettings, answer: unknown) {
 
 t.test('what is configured needs no document', async t => {
   const keysUrl = 'https://login.example.com/keys'
-  t.match(await find({ keysUrl }, undefined), { asked: [], keysUrl, known: { authorizeUri: undefined } })
+  const found = await find({ keysUrl }, undefined)
+  t.strictSame(found.asked, [])
+  t.match(found, { keysUrl, known: { authorizeUri: undefined } })
 })
 
 t.test('the rest is in the document of the issuer', async t => {
   const tokenUri = 'https://inside.example.com/token'
   const found = await find({ discoveryIssuer: ISSUER, tokenUri, userInfoUri: undefined }, DOCUMENT)
-  t.same(found.asked, ['https://login.example.com/tenant/.well-known/openid-configuration'])
+  t.strictSame(found.asked, ['https://login.example.com/tenant/.well-known/openid-configuration'])
   t.equal(found.keysUrl, DOCUMENT.jwks_uri)
   const authorizeUri = DOCUMENT.authorization_endpoint
-  t.same(found.known, { keysUrl: DOCUMENT.jwks_uri, authorizeUri, tokenUri, userInfoUri: undefined })
+  t.strictSame(found.known, { keysUrl: DOCUMENT.jwks_uri, authorizeUri, tokenUri, userInfoUri: undefined })
 })
 
 t.test('documents that are not believed', async t => {

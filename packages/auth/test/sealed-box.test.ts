@@ -9,7 +9,7 @@ const boxOf = (changes: Partial<SealedBoxOptions> = {}) =>
 t.test('what was sealed opens, and says nothing until then', async t => {
   const value = ['alice@EXAMPLE', 1, { 'expires-at': 2 }]
   const sealed = boxOf().seal(value)
-  t.same(boxOf().open(sealed), value, 'in another router, too')
+  t.strictSame(boxOf().open(sealed), value, 'in another router, too')
   t.match(sealed, /^v1\.[\w-]{8}\.[\w-]+$/, 'fit for a cookie')
   t.notMatch(Buffer.from(sealed.split('.')[2] ?? '', 'base64url').toString('latin1'), /alice/)
   t.not(boxOf().seal(value), sealed, 'never the same twice')

@@ -42,7 +42,7 @@ t.test('every request says who sends it', async t => {
     },
     { credentials },
   )
-  t.same(await api.listTokens({ owner: 'a b', include: ['metadata', 'deleted'] }), [])
+  t.strictSame(await api.listTokens({ owner: 'a b', include: ['metadata', 'deleted'] }), [])
   t.match(seen, [
     {
       accept: 'application/json',
@@ -61,7 +61,7 @@ t.test('a read is repeated while the leader is away, a write is not', async t =>
     response.end(count < 3 ? waiterError('no leader') : '[]')
   }
   const reading = await start(t, refuse)
-  t.same(await reading.api.listTokens({}), [])
+  t.strictSame(await reading.api.listTokens({}), [])
   t.equal(reading.requests(), 3)
   const writing = await start(t, (_, response) => {
     response.statusCode = 503

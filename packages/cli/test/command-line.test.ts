@@ -24,7 +24,7 @@ t.test('a token’s life: apply, tokens, ping, show, logs, delete', async t => {
 
   file('hello.json', { token: 'hello', ...HELLO, version: '2', env: { B: 'x' } })
   const updated = await run(['apply', '-f', hello, '--json'])
-  t.same(JSON.parse(updated.stdout).results, [
+  t.strictSame(JSON.parse(updated.stdout).results, [
     {
       token: 'hello',
       cluster: waiter.url,
@@ -170,9 +170,9 @@ t.test('cluster logs: what Waiter itself logs, as text', async t => {
     const { stdout } = await run(['cluster', 'logs', '--data-dir', 'data', ...args], { url: '' })
     return [...stdout.matchAll(/node-1-router {2}(\w+)$/gm)].map(([, message]) => message as string)
   }
-  t.same(await messages(), ['first', 'second', 'third'])
-  t.same(await messages('--level', 'debug', '-n', '3'), ['fine', 'second', 'third'])
-  t.same(await messages('--level', 'warn', 'data/logs/waiter.log'), ['third'])
+  t.strictSame(await messages(), ['first', 'second', 'third'])
+  t.strictSame(await messages('--level', 'debug', '-n', '3'), ['fine', 'second', 'third'])
+  t.strictSame(await messages('--level', 'warn', 'data/logs/waiter.log'), ['third'])
   t.match(await run(['cluster', 'logs', '--data-dir', 'none'], { url: '' }), {
     code: 1,
     stderr: /no logs in .*none/,

@@ -61,8 +61,8 @@ t.test('what a configuration says', async t => {
   })
   const config = await loadConfig(undefined, place)
   const basic = { kind: 'basic', user: 'alice', pass: 'one' }
-  t.same(config.http, { retries: 0, connectTimeoutMs: 500, readTimeoutMs: 7_000 })
-  t.same(config.clusters, [
+  t.strictSame(config.http, { retries: 0, connectTimeoutMs: 500, readTimeoutMs: 7_000 })
+  t.strictSame(config.clusters, [
     { name: 'first', url: 'http://f', credentials: basic, isDefaultForCreate: false, syncGroup: undefined },
     { name: 'East', url: 'http://east.example.com', credentials: basic, isDefaultForCreate: true, syncGroup: 'all' },
     {
@@ -73,11 +73,11 @@ t.test('what a configuration says', async t => {
       syncGroup: undefined,
     },
   ])
-  t.same(place.errors, [])
+  t.strictSame(place.errors, [])
   const names = (wanted: { cluster?: string; url?: string }) =>
     chooseClusters(config, wanted).map(cluster => cluster.name)
-  t.same(names({}), ['first', 'East', 'west'])
-  t.same(names({ cluster: 'east' }), ['East'])
+  t.strictSame(names({}), ['first', 'East', 'west'])
+  t.strictSame(names({ cluster: 'east' }), ['East'])
   t.match(chooseClusters(config, { url: 'h:1' }), [{ name: 'http://h:1', url: 'http://h:1', credentials: basic }])
   t.throws(() => names({ cluster: 'north' }), { code: 'WTR_USAGE', message: /"north".*first, East, west/ })
   t.throws(() => names({ cluster: 'east', url: 'x' }), { code: 'WTR_USAGE' })
@@ -132,7 +132,7 @@ t.test('mistakes are named, passwords are not', async t => {
 })
 
 t.test('URLs as people write them', async t => {
-  t.same(parseClusterUrl('HTTP://Host:80/'), { ok: true, value: 'http://host' })
-  t.same(parseClusterUrl('[::1]:9091'), { ok: true, value: 'http://[::1]:9091' })
+  t.strictSame(parseClusterUrl('HTTP://Host:80/'), { ok: true, value: 'http://host' })
+  t.strictSame(parseClusterUrl('[::1]:9091'), { ok: true, value: 'http://[::1]:9091' })
   for (const bad of ['', 'http://', 'a b', 'h?x=1', 'h#x', 'file:///etc/passwd']) t.notOk(parseClusterUrl(bad).ok, bad)
 })

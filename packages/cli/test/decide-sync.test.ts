@@ -67,7 +67,7 @@ t.test('what becomes of a token', async t => {
       ['of one name and content', { a: copy(2), b: copy(1, { root: 'b', 'last-update-user': 'bob' }) }, { b: write }],
       ['of one name and person', { a: copy(2), b: copy(1, { root: 'b', cmd: 'y' }) }, { b: write }],
     ]
-  for (const [story, readings, steps] of rows) t.same(codes(readings), steps, story)
+  for (const [story, readings, steps] of rows) t.strictSame(codes(readings), steps, story)
 })
 
 t.test('a write replaces what was read, and nothing else', async t => {

@@ -59,7 +59,7 @@ t.test('a bad version is withdrawn, tried again, and rolled back', async t => {
   file('database', '')
   t.match(await run(['retry', 'shop', '--wait']), { code: 0, stdout: /Version 2 of shop serves/ })
   const { versions } = await json('history', 'shop')
-  t.same(
+  t.strictSame(
     versions.map(({ state }: { state: string }) => state),
     ['serving', 'superseded'],
     'a retry takes no room in the history',

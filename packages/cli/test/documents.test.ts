@@ -27,8 +27,8 @@ t.test('one token or many, YAML or JSON', async t => {
   ]
   for (const [story, text, token, names] of rows) {
     const { documents, problems } = read(text, token)
-    t.same(problems, [], story)
-    t.same(
+    t.strictSame(problems, [], story)
+    t.strictSame(
       documents.map(document => document.token),
       names,
       story,
@@ -88,5 +88,5 @@ t.test('what is wrong with a token is known before a Waiter is asked', async t =
     t.equal(found.length, 1, `${story}: ${found}`)
     t.match(found[0], pattern, story)
   }
-  t.same(complaints(`${head}cmd: ls\ncpus: 0.1\nversion: "1"\nhttps-redirect: false\nprofile: theirs\n`), [])
+  t.strictSame(complaints(`${head}cmd: ls\ncpus: 0.1\nversion: "1"\nhttps-redirect: false\nprofile: theirs\n`), [])
 })

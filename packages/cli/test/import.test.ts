@@ -72,16 +72,16 @@ const GREETER = {
 t.test('import prints tokens, and says what is left out', async t => {
   const printed = await commandLine.runHere(['import', commandLine.file('ksvc.yaml', PRINTED)])
   t.match(printed, { code: 0, stderr: 'waiter: 1 other object is left out: only Services of Knative are converted\n' })
-  t.same(parse(printed.stdout), GREETER)
+  t.strictSame(parse(printed.stdout), GREETER)
 
   const named = await commandLine.runHere(['import', '-', '--domain', 'example.com', '--run-as-user', 'shop'], {
     stdin: PRINTED,
   })
-  t.same(parse(named.stdout), { ...GREETER, token: 'greeter.shop.example.com', 'run-as-user': 'shop' })
+  t.strictSame(parse(named.stdout), { ...GREETER, token: 'greeter.shop.example.com', 'run-as-user': 'shop' })
 
   const two = `${service('containers: [{image: a}]')}\n---\n${service('containers: [{image: b}]').replace('hello', 'other')}`
   const both = await commandLine.runHere(['import', '-'], { stdin: two })
-  t.same(
+  t.strictSame(
     parseAllDocuments(both.stdout).map(document => document.get('token')),
     ['hello', 'other'],
   )
@@ -192,7 +192,7 @@ t.test('what Knative says, and what it becomes', async t => {
     const { body, notes } = convertService(parse(service(spec, annotations)))
     t.match(body, expected, story)
     const others = notes.filter(({ message }) => !message.startsWith('containerConcurrency: 0 is no limit'))
-    t.same(others, [], `${story}: nothing is left out`)
+    t.strictSame(others, [], `${story}: nothing is left out`)
   }
 })
 
@@ -258,7 +258,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
          volumeMounts: [{name: site, mountPath: /site}, {name: host, mountPath: /host}]}]`)
   const { stdout, stderr } = await commandLine.runHere(['import', '-'], { stdin })
   const token = parse(stdout)
-  t.same(token.env, { B: 'b', PORT: '80' })
+  t.strictSame(token.env, { B: 'b', PORT: '80' })
   t.has(token, {
     image: 'a',
     gpus: 2,
@@ -266,7 +266,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
     'node-selector': { pool: 'gpu' },
     tolerations: [{ key: 'spot', operator: 'Exists' }],
   })
-  t.same(token['pod-template'].spec, {
+  t.strictSame(token['pod-template'].spec, {
     imagePullSecrets: [{ name: 'registry' }],
     volumes: [{ name: 'site', configMap: { name: 'site' } }],
     initContainers: [{ name: 'migrate', image: 'c' }],
@@ -283,7 +283,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
     ],
   })
   const reported = Array.from(stderr.matchAll(/hello: (\S+):/g), ([, field]) => field)
-  t.same(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'readinessProbe', 'spec'])
+  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'readinessProbe', 'spec'])
   t.match(stderr, /must grant .*secrets db.*service-accounts reader.*`namespace: default`/)
 })
 

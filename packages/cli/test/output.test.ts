@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { countOf } from '@waiter/base'
 import fc from 'fast-check'
 import t from 'tap'
@@ -30,8 +31,8 @@ t.test('changes are found at any depth', async t => {
     ['text that would steer a terminal', {}, { 'a\u001b[2J': '\u009bx\n' }, ['+ a\\u001b[2J: "\\u009bx\\n"']],
     ['a long value', {}, { cmd: 'x'.repeat(500) }, [`+ cmd: "${'x'.repeat(159)}…`]],
   ]
-  for (const [story, from, to, lines] of rows) t.same(computeChanges(from, to).map(renderChange), lines, story)
-  t.same(computeChanges({ env: { A: '1' } }, { env: { A: '2' }, mem: 1 }).map(hideValues), [
+  for (const [story, from, to, lines] of rows) t.strictSame(computeChanges(from, to).map(renderChange), lines, story)
+  t.strictSame(computeChanges({ env: { A: '1' } }, { env: { A: '2' }, mem: 1 }).map(hideValues), [
     { op: 'change', path: ['env', 'A'] },
     { op: 'add', path: ['mem'], to: 1 },
   ])
@@ -45,8 +46,9 @@ t.test('applied to the old document, changes make the new one', async t => {
   fc.assert(
     fc.property(document, document, (from, to) => {
       const changes = computeChanges(from, to)
-      t.same(normalise(changes.reduce(patch, from)), normalise(to))
-      t.same(computeChanges(to, to), [])
+      // tap's strictSame takes a key named `constructor` for the class of the object.
+      t.ok(isDeepStrictEqual(normalise(changes.reduce(patch, from)), normalise(to)))
+      t.strictSame(computeChanges(to, to), [])
     }),
     { seed: 5, numRuns: 300 },
   )
@@ -60,7 +62,7 @@ t.test('data for programs: whole, and harmless on a terminal', async t => {
   ] as const) {
     const text = await renderData(data, format)
     t.equal(printable(text), text, format)
-    t.same(parse(text), data, format)
+    t.strictSame(parse(text), data, format)
   }
 })
 
@@ -122,14 +124,14 @@ t.test('a table leaves columns out where a terminal is narrow', async t => {
   const widths = (columns: number | undefined): readonly string[] =>
     renderTable(head, rows, { columns, spare: ['Owner', 'State'] }).split('\n')
   const all = ['Id                Owner  State', 'waiter-service-1  alice  Running']
-  t.same(widths(undefined), all, 'not a terminal')
-  t.same(widths(32), all, 'just enough')
-  t.same(widths(31), [
+  t.strictSame(widths(undefined), all, 'not a terminal')
+  t.strictSame(widths(32), all, 'just enough')
+  t.strictSame(widths(31), [
     'Id                State',
     'waiter-service-1  Running',
     '(not shown for lack of room: Owner; --json has everything)',
   ])
-  t.same(widths(10).slice(0, 2), ['Id', 'waiter-service-1'], 'what identifies a row stays')
+  t.strictSame(widths(10).slice(0, 2), ['Id', 'waiter-service-1'], 'what identifies a row stays')
 })
 
 t.test('lines of the log, for people', async t => {

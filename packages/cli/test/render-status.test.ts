@@ -32,7 +32,7 @@ const render = (services: readonly ShownRow[], linesMax: number) =>
 t.test('long names, versions and reasons fit into 80 columns, and stay text', async t => {
   const name = 'n'.repeat(70)
   const lines = render([ROW, { ...ROW, name, url: `http://${name}.example.com/`, 'needs-attention': false }], Infinity)
-  t.same(
+  t.strictSame(
     lines.filter(line => line.length > 80 || /\p{Cc}/u.test(line)),
     [],
   )

@@ -100,7 +100,7 @@ t.test('what only a deleted token led to stops at once', async t => {
     const services = await waiter.api('/apps?name=going')
     return services.length === 0 || undefined
   }, 'the service to be gone')
-  t.same(
+  t.strictSame(
     waiter.instanceProcesses().filter(({ serviceId }) => serviceId?.includes('going')),
     [],
   )

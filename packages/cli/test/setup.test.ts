@@ -23,7 +23,7 @@ t.test('an upgrade keeps the configuration and the release that runs', async t =
     machine.write(`/opt/waiter/releases/${name}/file`, '')
   machine.link('/opt/waiter/current', 'releases/2-bbbbbbbb')
   const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/')])
-  t.same(stdout.match(/(?<=remove \/opt\/waiter\/releases\/).*/g), ['1-aaaaaaaa', '3-cccccccc.new'])
+  t.strictSame(stdout.match(/(?<=remove \/opt\/waiter\/releases\/).*/g), ['1-aaaaaaaa', '3-cccccccc.new'])
   t.notMatch(stdout, '/etc/waiter/')
 })
 

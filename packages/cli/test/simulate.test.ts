@@ -27,7 +27,7 @@ void t.test('requests are read in the forms that programs and spreadsheets write
     'start,duration,note\n0,1.5,# 1\n300.5,0.25\n',
     'start,end\n0,1.5\n300.5,300.75\n',
   ])
-    t.same(
+    t.strictSame(
       workloadOf(text).services.flatMap(({ starts, durations }) => [...starts, ...durations]),
       [0, 300.5, 1.5, 0.25],
       JSON.stringify(text),
@@ -42,7 +42,10 @@ void t.test('ignored columns and guessed durations are reported', async t => {
 
 void t.test('counts and rates are spread over their intervals', async t => {
   const { starts } = workloadOf('time,count\n0,100\n60,0\n180,50\n').services[0]!
-  t.same([starts.length, starts.filter(at => at < 60).length, starts.filter(at => at > 170).length], [150, 100, 50])
+  t.strictSame(
+    [starts.length, starts.filter(at => at < 60).length, starts.filter(at => at > 170).length],
+    [150, 100, 50],
+  )
   t.ok(Math.abs(workloadOf('minute,rps\n0,10\n1,40\n').requests - 3_000) < 200)
   t.ok(Math.abs(workloadOf('0.5,1000\n1.5,2000\n').requests - 3_000) < 200)
 })
@@ -98,7 +101,7 @@ void t.test('policies and their variants are compared', async t => {
 void t.test('the result says if max-instances has limited a policy', async t => {
   const file = commandLine.file('flood.csv', `start,duration\n${'0,60\n'.repeat(9)}`)
   const { stdout } = await simulate('--trace', file, '--policy', 'adaptive,kpa:max-instances=2')
-  t.same(stdout.match(/^.* reached max-instances \(\d+\)/gm), ['kpa:max-instances=2 reached max-instances (2)'])
+  t.strictSame(stdout.match(/^.* reached max-instances \(\d+\)/gm), ['kpa:max-instances=2 reached max-instances (2)'])
 })
 
 void t.test('wrong options say how to fix them', async t => {
@@ -140,6 +143,6 @@ void t.test('recorded demand is replayed with the settings and the start time of
   const result = JSON.parse((await run('2h')).stdout)
   t.match(result, { requests: 4, slots: 4, 'start-seconds': 7 })
   t.equal(Math.floor(result.baseline['instance-seconds']), 17)
-  t.same(result.policies[0].parameters, { 'concurrency-level': 4, price: 40 })
+  t.strictSame(result.policies[0].parameters, { 'concurrency-level': 4, price: 40 })
   t.match(await run('1m'), { code: 1, stderr: /recorded no requests for shop/ })
 })

@@ -100,7 +100,7 @@ t.test('create and update by file', async t => {
   t.match(await run(['update', '--json', json, '--cpus', '2', '--no-override']), { code: 0 })
   t.match(await tokenOf('filed'), { cpus: 0.1 })
   t.match(await run(['update', 'filed', '--yaml', '-'], { stdin: 'env: {C: "3"}' }), { code: 0 })
-  t.same((await tokenOf('filed')).env, { C: '3' }, 'a file replaces a map')
+  t.strictSame((await tokenOf('filed')).env, { C: '3' }, 'a file replaces a map')
 
   const template = ['cmd: run $size $', '{what} $$PORT0\n'].join('')
   const context = file('context.yaml', 'size: small\n')

@@ -56,7 +56,7 @@ t.test('tokens come to be the same everywhere, with their history', async t => {
   t.equal(codeOf(first, 'there', east), 'success/sync-update')
   t.equal(codeOf(first, 'apart', west), 'success/skip-opt-out')
   t.equal((await read(west, 'apart')).status, 404)
-  for (const token of ['here', 'there']) t.same(await read(west, token), await read(east, token), token)
+  for (const token of ['here', 'there']) t.strictSame(await read(west, token), await read(east, token), token)
   t.match((await read(west, 'here')).body, { cluster: 'east', root: 'east', previous: { version: '1' } })
   t.match((await sync()).summary, { sync: { updated: 0 }, tokens: { 'previously-synced': 2, selected: 1 } })
 
@@ -102,14 +102,14 @@ t.test('backup, clean-up and restore', async t => {
   await put(west, 'kept', { version: '9' })
   const restored = await run('restore-tokens', 'all.json', west.url)
   t.match(restored, { code: 0, stdout: /here: kept\nkept: kept\nlost: restored\n/ })
-  t.same(await read(west, 'lost'), before, 'as it was')
+  t.strictSame(await read(west, 'lost'), before, 'as it was')
   t.match(await run('restore-tokens', 'all.json', west.url, '--force'), { code: 0, stdout: /kept: restored/ })
   t.equal((await read(west, 'kept')).body.version, '1')
   writeFileSync(file, '{"x1": 7}')
   t.match(await run('restore-tokens', 'all.json', west.url), { code: 1, stderr: /x1 has no description/ })
 
   t.match(await run('sanitize-tokens', west.url, '-r', 'l.*'), { code: 0, stdout: 'lost: written again\n' })
-  t.same((await read(west, 'lost')).etag, before.etag, 'nothing of it changes')
+  t.strictSame((await read(west, 'lost')).etag, before.etag, 'nothing of it changes')
   t.match(await run('sanitize-tokens', west.url, '-r', '('), { code: 2, stderr: /not a supported pattern/ })
 })
 

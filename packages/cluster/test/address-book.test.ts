@@ -14,11 +14,11 @@ t.test('the later address wins, until the store drops the member', async t => {
   book.setRecorded([member(1, 10)])
   t.notOk(book.learn([member(1, 9), member(1, 11, '')]), 'older and empty addresses are ignored')
   t.ok(book.learn([member(1, 11)]))
-  t.same(book.all, [member(1, 11)])
+  t.strictSame(book.all, [member(1, 11)])
   book.setRecorded([member(1, 12)])
-  t.same(book.all, [member(1, 12)])
+  t.strictSame(book.all, [member(1, 12)])
   book.setRecorded([])
-  t.same(book.all, [])
+  t.strictSame(book.all, [])
 })
 
 t.test('the file merges by the same rule, and keeps list and version over a restart', async t => {
@@ -28,7 +28,7 @@ t.test('the file merges by the same rule, and keeps list and version over a rest
   file.merge([member(1, 9), member(2, 11), member(3, 1)])
   const reopened = new AddressFile(path, silentLogger)
   t.notOk(reopened.take([], 5))
-  t.same(reopened.all, [member(1, 10), member(2, 11), member(3, 1)])
+  t.strictSame(reopened.all, [member(1, 10), member(2, 11), member(3, 1)])
 })
 
 t.test('a new address is later than the known one, even if the clock was set back', async t => {

@@ -25,8 +25,8 @@ t.test('the choice of voters', async t => {
     ['whoever votes stays', 'a1 b2* c3* d4*', [2, 3, 4]],
     ['whoever could at once is preferred', 'a1* b2 c3+ d4+', [1, 3, 4]],
   ]
-  for (const [story, candidates, voters] of rows) t.same(chooseVoters(parse(candidates)), voters, story)
-  t.same(chooseVoters([]), [])
+  for (const [story, candidates, voters] of rows) t.strictSame(chooseVoters(parse(candidates)), voters, story)
+  t.strictSame(chooseVoters([]), [])
 })
 
 t.test('with voters on three hosts no host has a majority, and asking again changes nothing', async t => {
@@ -48,7 +48,7 @@ t.test('with voters on three hosts no host has a majority, and asking again chan
         ...one,
         rank: voters.includes(one.id) ? ('voter' as const) : ('ready' as const),
       }))
-      t.same(chooseVoters(settled), voters)
+      t.strictSame(chooseVoters(settled), voters)
     }),
     { seed: 20_261_126, numRuns: 300 },
   )

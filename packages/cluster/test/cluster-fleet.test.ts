@@ -53,20 +53,20 @@ t.test('hosts are those that have control nodes; this one needs none to be reach
   await using view = new SchedulerView(fleet.scheduler)
   await view.until('what runs here', () => view.services.get('s')?.requested === 1)
   const hostIds = (): string[] => [...fleet.hostIds]
-  test.same(hostIds(), ['own'])
+  test.strictSame(hostIds(), ['own'])
   places = [...places, { hostId: 'b', address: '127.0.0.1:1' }, { hostId: 'b', address: '127.0.0.1:2' }]
   tell()
-  test.same(hostIds(), ['own', 'b'])
+  test.strictSame(hostIds(), ['own', 'b'])
   places = [
     { hostId: 'own', address: '' },
     { hostId: '', address: '' },
   ]
   tell()
-  test.same(hostIds(), ['own', 'b'], 'a member of an unknown host may be of that one')
+  test.strictSame(hostIds(), ['own', 'b'], 'a member of an unknown host may be of that one')
   places = [
     { hostId: 'own', address: '' },
     { hostId: 'c', address: '' },
   ]
   tell()
-  test.same(hostIds(), ['own', 'c'], 'also before it is known where it is')
+  test.strictSame(hostIds(), ['own', 'c'], 'also before it is known where it is')
 })

@@ -14,5 +14,5 @@ t.test('the first voter repeats its pre-vote, but does not interrupt its own ele
     mock.timers.tick(100)
     return node.campaign.mock.callCount()
   })
-  t.same(campaigns, [2, 2, 2, 2])
+  t.strictSame(campaigns, [2, 2, 2, 2])
 })

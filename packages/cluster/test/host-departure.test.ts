@@ -105,7 +105,7 @@ t.test('a host asks until nothing is left, and not any more once it stays', asyn
   departure.set(true)
   test.ok(departure.drains)
   test.equal(await within(ended.promise, 'the end'), 'emptied')
-  test.same(answers, [])
+  test.strictSame(answers, [])
   departure.set(false)
   test.equal(changes, 2)
   departure.stop()

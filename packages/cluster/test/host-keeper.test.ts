@@ -38,11 +38,11 @@ t.test('nothing is opened before a leader comes, and then once', async test => {
   const { createKeeper, opened } = createHost(test)
   const one = createKeeper('one')
   test.throws(() => one.current(), NOT_HERE)
-  test.same(opened, [])
+  test.strictSame(opened, [])
   const [kept, again] = await Promise.all([one.take({ term: 3 }), one.take({ term: 3 })])
   test.equal(kept.scheduler, again.scheduler)
   test.equal((await one.take({ term: 4 })).scheduler, kept.scheduler, 'the next leader finds it open')
-  test.same(opened, ['one'])
+  test.strictSame(opened, ['one'])
   test.ok(kept.capacity.cpus >= 1 && kept.capacity.memMb > 0)
 })
 
@@ -56,7 +56,7 @@ t.test('the process that the leader goes to takes over; the other one notices an
   await second.scheduler.scale('s', 2, { term: 3 })
   const third = await one.take({ term: 4 })
   test.not(third.scheduler, first.scheduler)
-  test.same(opened, ['one', 'two', 'one'])
+  test.strictSame(opened, ['one', 'two', 'one'])
   await one.stopAll(0)
 })
 

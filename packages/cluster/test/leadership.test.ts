@@ -53,9 +53,9 @@ t.test('it begins with the leadership and is halted within the turn in which tha
   const session = sessionOf(3)
   begun[0]?.done.resolve(session)
   await settle()
-  t.same(events, ['begin 3', 'serves 3'])
+  t.strictSame(events, ['begin 3', 'serves 3'])
   leadership.set(undefined)
-  t.same(events, ['begin 3', 'serves 3', 'halt 3', 'nobody'], 'at once')
+  t.strictSame(events, ['begin 3', 'serves 3', 'halt 3', 'nobody'], 'at once')
   t.ok(begun[0]?.signal.aborted)
 })
 
@@ -73,7 +73,7 @@ t.test('the next one waits until nothing of the former acts any more', async t =
   await settle()
   begun[1]?.done.resolve(sessionOf(7))
   await settle()
-  t.same(events.slice(-2), ['begin 7', 'serves 7'])
+  t.strictSame(events.slice(-2), ['begin 7', 'serves 7'])
   t.equal(leadership.current?.term, 7)
 })
 
@@ -85,7 +85,7 @@ t.test('a leadership that is lost while it begins never serves', async t => {
   begun[0]?.done.resolve(session)
   session.gone.resolve()
   await settle()
-  t.same(events, ['begin 3', 'halt 3'])
+  t.strictSame(events, ['begin 3', 'halt 3'])
   t.equal(leadership.current, undefined)
   leadership.set(4)
   await settle()
@@ -99,7 +99,7 @@ t.test('a beginning that fails is tried again while this node leads', async t =>
   while (begun.length < 2) await settle()
   begun[1]?.done.resolve(sessionOf(3))
   await settle()
-  t.same(events, ['begin 3', 'begin 3', 'serves 3'])
+  t.strictSame(events, ['begin 3', 'begin 3', 'serves 3'])
 })
 
 t.test('frozen, it keeps what runs, whatever becomes of the leadership', async t => {
@@ -112,7 +112,7 @@ t.test('frozen, it keeps what runs, whatever becomes of the leadership', async t
   leadership.set(undefined)
   leadership.set(9)
   await settle()
-  t.same(events, ['begin 3', 'serves 3'])
+  t.strictSame(events, ['begin 3', 'serves 3'])
   t.notOk(session.isHalted)
 })
 

@@ -35,7 +35,7 @@ t.test('a host forgets its highest term only when it joins another group', async
 })
 
 t.test('how many control nodes there are', async t => {
-  t.same([1, 2, 3, 4, 5, 6, 9].map(countControlNodes), [1, 1, 3, 3, 5, 5, 5])
+  t.strictSame([1, 2, 3, 4, 5, 6, 9].map(countControlNodes), [1, 1, 3, 3, 5, 5, 5])
 })
 
 t.test('over any history of starts ids are never given to another node, nor to a node that lost its log', async t => {
@@ -52,7 +52,7 @@ t.test('over any history of starts ids are never given to another node, nor to a
         const facts = { founding, hasDirectory: (id: number) => id !== lost, hasOthers: false }
         const plan = planMembers(file, nodesOf(nodes), facts)
         if ('lost' in plan) {
-          t.same(plan.lost, [lost])
+          t.strictSame(plan.lost, [lost])
           continue
         }
         if (file !== undefined && lost !== undefined) dead.add(lost)
@@ -69,7 +69,7 @@ t.test('over any history of starts ids are never given to another node, nor to a
           owners.set(id, node)
         }
         const wanted = members.filter(({ node }) => !plan.unwanted.includes(node))
-        t.same(wanted.map(({ node }) => node).sort(), nodesOf(nodes), 'each wanted node has one member')
+        t.strictSame(wanted.map(({ node }) => node).sort(), nodesOf(nodes), 'each wanted node has one member')
         const kept = isRetired ? wanted : members
         for (const { id } of members) if (!kept.some(member => member.id === id)) dead.add(id)
         file = { ...grown, members: kept.map(member => ({ ...member, 'has-started': true })) }
@@ -85,10 +85,12 @@ t.test('a majority of lost logs is not replaced by empty ones', async t => {
   const started = { ...file, members: file.members.map(member => ({ ...member, 'has-started': true })) }
   const lost = (ids: number[], hasOthers = false) =>
     planMembers(started, nodesOf(3), { founding, hasDirectory: id => !ids.includes(id), hasOthers })
-  t.same(lost([1, 3]), { lost: [1, 3] })
-  t.match(lost([2]), { newcomers: [{ node: 'node-2', replaces: 2 }], unwanted: [] })
+  t.strictSame(lost([1, 3]), { lost: [1, 3] })
+  const { newcomers, unwanted } = lost([2]) as MembersPlan
+  t.strictSame({ newcomers, unwanted }, { newcomers: [{ node: 'node-2', replaces: 2 }], unwanted: [] })
   t.match(lost([1, 2, 3], true), { newcomers: { length: 3 } }, 'members on other hosts may have the majority')
-  t.match(planMembers(file, nodesOf(3), none), { newcomers: [], file }, 'a start that died early')
+  const restarted = planMembers(file, nodesOf(3), none) as MembersPlan
+  t.strictSame([restarted.newcomers, restarted.file], [[], file], 'a start that died early')
   t.match(planMembers(started, ['node-2'], { ...none, hasDirectory: () => true }), { unwanted: ['node-1', 'node-3'] })
 })
 
@@ -103,11 +105,11 @@ t.test('a member that left is forgotten, its id is not', async t => {
   members.forget(3)
   t.notOk(existsSync(members.directoryOf(3)))
   const again = openOn(paths, 3)
-  t.same(
+  t.strictSame(
     again.file.members.map(({ id }) => id),
     [1, 2],
   )
-  t.same(again.newcomers, [{ node: 'node-3', replaces: 0 }])
+  t.strictSame(again.newcomers, [{ node: 'node-3', replaces: 0 }])
   again.add(4, 'node-3')
   t.match(openOn(paths, 3).file, { 'next-id': 5, members: [{ id: 1 }, { id: 2 }, { id: 4 }] })
 })
@@ -116,11 +118,13 @@ t.test('a host that joins belongs to the group that it joins, and to no other', 
   const paths = pathsIn(t.testdir())
   const [one, other] = ['1a'.repeat(16), '2b'.repeat(16)]
   const joined = openOn(paths, 1, one)
-  t.match(joined, { newcomers: [{ node: 'node-1', replaces: 0 }], file: { group: one, 'first-members': [] } })
+  t.match(joined, { newcomers: [{ node: 'node-1', replaces: 0 }], file: { group: one } })
+  t.strictSame(joined.file['first-members'], [])
   joined.add(4, 'node-1')
   t.throws(() => openOn(paths, 1, other), { code: 'WTR_WRONG_CLUSTER', message: /belongs to another cluster/ })
   joined.forget(4)
-  t.match(openOn(paths, 1, other).file, { group: other, members: [] }, 'one whose nodes have all left')
+  const { group, members } = openOn(paths, 1, other).file
+  t.strictSame({ group, members }, { group: other, members: [] }, 'one whose nodes have all left')
 })
 
 t.test('unreadable data stops the start, and the error says how to continue', async t => {

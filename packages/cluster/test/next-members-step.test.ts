@@ -20,7 +20,7 @@ t.test('nothing to do', async t => {
 })
 
 t.test('newcomers learn first, then become voters together', async t => {
-  t.same(nextMembersStep(conf({ voters: [1] }), [1, 2, 3], status({ 1: 1_000 })), {
+  t.strictSame(nextMembersStep(conf({ voters: [1] }), [1, 2, 3], status({ 1: 1_000 })), {
     kind: 'change',
     changes: [
       { kind: 'addLearner', id: 2 },
@@ -28,15 +28,15 @@ t.test('newcomers learn first, then become voters together', async t => {
     ],
   })
   const learning = conf({ voters: [1], learners: [2, 3] })
-  t.same(nextMembersStep(learning, [1, 2, 3], status({ 1: 1_000, 2: 1_000, 3: 5 })), { kind: 'wait' })
-  t.same(nextMembersStep(learning, [1, 2, 3], status({ 1: 1_000, 2: 950, 3: 1_000 })), {
+  t.strictSame(nextMembersStep(learning, [1, 2, 3], status({ 1: 1_000, 2: 1_000, 3: 5 })), { kind: 'wait' })
+  t.strictSame(nextMembersStep(learning, [1, 2, 3], status({ 1: 1_000, 2: 950, 3: 1_000 })), {
     kind: 'change',
     changes: [
       { kind: 'addVoter', id: 2 },
       { kind: 'addVoter', id: 3 },
     ],
   })
-  t.same(
+  t.strictSame(
     nextMembersStep(learning, [1, 2, 3], status({ 1: 9, 2: 0, 3: 9 }, { commit: 9 })),
     { kind: 'wait' },
     'never heard of',
@@ -44,13 +44,13 @@ t.test('newcomers learn first, then become voters together', async t => {
 })
 
 t.test('a member is replaced in one step, once its successor has everything', async t => {
-  t.same(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, -2, 3, 4], status({})), {
+  t.strictSame(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, -2, 3, 4], status({})), {
     kind: 'change',
     changes: [{ kind: 'addLearner', id: 4 }],
   })
   const replacing = conf({ voters: [1, 2, 3], learners: [4] })
-  t.same(nextMembersStep(replacing, [1, -2, 3, 4], status({ 4: 5 })), { kind: 'wait' }, 'three vote until then')
-  t.same(nextMembersStep(replacing, [1, -2, 3, 4], status({ 4: 999 })), {
+  t.strictSame(nextMembersStep(replacing, [1, -2, 3, 4], status({ 4: 5 })), { kind: 'wait' }, 'three vote until then')
+  t.strictSame(nextMembersStep(replacing, [1, -2, 3, 4], status({ 4: 999 })), {
     kind: 'change',
     changes: [
       { kind: 'addVoter', id: 4 },
@@ -58,7 +58,7 @@ t.test('a member is replaced in one step, once its successor has everything', as
     ],
   })
   const gone = [...wantedOf([1, 3, 4]), { id: 2, hostId: 'h', state: 'gone' as const }]
-  t.same(
+  t.strictSame(
     next(replacing, gone, status({ 4: 5 })),
     {
       kind: 'change',
@@ -72,7 +72,7 @@ t.test('a member is replaced in one step, once its successor has everything', as
 })
 
 t.test('a leaving learner is removed at once, a leaving leader after another node leads', async t => {
-  t.same(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, -2, -3], status({})), {
+  t.strictSame(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, -2, -3], status({})), {
     kind: 'change',
     changes: [
       { kind: 'remove', id: 2 },
@@ -80,39 +80,43 @@ t.test('a leaving learner is removed at once, a leaving leader after another nod
     ],
   })
   const group = conf({ voters: [1, 2, 3], learners: [4, 5] })
-  t.same(nextMembersStep(group, [1, -2, 3, 4, -5], status({ 4: 1 })), {
+  t.strictSame(nextMembersStep(group, [1, -2, 3, 4, -5], status({ 4: 1 })), {
     kind: 'change',
     changes: [{ kind: 'remove', id: 5 }],
   })
   const leader = status({ 1: 1_000, 2: 990, 3: 995, 4: 1_000 })
-  t.same(nextMembersStep(conf({ voters: [1, 2, 3], learners: [4] }), [-1, 2, 3, 4], leader), {
+  t.strictSame(nextMembersStep(conf({ voters: [1, 2, 3], learners: [4] }), [-1, 2, 3, 4], leader), {
     kind: 'transfer',
     to: 3,
   })
-  t.same(nextMembersStep(conf({ voters: [1], learners: [2] }), [-1, 2], status({ 1: 1_000, 2: 1_000 })), {
+  t.strictSame(nextMembersStep(conf({ voters: [1], learners: [2] }), [-1, 2], status({ 1: 1_000, 2: 1_000 })), {
     kind: 'change',
     changes: [
       { kind: 'addVoter', id: 2 },
       { kind: 'remove', id: 1 },
     ],
   })
-  t.same(nextMembersStep(conf({ voters: [1] }), [-1], status({ 1: 1_000 })), { kind: 'wait' }, 'never the last one')
+  t.strictSame(
+    nextMembersStep(conf({ voters: [1] }), [-1], status({ 1: 1_000 })),
+    { kind: 'wait' },
+    'never the last one',
+  )
 })
 
 t.test('a pending change is awaited; a voter that the store does not list stays', async t => {
   const joint = conf({ voters: [1], votersOutgoing: [1, 2, 3], autoLeave: true })
-  t.same(nextMembersStep(joint, [1], status({})), { kind: 'wait' })
+  t.strictSame(nextMembersStep(joint, [1], status({})), { kind: 'wait' })
   t.equal(nextMembersStep(conf({ voters: [1, 2, 3] }), [1], status({})), undefined)
 })
 
 t.test('a newcomer that never comes up does not keep another one from voting', async t => {
   const waiting = conf({ voters: [1], learners: [2, 3] })
-  t.same(
+  t.strictSame(
     nextMembersStep(waiting, [1, 2, 3], status({ 1: 1_000, 2: 1_000, 3: 0 })),
     { kind: 'wait' },
     'two are not enough',
   )
-  t.same(
+  t.strictSame(
     nextMembersStep(
       conf({ voters: [1], learners: [2, 3, 4] }),
       [1, 2, 3, 4],
@@ -130,8 +134,8 @@ t.test('a newcomer that never comes up does not keep another one from voting', a
 
 t.test('the voters after a departure can be computed in advance', async t => {
   const group = conf({ voters: [1, 2, 3] })
-  t.same(votersAfter(group, wantedOf([1, 2, -3]), status({ 1: 1_000, 2: 1_000 })), [1])
-  t.same(votersAfter(group, wantedOf([-1, -2, -3]), status({})), [])
+  t.strictSame(votersAfter(group, wantedOf([1, 2, -3]), status({ 1: 1_000, 2: 1_000 })), [1])
+  t.strictSame(votersAfter(group, wantedOf([-1, -2, -3]), status({})), [])
 })
 
 /** Members of hosts `a1` is of: their letter. Silent ones by how long they are. */

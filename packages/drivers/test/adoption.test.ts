@@ -60,12 +60,12 @@ t.test('after a crash of Waiter, instances are adopted with their ports and are 
   await view.until('listing', () => view.listings === 1)
   const facts = (all: readonly InstanceRecord[]) =>
     all.map(i => [i.instanceId, i.state, i.host, i.port, i.extra['shell-scheduler/pid']].join(' ')).sort()
-  t.same(facts(view.instances('s')), facts(waiter.instances), 'healthy in the very first listing')
+  t.strictSame(facts(view.instances('s')), facts(waiter.instances), 'healthy in the very first listing')
   timers.advance(60_000)
   await scheduler.scale('s', 3, TERM3)
   const three = await view.untilHealthy('s', 3)
   t.equal(new Set(three.map(instance => instance.port)).size, 3, 'adopted ports are not given again')
-  t.same(view.inState('s', 'failed'), [], 'and the grace period is over for those that were healthy once')
+  t.strictSame(view.inState('s', 'failed'), [], 'and the grace period is over for those that were healthy once')
   await t.rejects(scheduler.scale('s', 4, { term: 2 }), { code: 'WTR_FENCED' }, 'the fence survived the crash')
 })
 
@@ -146,7 +146,7 @@ t.test('a service file that cannot be read: the service is forgotten and its pro
   const { view } = await openScheduler(t, { dataDir })
   await view.until('listing', () => view.listings === 1)
   t.equal(view.services.size, 0)
-  t.same(await processesBelow(dataDir), [])
+  t.strictSame(await processesBelow(dataDir), [])
 })
 
 t.test('a crash between intent and spawn, and between spawn and its record, leaves nothing behind', async t => {
@@ -249,7 +249,7 @@ t.test('stopAll forgets the services: the next Waiter starts with nothing', asyn
   await scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 2, FENCE)
   await view.untilHealthy('s', 2)
   await scheduler.stopAll(1000)
-  t.same(await processesBelow(dataDir), [])
+  t.strictSame(await processesBelow(dataDir), [])
   const next = await reopen()
   await next.view.until('listing', () => next.view.listings === 1)
   t.equal(next.view.services.size, 0)

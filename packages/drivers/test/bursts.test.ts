@@ -30,7 +30,7 @@ t.test('instances of the fork server report exit codes, signals and output', asy
   const { scheduler, view, last, serverPid, reopen } = await startBurst(t)
   await scheduler.create(createExampleDefinition('s', 'echo $PPID >&2; exit 3'), 1, FENCE)
   const failed = await view.until('it has failed', () => view.inState('s', 'failed')[0])
-  t.same([failed.exitCode, Number(failed.stderrTail)], [3, serverPid])
+  t.strictSame([failed.exitCode, Number(failed.stderrTail)], [3, serverPid])
   process.kill(pidOf(last), 'SIGKILL')
   t.equal((await view.untilEnded('burst', last.instanceId)).message, 'Killed by signal SIGKILL')
 
@@ -40,7 +40,7 @@ t.test('instances of the fork server report exit codes, signals and output', asy
   await eventually(() => (isRunning(serverPid) ? undefined : true), 'the fork server to end')
   const next = await reopen()
   await next.view.until('the listing has come', () => next.view.instances('burst').length > 0)
-  t.same(next.view.inState('burst', 'starting').map(pidOf).sort(), pids, 'the next scheduler adopts them')
+  t.strictSame(next.view.inState('burst', 'starting').map(pidOf).sort(), pids, 'the next scheduler adopts them')
 })
 
 t.test('instances outlive the fork server and are still watched', async t => {
@@ -52,7 +52,7 @@ t.test('instances outlive the fork server and are still watched', async t => {
   t.equal((await view.untilEnded('burst', last.instanceId)).state, 'failed')
   await view.until('it is replaced', () => view.inState('burst', 'starting').length === BURST)
   await scheduler.delete('burst', FENCE)
-  t.same(await processesBelow(dataDir), [])
+  t.strictSame(await processesBelow(dataDir), [])
 })
 
 t.test('lowering the count drops exactly the surplus launches, also inside the fork server', async t => {

@@ -85,7 +85,7 @@ for (const [story, membership, mounts, files, want] of [
 ] as const) {
   t.test(`where cgroups belong: ${story}`, async t => {
     const read = (path: string): string | undefined => (files as Record<string, string>)[path]
-    t.same(findCgroupPlace({ membership, mounts, read }), want)
+    t.strictSame(findCgroupPlace({ membership, mounts, read }), want)
   })
 }
 
@@ -115,7 +115,7 @@ else {
       const [memory, environment] = JSON.parse(readFileSync(join(String(instance?.logDirectory), 'found'), 'utf8'))
       t.equal(memory, 300 * 2 ** 20)
       t.match(environment, { A: 'b', BASH_ENV: '/dev/null', PORT0: String(instance?.port) })
-      t.same(
+      t.strictSame(
         Object.keys(environment).filter(name => /CGROUP|GATE|WAITER_BASH/.test(name)),
         [],
       )
@@ -214,7 +214,7 @@ else {
     await second.view.untilEnded('s', lost.instanceId)
     await ended
     t.notOk(existsSync(lostPath))
-    t.same(Cgroup.find(keptPath)?.listPids(), [kept.extra['shell-scheduler/pid']])
+    t.strictSame(Cgroup.find(keptPath)?.listPids(), [kept.extra['shell-scheduler/pid']])
     await second.scheduler.stopAll(0)
     await eventually(() => !existsSync(keptPath) || undefined, 'the end of the cgroup that was adopted')
     t.ok(existsSync(foreign.path), 'cgroups of other programs are left alone')

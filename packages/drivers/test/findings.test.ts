@@ -21,7 +21,7 @@ for (const [story, cmd, want] of [
       () => view.inState('s', 'failed').length > 0 && view.inState('s', 'failed'),
     )
     const { check: _, ...findings } = failed?.findings ?? {}
-    t.same(findings, want)
+    t.strictSame(findings, want)
   })
 }
 
@@ -40,15 +40,15 @@ t.test('a slow start: the ports on which it listens instead of its own, until it
   })
   clearInterval(jump)
   const { content } = await scheduler.readLog(slow!, 'port', { offset: 0, length: 10 })
-  t.same(slow?.findings?.otherPorts, [Number(Buffer.from(content).toString())])
+  t.strictSame(slow?.findings?.otherPorts, [Number(Buffer.from(content).toString())])
   t.equal(slow?.findings?.stdoutTail, 'wrong port')
   process.kill(Number(slow?.extra['shell-scheduler/pid']), 'SIGUSR2')
   const [healthy] = await view.untilHealthy('s', 1)
-  t.same(Object.keys(healthy?.findings ?? {}), ['check'])
+  t.strictSame(Object.keys(healthy?.findings ?? {}), ['check'])
 })
 
 t.test('a slow start is looked into rarely', async t => {
-  t.same([0, 1, 2, 3, 4, 400].map(chooseInspectionDelayMs), [2000, 6000, 18_000, 54_000, 60_000, 60_000])
+  t.strictSame([0, 1, 2, 3, 4, 400].map(chooseInspectionDelayMs), [2000, 6000, 18_000, 54_000, 60_000, 60_000])
 })
 
 t.test('listening sockets are read from the beginning of the table', async t => {
@@ -56,7 +56,7 @@ t.test('listening sockets are read from the beginning of the table', async t => 
     `   0: 0100007F:${port} 00000000:0000 ${state} 00000000:00000000 00:00000000 00000000     0        0 ${inode} 1 0000000000000000 100 0 0 10 0`
   const head = '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode'
   const lines = [head, line('2711', '0A', 7), line('01BB', '0A', 8), line('0050', '01', 9), line('0051', '0A', 10), '']
-  t.same(
+  t.strictSame(
     [...parseListeners(lines.join('\n'))],
     [
       ['7', 10_001],

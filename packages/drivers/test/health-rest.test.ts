@@ -76,7 +76,7 @@ t.test(
     isAtRest = false
     nowMs += 4_000
     monitor.wake(0)
-    t.same(
+    t.strictSame(
       scheduled.map(({ delayMs }) => delayMs),
       [6_000],
       'used again: the far check comes when the interval is over',
@@ -87,7 +87,7 @@ t.test(
     t.equal(await check(), 60_000)
     nowMs += 30_000
     monitor.wake(3)
-    t.same(
+    t.strictSame(
       scheduled.map(({ delayMs }) => delayMs),
       [6],
       'used again after more than an interval: at once, one instance after the other',

@@ -26,7 +26,7 @@ for (const [story, cmd, want] of [
     const found = await view.until('the finding', () =>
       view.inState('s', 'starting').find(({ findings }) => findings?.check?.problem === want.problem),
     )
-    t.same(found.findings?.check, { path: '/up?x=1', port: found.port, ...want })
+    t.strictSame(found.findings?.check, { path: '/up?x=1', port: found.port, ...want })
     const isNews = (event: SchedulerEvent): boolean => event.kind === 'instance'
     const reports = view.history.filter(isNews).length
     t.ok(reports <= 4, `the same finding is reported once, not with every check: ${reports} reports`)

@@ -29,8 +29,8 @@ for (const [story, before] of [
     const [instance] = await view.untilHealthy('s', 1)
     t.ok((await processesBelow(dataDir)).length >= 2, 'there is something to leave')
     const result = await scheduler.kill({ ...instance!, graceMs: 300, reason: 'test' }, FENCE)
-    t.same(result, { kind: 'killed' })
-    t.same(await processesBelow(dataDir), [])
+    t.strictSame(result, { kind: 'killed' })
+    t.strictSame(await processesBelow(dataDir), [])
   })
 }
 
@@ -140,7 +140,7 @@ t.test('the longest grace period is reported before services are stopped', async
   await scheduler.create(define('c', 200), 0, FENCE)
   const told: number[] = []
   await scheduler.stopAll(5000, ms => told.push(ms))
-  t.same(told, [40_000])
+  t.strictSame(told, [40_000])
 })
 
 t.test('when the main process exits, the rest of its group is reaped and a replacement comes', async t => {
@@ -149,7 +149,7 @@ t.test('when the main process exits, the rest of its group is reaped and a repla
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
   await view.until('replaced', () => view.inState('s', 'failed').length >= 2)
   await scheduler.delete('s', FENCE)
-  t.same(await processesBelow(dataDir), [])
+  t.strictSame(await processesBelow(dataDir), [])
 })
 
 t.test('many instances are killed in parallel', async t => {
@@ -171,7 +171,7 @@ t.test('many instances are killed in parallel', async t => {
   t.equal(view.inState('s', 'killed').length, 0, 'all have their SIGTERM before the first has ended')
   timers.advance(GRACE_MS)
   await stopped
-  t.same(await processesBelow(dataDir), [])
+  t.strictSame(await processesBelow(dataDir), [])
 })
 
 t.test('only the newest twelve killed ones are listed, and their directories go', async t => {
@@ -181,7 +181,7 @@ t.test('only the newest twelve killed ones are listed, and their directories go'
   for (const instance of running) await scheduler.kill({ ...instance, graceMs: 0, reason: 'test' }, FENCE)
   await using fresh = new SchedulerView(scheduler)
   await fresh.until('listing', () => fresh.listings > 0)
-  t.same(
+  t.strictSame(
     fresh.instances('s').map(instance => instance.instanceId),
     running.slice(2).map(instance => instance.instanceId),
   )

@@ -21,7 +21,7 @@ for (const [story, host, want] of [
     await scheduler.create(createExampleDefinition('s', healthyCommand(host)), 1, FENCE)
     const [instance] = await view.untilHealthy('s', 1)
     t.match(instance?.host, want)
-    t.same(instance?.flags, ['has-connected', 'has-responded'])
+    t.strictSame(instance?.flags, ['has-connected', 'has-responded'])
     t.equal(instance?.healthCheckStatus, 200)
   })
 }
@@ -51,7 +51,7 @@ t.test('the process sees its ports, its directory and nothing of the environment
   t.equal(seen.get('HOME'), directory)
   t.equal(seen.get('WAITER_SANDBOX'), directory)
   t.equal(seen.get('WAITER_PASSWORD'), 'password of s')
-  t.same([seen.get('PORT0'), seen.get('PORT1'), seen.get('PORT2')].map(Number), [
+  t.strictSame([seen.get('PORT0'), seen.get('PORT1'), seen.get('PORT2')].map(Number), [
     instance?.port,
     ...(instance?.extraPorts ?? []),
   ])
@@ -160,9 +160,9 @@ t.test('never listening: killed some checks after the grace period', async t => 
   timers.fastForward(t)
   const ended = await view.untilEnded('s', String(instance?.instanceId))
   t.match(ended, { state: 'failed', message: 'Exceeded grace period of 30 seconds', exitCode: null })
-  t.same(ended.flags, ['never-passed-health-checks'])
+  t.strictSame(ended.flags, ['never-passed-health-checks'])
   await scheduler.delete('s', FENCE)
-  t.same(await processesBelow(dataDir), [])
+  t.strictSame(await processesBelow(dataDir), [])
 })
 
 t.test('a grace period of 0 never kills', async t => {
@@ -205,7 +205,7 @@ t.test('a server that hangs up is flagged so', async t => {
   const cmd = nodeCommand('require("node:net").createServer(s=>s.destroy()).listen(process.env.PORT0)')
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
   const seen = await view.until('hung up', () => view.instances('s').find(i => i.flags.includes('hangup-exception')))
-  t.same(seen.flags, ['has-connected', 'hangup-exception'])
+  t.strictSame(seen.flags, ['has-connected', 'hangup-exception'])
 })
 
 t.test('plain text on an https service is flagged as a TLS error', async t => {

@@ -53,8 +53,8 @@ for (const [story, membership, mounts, files, cpus, memory] of [
 ] as const) {
   t.test(`limits of the machine: ${story}`, async t => {
     const facts: CgroupFacts = { membership, mounts, read: path => (files as Record<string, string>)[path] }
-    t.same(findCpuLimits(facts), cpus)
-    t.same(findMemoryLimits(facts), memory)
+    t.strictSame(findCpuLimits(facts), cpus)
+    t.strictSame(findMemoryLimits(facts), memory)
     const size = readMachineSize(facts)
     t.ok(size.cpus > 0 && size.cpus <= (cpus[0] ?? 4096), 'cores')
     t.ok(size.memMb > 0 && size.memMb * MIB <= (memory[0] ?? 2 ** 50), 'memory')

@@ -32,7 +32,7 @@ t.test('where other hosts are, an instance is one that they reach', async test =
   await scheduler.create(alone, 1, FENCE)
   const [onHost] = await view.untilHealthy('s', 1)
   const [onAll] = await view.untilHealthy('all', 1)
-  test.same([onHost?.host, onAll?.host], [network.advertise, network.advertise])
+  test.strictSame([onHost?.host, onAll?.host], [network.advertise, network.advertise])
   timers.advance(alone.effective['grace-period-secs'] * 1000)
   timers.fastForward(test)
   const [failed] = await view.until('it is given up', () => {

@@ -73,16 +73,16 @@ t.test('output outlives the working directory, with its times and the cause of t
   const { sandbox, open, write } = setUp(t)
   const collector = open()
   write('early\nhalf', NOW_MS - 1000)
-  t.same(linesOf(await collector.read(ALL)), ['early'])
+  t.strictSame(linesOf(await collector.read(ALL)), ['early'])
   write(' a line')
   collector.finish(FAILED)
   rmSync(join(sandbox, 'stdout'))
-  t.same(linesOf(await open().read({ ...ALL, sinceMs: NOW_MS })), [
+  t.strictSame(linesOf(await open().read({ ...ALL, sinceMs: NOW_MS })), [
     'half a line',
     'Instance failed: Exited with code 1',
   ])
-  t.same(linesOf(await collector.read({ ...ALL, untilMs: NOW_MS - 1 })), ['early'])
-  t.same(linesOf(await collector.read({ ...ALL, instance: '.2' })), [])
+  t.strictSame(linesOf(await collector.read({ ...ALL, untilMs: NOW_MS - 1 })), ['early'])
+  t.strictSame(linesOf(await collector.read({ ...ALL, instance: '.2' })), [])
 })
 
 t.test('the next process continues after a torn write, and positions stay valid', async t => {
@@ -91,9 +91,9 @@ t.test('the next process continues after a torn write, and positions stay valid'
   const { source, end } = await open().read(ALL)
   appendFileSync(join(directory, readdirSync(directory).find(name => name.endsWith('.jsonl'))!), '{"posi')
   write('two\n')
-  t.same(linesOf(await open(false).read(ALL)), ['one'], 'a replaced process writes nothing')
-  t.same(linesOf(await open().read({ ...ALL, after: { [source]: end } })), ['two'])
-  t.same(linesOf(await open().read(ALL)), ['one', 'two'])
+  t.strictSame(linesOf(await open(false).read(ALL)), ['one'], 'a replaced process writes nothing')
+  t.strictSame(linesOf(await open().read({ ...ALL, after: { [source]: end } })), ['two'])
+  t.strictSame(linesOf(await open().read(ALL)), ['one', 'two'])
 })
 
 t.test('rotation loses no line', async t => {
@@ -102,14 +102,14 @@ t.test('rotation loses no line', async t => {
   write('before\n')
   await rotateOutput(sandbox, 'stdout', 1, () => collector.beforeTruncation('a.1', 'stdout'))
   write('after the rotation\n')
-  t.same(linesOf(await collector.read(ALL)), ['before', 'after the rotation'])
+  t.strictSame(linesOf(await collector.read(ALL)), ['before', 'after the rotation'])
 })
 
 t.test('a flood is cut, and the log says so', async t => {
   const { open, write } = setUp(t)
   write(`${`${'x'.repeat(1023)}\n`.repeat(BACKLOG_BYTES_MAX / 1024)}last\n`)
   const lines = linesOf(await open().read(ALL))
-  t.same(
+  t.strictSame(
     [lines[0], lines.at(-1)],
     [`Skipped ${BACKLOG_BYTES_MAX - PIECE_BYTES_MAX + 1024} bytes of stdout: too much output at once`, 'last'],
   )
@@ -122,7 +122,7 @@ t.test('a burst is copied in pieces, and no line is split or lost', async t => {
   const collector = open()
   t.equal(linesOf(await collector.read(ALL)).length, Math.floor(PIECE_BYTES_MAX / 1000))
   collector.finish(FAILED)
-  t.same(linesOf(await collector.read(ALL)).slice(0, -1), lines)
+  t.strictSame(linesOf(await collector.read(ALL)).slice(0, -1), lines)
 })
 
 t.test('links and directories in the place of the output are not read', async t => {
@@ -130,7 +130,7 @@ t.test('links and directories in the place of the output are not read', async t 
   appendFileSync(join(sandbox, 'other'), 'private\n')
   symlinkSync(join(sandbox, 'other'), join(sandbox, 'stdout'))
   mkdirSync(join(sandbox, 'stderr'))
-  t.same(linesOf(await open().read(ALL)), [])
+  t.strictSame(linesOf(await open().read(ALL)), [])
 })
 
 t.test('a long line is split between characters', async t => {
@@ -151,8 +151,8 @@ t.test('pages have each line once, across segments and services', async t => {
     read.push(...linesOf(page))
     position = page.chunks.at(-1)!.position
   }
-  t.same(read, written)
-  t.same(linesOf(await readArchive(archive, 's', { ...ALL, after: null, linesMax: 12 })), written.slice(-12))
+  t.strictSame(read, written)
+  t.strictSame(linesOf(await readArchive(archive, 's', { ...ALL, after: null, linesMax: 12 })), written.slice(-12))
 })
 
 t.test('retention by the size of a service, the size of a host, and age', async t => {
@@ -168,13 +168,13 @@ t.test('retention by the size of a service, the size of a host, and age', async 
   append(archive, 'a', 'quiet')
   t.ok((await flood('b')) < 4_200)
   const lines = linesOf(await readArchive(archive, 's', ALL))
-  t.same([lines[0], lines.at(-1)], ['quiet', 'line 99'], 'a noisy service displaces its own lines first')
+  t.strictSame([lines[0], lines.at(-1)], ['quiet', 'line 99'], 'a noisy service displaces its own lines first')
   t.ok((await flood('c')) <= 6_000)
-  t.same(archive.segmentsOf('a'), [])
+  t.strictSame(archive.segmentsOf('a'), [])
   await new OutputArchive(directory, retention, Date.now).prune(() => false)
   t.not(readdirSync(directory).length, 0, 'the next process keeps recent files')
   await new OutputArchive(directory, retention, () => Date.now() + 2 * RETENTION.ageMsMax).prune(() => false)
-  t.same(readdirSync(directory), [])
+  t.strictSame(readdirSync(directory), [])
 })
 
 t.test('a platform is read by byte offsets, and a failure becomes a warning', async t => {
@@ -186,13 +186,13 @@ t.test('a platform is read by byte offsets, and a failure becomes a warning', as
   const read = async (changes: Partial<OutputQuery>, record = FAILED): Promise<OutputPage> =>
     (await readPlatformOutput({ readLog }, [record], { ...ALL, ...changes }))[0] as OutputPage
   const tail = await read({ after: null, charsMax: 8 })
-  t.same(linesOf(tail), ['three'])
+  t.strictSame(linesOf(tail), ['three'])
   const after = { [tail.source]: tail.end }
   file += 'four\n'
-  t.same(linesOf(await read({ after })), ['four'])
+  t.strictSame(linesOf(await read({ after })), ['four'])
   file = 'rotated\n'
-  t.same(linesOf(await read({ after })), ['rotated'])
-  t.same(await read({}, { ...FAILED, instanceId: 'a.2' }), {
+  t.strictSame(linesOf(await read({ after })), ['rotated'])
+  t.strictSame(await read({}, { ...FAILED, instanceId: 'a.2' }), {
     warning: 'Cannot read the logs of instance a.2: it is gone',
   })
 })

@@ -72,7 +72,7 @@ t.test('ended records: newest ten failed and newest twelve killed stay, each rep
     for (const old of applyEnded(service, record(id, id % 2 === 0 ? 'failed' : 'killed'))) dropped.push(old.instanceId)
   }
   const kept = service.ended.map(ended => ended.instanceId)
-  t.same(
+  t.strictSame(
     kept.filter(id => Number(id.slice(2)) % 2 === 0),
     [20, 22, 24, 26, 28, 30, 32, 34, 36, 38].map(id => `s.${id}`),
   )
@@ -133,7 +133,11 @@ t.test('ports: never two holders, a rest after use, and a clear failure when non
   pool.release(held[0])
   clock.nowMs = 120_000
   await t.rejects(pool.reserve(5), { code: 'WTR_NO_FREE_PORT' }, 'more than there are')
-  t.same([...(await pool.reserve(4))].sort(), [...held[0]].sort(), 'the ports of the failed attempt are free again')
+  t.strictSame(
+    [...(await pool.reserve(4))].sort(),
+    [...held[0]].sort(),
+    'the ports of the failed attempt are free again',
+  )
   pool.releaseUnused(held[1])
   t.equal((await pool.reserve(3)).length, 3, 'unused ports need no rest')
 })
@@ -145,9 +149,9 @@ t.test('ports: one rests while there are others, and is given before nothing is,
   clock.nowMs = 10
   pool.release([a])
   pool.releaseUnused([d])
-  t.same(await pool.reserve(1), [d], 'a free one before those that rest')
-  t.same(await pool.reserve(1), [b])
-  t.same(await pool.reserve(1), [a])
+  t.strictSame(await pool.reserve(1), [d], 'a free one before those that rest')
+  t.strictSame(await pool.reserve(1), [b])
+  t.strictSame(await pool.reserve(1), [a])
   await t.rejects(pool.reserve(1), { code: 'WTR_NO_FREE_PORT' }, `${c} is still in use`)
 })
 
@@ -158,7 +162,7 @@ for (const host of ['127.0.0.1', '127.0.0.9', '0.0.0.0', '::1', '::']) {
     const { port } = server.address() as { port: number }
     await t.rejects(createPool(port, port).pool.reserve(1), { code: 'WTR_NO_FREE_PORT' })
     await new Promise(resolve => server.close(resolve))
-    t.same(await createPool(port, port).pool.reserve(1), [port])
+    t.strictSame(await createPool(port, port).pool.reserve(1), [port])
   })
 }
 
@@ -267,13 +271,13 @@ t.test('probe: HTTP/2 without TLS', async t => {
     timeoutMs: 20_000,
   } as const
   const ask = (path: string) => probeHealth({ ...target, path }, new AbortController().signal)
-  t.same(await ask('/up'), { kind: 'response', host: '127.0.0.1', status: 200 })
-  t.same(
+  t.strictSame(await ask('/up'), { kind: 'response', host: '127.0.0.1', status: 200 })
+  t.strictSame(
     await ask('/grpc'),
     { kind: 'response', host: '127.0.0.1', status: 415 },
     'as grpc-go refuses what is not gRPC',
   )
-  t.same(await ask('/broken'), { kind: 'hangup', host: '127.0.0.1' })
+  t.strictSame(await ask('/broken'), { kind: 'hangup', host: '127.0.0.1' })
 })
 
 const entry = (pid: number, more: Partial<ProcessEntry>): ProcessEntry => ({
@@ -319,7 +323,7 @@ for (const [story, entries, want] of [
     const tree: ProcessTree = { pid: 5000, startTicks: 100, sandbox: '/d/a', known: new Set(['5004@7']) }
     const snapshot = new Map(entries.map(e => [e.pid, e]))
     const found = findMembers(snapshot, [tree]).get(tree) ?? []
-    t.same(
+    t.strictSame(
       found.map(e => e.pid),
       want,
     )
@@ -341,7 +345,7 @@ for (const [story, stray, workplace, want] of [
     const found = findMembers(new Map(entries.map(e => [e.pid, e])), [tree], ({ pid }) =>
       pid === 7000 ? workplace : null,
     )
-    t.same(
+    t.strictSame(
       found.get(tree)?.map(e => e.pid),
       want ? [7000, 7001] : [],
     )
@@ -371,12 +375,12 @@ t.test('logs: a listing stays inside, whatever the path says', async t => {
   symlinkSync('stdout', join(sandbox, 'inner'))
   symlinkSync(outside, join(sandbox, 'escape'))
   symlinkSync('/etc/passwd', join(sandbox, 'passwd'))
-  t.same(await listLogs(sandbox, ''), [
+  t.strictSame(await listLogs(sandbox, ''), [
     { name: 'deep', type: 'directory', path: 'deep' },
     { name: 'inner', type: 'file', size: 5, path: 'inner' },
     { name: 'stdout', type: 'file', size: 5, path: 'stdout' },
   ])
-  t.same(await listLogs(sandbox, 'deep/'), [{ name: 'file', type: 'file', size: 1, path: 'deep/file' }])
+  t.strictSame(await listLogs(sandbox, 'deep/'), [{ name: 'file', type: 'file', size: 1, path: 'deep/file' }])
   for (const path of ['..', '../..', 'deep/../..', 'escape', 'stdout', 'none', 'a\0b', '/etc', '..%2f']) {
     await t.rejects(listLogs(sandbox, path), { code: 'WTR_BAD_PATH', status: 400 }, JSON.stringify(path))
   }
@@ -398,11 +402,11 @@ t.test('logs: a file is read in pieces, and only one within', async t => {
     const piece = await readLogPiece(sandbox, path, { offset, length })
     return [Buffer.from(piece.content).toString(), piece.size]
   }
-  t.same(await read('stdout'), ['hello', 5])
-  t.same(await read('stdout', 1, 3), ['ell', 5])
-  t.same(await read('stdout', 9), ['', 5])
-  t.same(await read('deep/../stdout'), ['hello', 5])
-  t.same(await read('inner'), ['hello', 5], 'a link to a file within')
+  t.strictSame(await read('stdout'), ['hello', 5])
+  t.strictSame(await read('stdout', 1, 3), ['ell', 5])
+  t.strictSame(await read('stdout', 9), ['', 5])
+  t.strictSame(await read('deep/../stdout'), ['hello', 5])
+  t.strictSame(await read('inner'), ['hello', 5], 'a link to a file within')
   for (const path of ['', '.', 'deep', '..', '../secret', 'escape/secret', 'passwd', 'hard', 'pipe', 'none', 'a\0b'])
     await t.rejects(
       read(path),
@@ -419,7 +423,7 @@ t.test('logs: an instance cannot make Waiter read or truncate files elsewhere', 
   writeFileSync(secret, 'x'.repeat(1000))
   for (const link of [symlinkSync, linkSync]) {
     link(secret, join(sandbox, 'stderr'))
-    t.same(readLastWords(sandbox), { stderrTail: '' })
+    t.strictSame(readLastWords(sandbox), { stderrTail: '' })
     await rotateOutput(sandbox, 'stderr', 10).catch(() => undefined)
     t.equal(readFileSync(secret, 'utf8').length, 1000)
     t.notOk(existsSync(join(sandbox, 'stderr.1')))
@@ -521,7 +525,7 @@ t.test('turns: tasks go on in order, the first alone, more of them in each later
         order.push(task)
       }),
     )
-    t.same(
+    t.strictSame(
       order,
       order.toSorted((a, b) => a - b),
     )
@@ -529,7 +533,7 @@ t.test('turns: tasks go on in order, the first alone, more of them in each later
   }
   count()
   const expected = [0, 9, 12, 13, 14, 15, 16, 17, 18, 19, 20, 20, 21, 21, 22]
-  t.same(await perTurn(), expected)
+  t.strictSame(await perTurn(), expected)
   await new Promise(setImmediate)
-  t.same(await perTurn(), expected, 'the next burst begins anew')
+  t.strictSame(await perTurn(), expected, 'the next burst begins anew')
 })

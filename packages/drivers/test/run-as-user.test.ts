@@ -23,7 +23,7 @@ for (const [title, answer, want] of [
   ['an empty answer', '', null],
 ] as const) {
   t.test(`accounts: ${title}`, async t => {
-    t.same(parseAccount(answer), want)
+    t.strictSame(parseAccount(answer), want)
   })
 }
 
@@ -72,17 +72,17 @@ for (const [setup, user, want] of [
   t.test(`${user} with ${JSON.stringify(setup)}`, async t => {
     const { findIdentity } = askAs(setup)
     if (want instanceof RegExp) await t.rejects(findIdentity(user), { code: 'WTR_NO_ACCOUNT', message: want })
-    else t.same(await findIdentity(user), want)
+    else t.strictSame(await findIdentity(user), want)
   })
 }
 
 t.test('the system is asked once for many starts, and again after a while', async t => {
   const { findIdentity, accounts, asked, clock } = askAs({ guestAccount: 'nobody' })
   await Promise.all([findIdentity('ann'), findIdentity('ann'), findIdentity('carol')])
-  t.same(asked, ['ann', 'carol', 'nobody'])
+  t.strictSame(asked, ['ann', 'carol', 'nobody'])
   accounts.set('carol', { uid: 1003, gid: 1003 })
   clock.nowMs = 6_000
-  t.same(await findIdentity('carol'), { uid: 1003, gid: 1003 }, 'a new account is noticed soon')
+  t.strictSame(await findIdentity('carol'), { uid: 1003, gid: 1003 }, 'a new account is noticed soon')
   await findIdentity('ann')
   t.equal(asked.length, 4)
   clock.nowMs = 61_000
@@ -126,8 +126,8 @@ else {
       const [instance] = await view.until('runs', () => view.instances('s').length > 0 && view.instances('s'))
       const read = (name: string): string => readFileSync(join(String(instance?.logDirectory), name), 'utf8').trim()
       await eventually(() => existsSync(join(String(instance?.logDirectory), 'done')) || undefined, 'its end')
-      t.same(read('uid').split('\n').map(Number), [identity?.uid, identity?.uid, identity?.uid])
-      t.same(read('groups').split(' ').map(Number), identity?.groups?.ids ?? [identity?.gid])
+      t.strictSame(read('uid').split('\n').map(Number), [identity?.uid, identity?.uid, identity?.uid])
+      t.strictSame(read('groups').split(' ').map(Number), identity?.groups?.ids ?? [identity?.gid])
       t.equal(read('file'), '', 'it can use its $HOME')
       t.equal(read('a'), env.A)
       t.equal(read('veiled'), '0')
@@ -137,7 +137,7 @@ else {
         'wc sees it, setpriv does not: it starts as root',
       )
       await scheduler.kill({ ...instance!, graceMs: 5000, reason: 'test' }, FENCE)
-      t.same(await processesBelow(dataDir), [])
+      t.strictSame(await processesBelow(dataDir), [])
     })
   }
 }

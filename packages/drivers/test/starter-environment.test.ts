@@ -31,7 +31,7 @@ t.test('instances get PATH, locale and time zone of the shell, and nothing that 
     npm_config_token: 'x',
     LC_: 'x',
   }
-  t.same(selectStarterEnvironment(shell), {
+  t.strictSame(selectStarterEnvironment(shell), {
     PATH: '/usr/bin',
     LANG: 'de_DE.UTF-8',
     LC_TIME: 'C',

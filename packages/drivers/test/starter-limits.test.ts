@@ -85,7 +85,7 @@ for (const [membership, want] of [
   ['', null],
 ] as const) {
   t.test(`the service of systemd in ${JSON.stringify(membership)}`, async t => {
-    t.same(findUnit(membership), want)
+    t.strictSame(findUnit(membership), want)
   })
 }
 

@@ -15,14 +15,14 @@ import { addressOf, claim, Driven } from './support/member.ts'
 const terms = (bytes: number, limit: number) => ({ bytes, sizeOf: () => 10, limit })
 
 t.test('B1 B2 news is sent a limited number of times; least sent first, then newest', async t => {
-  t.same(
+  t.strictSame(
     [1, 9, 10, 99, 100].map(count => retransmitLimit(DEFAULT_SETTINGS, count)),
     [4, 4, 8, 8, 12],
   )
   const queue = new BroadcastQueue()
   for (const id of ['b', 'c', 'd']) queue.push(claim(id))
   const take = () => queue.take(terms(20, 2)).map(({ id }) => id)
-  t.same([take(), take(), take(), take()], [['d', 'c'], ['b', 'd'], ['c', 'b'], []])
+  t.strictSame([take(), take(), take(), take()], [['d', 'c'], ['b', 'd'], ['c', 'b'], []])
 })
 
 t.test('B2 a packet is never larger than its limit', async t => {
@@ -40,7 +40,7 @@ t.test('B3 newer news of a member replaces older', async t => {
   const queue = new BroadcastQueue()
   queue.push(claim('b'))
   queue.push(claim('b', 'suspect'))
-  t.same(
+  t.strictSame(
     queue.take(terms(100, 4)).map(({ state }) => state),
     ['suspect'],
   )
@@ -61,7 +61,7 @@ t.test('B4 dead members get news for a while; a member without peers queues noth
 })
 
 t.test('D6 full exchanges are rarer in large groups', async t => {
-  t.same(
+  t.strictSame(
     [2, 32, 33, 64, 65, 128].map(size => pushPullInterval(DEFAULT_SETTINGS, size) / 15_000),
     [1, 1, 2, 2, 3, 3],
   )
@@ -90,7 +90,7 @@ t.test('S1 alone, seeds are tried every second', async t => {
   driven.pass(10_000)
   const tried = driven.streams().map(({ to }) => to)
   t.ok(tried.length >= 18 && tried.length <= 24, `${tried.length}`)
-  t.same([...new Set(tried)].sort(), [addressOf('b'), addressOf('c')], 'never itself')
+  t.strictSame([...new Set(tried)].sort(), [addressOf('b'), addressOf('c')], 'never itself')
 })
 
 t.test('S2 in a group the missing are tried: seeds and the dead', async t => {
@@ -98,7 +98,7 @@ t.test('S2 in a group the missing are tried: seeds and the dead', async t => {
   driven.hear(claim('b'), claim('c'), claim('c', 'dead'))
   driven.pass(120_000, driven.answerAll)
   const tried = new Set(driven.streams().flatMap(({ to, message }) => (message.kind === 'sync' ? [to] : [])))
-  t.same([...tried].sort(), [addressOf('c'), addressOf('s')])
+  t.strictSame([...tried].sort(), [addressOf('c'), addressOf('s')])
 })
 
 t.test('S3 a lost member that speaks is asked once more', async t => {
@@ -132,7 +132,8 @@ t.test('W1 a packet comes out as it went in, in ASCII', async () => {
   fc.assert(
     fc.property(packet, packet => {
       const text = encodePacket(packet)
-      t.same(parsePacket(text), packet)
+      // fast-check makes some records without a prototype. Their clones are plain objects.
+      t.strictSame(parsePacket(text), structuredClone(packet))
       return /^[ -~]*$/.test(text)
     }),
     { seed: 1 },
@@ -190,7 +191,7 @@ t.test('W2 W3 stream messages come out as they went in, or not at all', async t 
     { kind: 'pong', from: 'a', sequence: 1 },
   ] as const) {
     const text = encodeStreamMessage(message)
-    t.same(parseStreamMessage(text, DEFAULT_SETTINGS), message)
+    t.strictSame(parseStreamMessage(text, DEFAULT_SETTINGS), message)
     t.throws(() => parseStreamMessage(text.slice(1), DEFAULT_SETTINGS), MalformedMessage)
     t.throws(() => parseStreamMessage(text.replace('"a"', '0'), DEFAULT_SETTINGS), MalformedMessage)
   }

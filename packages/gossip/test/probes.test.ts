@@ -23,7 +23,7 @@ t.test('P1 all members are probed once before any is probed again', async t => {
   const targets = driven.packets('ping').map(({ packet }) => packet.to)
   t.ok(targets.length >= 12)
   for (let round = 0; round < 3; round++) {
-    t.same(targets.slice(round * 4, round * 4 + 4).sort(), others, `round ${round}`)
+    t.strictSame(targets.slice(round * 4, round * 4 + 4).sort(), others, `round ${round}`)
   }
 })
 
@@ -84,10 +84,10 @@ t.test('P5 a ping for another member is not answered', async t => {
   const driven = group()
   const ping = { kind: 'ping', from: 'b', claims: [], sequence: 1, view: driven.view } as const
   driven.receive({ ...ping, to: 'former' })
-  t.same(driven.packets('ack'), [])
+  t.strictSame(driven.packets('ack'), [])
   driven.receive({ ...ping, to: 'a' })
   t.match(driven.packets('ack'), [{ to: addressOf('b'), packet: { sequence: 1 } }])
-  t.same(driven.stream({ kind: 'ping', from: 'b', to: 'former', sequence: 1 }), [])
+  t.strictSame(driven.stream({ kind: 'ping', from: 'b', to: 'former', sequence: 1 }), [])
   t.match(driven.stream({ kind: 'ping', from: 'b', to: 'a', sequence: 2 }), [{ kind: 'pong', sequence: 2 }])
 })
 
@@ -106,10 +106,10 @@ t.test('P6 the next ping informs a suspect of the suspicion', async t => {
 })
 
 t.test('F1 F2 a suspicion is long at first and shrinks with accusers', async t => {
-  t.same(suspicionBounds(DEFAULT_SETTINGS, 3), { minMs: 1_500, maxMs: 9_000 })
-  t.same(suspicionBounds(DEFAULT_SETTINGS, 100), { minMs: 3_000, maxMs: 18_000 })
+  t.strictSame(suspicionBounds(DEFAULT_SETTINGS, 3), { minMs: 1_500, maxMs: 9_000 })
+  t.strictSame(suspicionBounds(DEFAULT_SETTINGS, 100), { minMs: 3_000, maxMs: 18_000 })
   const terms = { minMs: 100, maxMs: 700, confirmationsWanted: 3 }
-  t.same(
+  t.strictSame(
     [0, 1, 2, 3].map(count => Math.round(suspicionTimeoutMs(count, terms))),
     [700, 400, 225, 100],
   )
@@ -164,7 +164,7 @@ t.test('H1 in bad health the time-outs are longer', async t => {
   untilPing(driven)
   driven.pass(3 * DEFAULT_SETTINGS.probeTimeoutMs)
   t.equal(driven.packets('ping').length, 1)
-  t.same(driven.packets('pingReq'), [], 'four times the time-out is not over')
+  t.strictSame(driven.packets('pingReq'), [], 'four times the time-out is not over')
 })
 
 t.test('H3 a paused member suspects no other member for the time of the pause', async t => {
@@ -179,5 +179,5 @@ t.test('H3 a paused member suspects no other member for the time of the pause', 
   t.equal(driven.stateOf('c'), 'suspect', 'its time is not over')
   driven.hear(claim('c', 'alive', { incarnation: 11 }))
   driven.pass(3_000, driven.answerAll)
-  t.same(new Set(driven.gossip.members().map(({ state }) => state)), new Set(['alive']))
+  t.strictSame(new Set(driven.gossip.members().map(({ state }) => state)), new Set(['alive']))
 })

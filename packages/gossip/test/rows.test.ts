@@ -18,7 +18,7 @@ t.test('R1 the same value again is no change', async t => {
   t.equal(rows.own.version, 1)
   t.notOk(rows.delete('other', 0))
   t.ok(rows.delete('k', 0))
-  t.same(read(rows, 'a'), {})
+  t.strictSame(read(rows, 'a'), {})
 })
 
 /** All deltas that an owner of two lives could ever have sent, from and to every version. */
@@ -123,7 +123,7 @@ t.test('R4 a gap is not bridged; old deletions make the whole row necessary', as
   const late = owner.deltaSince('a', copy.position('a'), 0)!
   t.equal(late.base, 0, 'the deletion is forgotten')
   copy.merge(late, 0)
-  t.same(read(copy, 'a'), { y: '1', z: '1' })
+  t.strictSame(read(copy, 'a'), { y: '1', z: '1' })
 })
 
 t.test('R5 a restart does not count twice; the dead are not counted, suspects are', async t => {
@@ -155,13 +155,13 @@ t.test('R5 a restart does not count twice; the dead are not counted, suspects ar
 t.test('R6 the owner deletes expired entries, and deletions are eventually forgotten', async t => {
   const owner = rowsOf('a')
   owner.set('k', '1', at(0, 100))
-  t.same(read(owner, 'a', 99), { k: '1' })
-  t.same(read(owner, 'a', 100), {})
+  t.strictSame(read(owner, 'a', 99), { k: '1' })
+  t.strictSame(read(owner, 'a', 100), {})
   owner.sweep(100)
   t.equal(owner.own.version, 2)
   t.match(owner.deltaSince('a', { generation: 1, version: 1 }, 100)?.entries, [{ key: 'k', value: undefined }])
   owner.sweep(100 + DEFAULT_SETTINGS.tombstoneMs)
-  t.same(owner.deltaSince('a', undefined, 0)?.entries, [])
+  t.strictSame(owner.deltaSince('a', undefined, 0)?.entries, [])
 })
 
 t.test('R7 receiving an entry again never extends its lifetime', async () => {
@@ -223,7 +223,7 @@ t.test('D1 D2 changes of one interval travel together, in a small group to all m
   driven.set('y', '1')
   driven.set('x', '2')
   driven.pass(1_000, driven.answerAll)
-  t.same(
+  t.strictSame(
     sent()
       .map(({ to }) => to)
       .sort(),
@@ -262,7 +262,7 @@ t.test('D3 D4 both sides of an exchange get what they lack, and gaps are asked f
   t.match(rows, { kind: 'rows', rows: [{ owner: 'a', version: 1 }] })
   const known = new Map([['a', { generation: 10, version: 1 }]])
   t.equal(driven.stream({ ...sync, digest: known }).length, 1, 'nothing is lacking')
-  t.same(driven.stream({ ...sync, isReply: true, digest: known }), [], 'a reply is not replied to')
+  t.strictSame(driven.stream({ ...sync, isReply: true, digest: known }), [], 'a reply is not replied to')
   const owner = rowsOf('c', 5)
   owner.set('x', '1', at(0))
   owner.set('y', '1', at(0))
@@ -296,10 +296,10 @@ t.test('R9 a changed row is reported, and its values have their remaining lifeti
   owner.set('ejected/x', '1', at(0, 5_000))
   owner.set('load', '2', at(0))
   send()
-  t.same(told(), [{ kind: 'row', id: 'c' }])
+  t.strictSame(told(), [{ kind: 'row', id: 'c' }])
   const entries = (prefix: string) => member.gossip.entries('c', prefix, member.nowMs + 1_000)
-  t.same(entries('ejected/'), [{ key: 'ejected/x', value: '1', ttlMs: 4_000 }])
-  t.same(
+  t.strictSame(entries('ejected/'), [{ key: 'ejected/x', value: '1', ttlMs: 4_000 }])
+  t.strictSame(
     entries('').map(({ key, ttlMs }) => [key, ttlMs]),
     [
       ['ejected/x', 4_000],
@@ -307,14 +307,14 @@ t.test('R9 a changed row is reported, and its values have their remaining lifeti
     ],
   )
   send()
-  t.same(told(), [], 'the same again is nothing new')
+  t.strictSame(told(), [], 'the same again is nothing new')
   const known = owner.own
   owner.delete('load', 0)
   send(known)
-  t.same(told(), [{ kind: 'row', id: 'c' }])
-  t.same(member.gossip.entries('nobody', '', 0), [])
+  t.strictSame(told(), [{ kind: 'row', id: 'c' }])
+  t.strictSame(member.gossip.entries('nobody', '', 0), [])
   member.hear(claim('c', 'left'))
-  t.same(entries(''), [], 'nothing of who is not there')
+  t.strictSame(entries(''), [], 'nothing of who is not there')
 })
 
 t.test('D8 a row that came before its owner was known is asked for when it is', async t => {

@@ -24,7 +24,7 @@ for (const [size, seeds] of [
 }
 
 t.test('L3 equal seeds give equal runs', async t => {
-  t.same(simulate({ seed: 6, size: 10 }), simulate({ seed: 6, size: 10 }))
+  t.strictSame(simulate({ seed: 6, size: 10 }), simulate({ seed: 6, size: 10 }))
   t.not(simulate({ seed: 6, size: 10 }).traceHash, simulate({ seed: 7, size: 10 }).traceHash)
 })
 

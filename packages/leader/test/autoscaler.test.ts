@@ -30,7 +30,7 @@ t.test('a new leader without history starts no idle service', async t => {
   await w.pass(30_000)
   await w.changeLeader()
   await w.pass(5_000)
-  t.same([w.count(), w.count(kpa)], [0, 0])
+  t.strictSame([w.count(), w.count(kpa)], [0, 0])
   for (const one of [app, kpa]) await w.send(1, one)
   t.equal(w.front.waiting, 0)
 })
@@ -67,7 +67,7 @@ t.test('the parameters of a policy reach it', async t => {
   ]
   for (const one of services) await w.serve(one)
   await w.pass(3 * MINUTE)
-  t.same(
+  t.strictSame(
     services.map(one => w.count(one)),
     [0, 2, 1, 0, 1],
   )
@@ -130,7 +130,7 @@ for (const balancing of LOAD_BALANCING)
     await w.pass(10_000, 1_000)
     for (let round = 0; round < 3; round++) await w.answer(spread)
     await w.pass(MINUTE, 5_000)
-    t.same([w.count(spread), w.front.services.get(spread.id)?.leases.size], [3, 1])
+    t.strictSame([w.count(spread), w.front.services.get(spread.id)?.leases.size], [3, 1])
     await w.answer(spread)
     t.equal(w.count(spread), 1)
   })
@@ -146,13 +146,13 @@ for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
     t.match(w.front.startTroubles.get(flood.id), /^The cluster is full .* gets 4 of \d+ instances/)
     await w.send(1, other)
     await w.pass(1_000)
-    t.same([w.count(flood), w.count(other)], [4, 0], 'running requests finish first')
+    t.strictSame([w.count(flood), w.count(other)], [4, 0], 'running requests finish first')
     await w.answer(flood)
     await w.pass(500)
-    t.same([w.count(flood), w.count(other)], [3, 1])
+    t.strictSame([w.count(flood), w.count(other)], [3, 1])
     await w.answer(other)
     await w.pass(15_000)
-    t.same([w.count(flood), w.count(other)], [4, 0])
+    t.strictSame([w.count(flood), w.count(other)], [4, 0])
   })
 
 t.test('an idle instance stops in the review that decides it', async t => {
@@ -170,7 +170,7 @@ t.test('priorities divide the share of a user', async t => {
     await w.pass(1_000)
     for (const one of services) await w.answer(one)
   }
-  t.same(
+  t.strictSame(
     services.map(one => w.count(one)),
     [2, 6],
   )
@@ -182,14 +182,14 @@ t.test('a quota limits one user, and expired instances are still replaced', asyn
   await w.send(20, bobs)
   await w.send(5)
   await w.pass(20_000)
-  t.same([w.count(bobs), w.count()], [2, 5])
+  t.strictSame([w.count(bobs), w.count()], [2, 5])
   t.match(w.view(bobs.id)?.scaling.reason, /^The quota of bob is used up/)
   const { instanceId } = w.scheduler.running(bobs.id)[0]!
   w.leader.signal({ serviceId: bobs.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
   await w.pass(3_000)
   await w.answer(bobs)
   await w.pass(3_000)
-  t.same(
+  t.strictSame(
     w.scheduler.running(bobs.id).map(one => one.instanceId === instanceId),
     [false, false],
   )
@@ -205,10 +205,10 @@ t.test('recorded demand outlives its service for a day', async t => {
   await w.answer()
   await w.pass(60 * MINUTE)
   const { intervals } = w.leader.readDemand('app', 86_400)
-  t.same(intervals.slice(1), [[sentMs - (sentMs % 1_000), 1, 5_000]])
-  t.same(w.leader.readDemand('app', 60).intervals, [])
+  t.strictSame(intervals.slice(1), [[sentMs - (sentMs % 1_000), 1, 5_000]])
+  t.strictSame(w.leader.readDemand('app', 60).intervals, [])
   await w.pass(24 * 60 * MINUTE)
-  t.same(w.leader.readDemand('app', 1e9).intervals, [])
+  t.strictSame(w.leader.readDemand('app', 1e9).intervals, [])
 })
 
 t.test('an idle instance that exits with code 0 is replaced only if the service has a minimum', async t => {

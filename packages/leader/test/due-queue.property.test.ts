@@ -61,7 +61,7 @@ t.test('moving far-off times over and over does not pile up', async t => {
   const due = queue.takeDue(1)
   const { nextAt } = queue
   Map.prototype.get = look
-  t.same(due, ['first'])
+  t.strictSame(due, ['first'])
   t.equal(nextAt, 99_999)
   t.ok(looks > 0 && looks < 200, `there is little to clear away: ${looks} looks`)
 })

@@ -212,10 +212,10 @@ t.test('deletion on request', async t => {
   await t.test('but not for ever', async t => {
     const { w, isGone } = await start(t)
     await w.clock.advance(1_999)
-    t.same(w.routers[0]?.closing.get(hello.id), [])
+    t.strictSame(w.routers[0]?.closing.get(hello.id), [])
     await w.clock.advance(1)
     await w.quiesce()
-    t.same(w.routers[0]?.closing.get(hello.id), [`${hello.id}.1`], 'WebSockets are closed in time')
+    t.strictSame(w.routers[0]?.closing.get(hello.id), [`${hello.id}.1`], 'WebSockets are closed in time')
     await w.clock.advance(2_999)
     t.equal(w.scheduler.count('delete'), 0)
     await w.clock.advance(1)
@@ -309,7 +309,7 @@ t.test('a service that appears in a later listing gets its tokens back', async t
   w.scheduler.add(hello, 1)
   w.scheduler.endWatches()
   await w.pass(2_000)
-  t.same(w.view(hello.id)?.summary.sourceTokens, tokens)
+  t.strictSame(w.view(hello.id)?.summary.sourceTokens, tokens)
 })
 
 t.test('scheduler failures are retried', async t => {
@@ -734,10 +734,10 @@ t.test('workers of one node are routers of their own; a new one replaces only th
   const two = w.router('two')
   one.attach('node', 1)
   two.attach('node', 2)
-  t.same(new Set(w.leader.view().routers.map(({ routerId }) => routerId)), new Set(['one', 'two']))
+  t.strictSame(new Set(w.leader.view().routers.map(({ routerId }) => routerId)), new Set(['one', 'two']))
   const next = w.router('next')
   next.attach('node', 2)
-  t.same(new Set(w.leader.view().routers.map(({ routerId }) => routerId)), new Set(['one', 'next']))
+  t.strictSame(new Set(w.leader.view().routers.map(({ routerId }) => routerId)), new Set(['one', 'next']))
   two.disconnect()
   t.equal(w.leader.view().routers.length, 2, 'the dead stream of the one replaced changes nothing')
 })
@@ -786,7 +786,7 @@ t.test('a router that leaves after a drain is no reason for a warning; one that 
     const about = log.records.items.filter(({ fields }) => fields['routerId'] === id)
     return [...new Set(about.map(({ level }) => level))]
   }
-  t.same(levelsOf('leaving'), ['info'])
-  t.same(levelsOf('crashing'), ['info', 'warn'])
+  t.strictSame(levelsOf('leaving'), ['info'])
+  t.strictSame(levelsOf('crashing'), ['info', 'warn'])
   t.equal(log.records.items.filter(({ fields }) => fields['event'] === 'router-dead').length, 2)
 })

@@ -33,9 +33,9 @@ t.test(
       const { clock, lost, asked, dead } = lostRouters(isReachable)
       lost.add('a', SEAT, true)
       await clock.advance(DEAD_AFTER_MS - 1)
-      t.same([asked, dead], [['a'], []])
+      t.strictSame([asked, dead], [['a'], []])
       await clock.advance(1)
-      t.same(dead, ['a'])
+      t.strictSame(dead, ['a'])
       t.equal(clock.pendingTimers, 0)
     }
   },
@@ -45,16 +45,16 @@ t.test('who is heard stays six times as long, at most', async t => {
   const { clock, lost, asked, dead } = lostRouters(async () => true)
   lost.add('a', SEAT, true)
   await clock.advance(6 * DEAD_AFTER_MS - 1)
-  t.same([asked.length, dead], [5, []])
+  t.strictSame([asked.length, dead], [5, []])
   await clock.advance(1)
-  t.same(dead, ['a'])
+  t.strictSame(dead, ['a'])
 })
 
 t.test('nobody is asked about a router that a new leader expects: it would hold back everybody', async t => {
   const { clock, lost, asked, dead } = lostRouters(async () => true)
   lost.add('a', SEAT)
   await clock.advance(DEAD_AFTER_MS)
-  t.same([asked, dead], [[], ['a']])
+  t.strictSame([asked, dead], [[], ['a']])
 })
 
 t.test('who is back meanwhile is not given up, and nothing goes on after the end', async t => {
@@ -63,8 +63,8 @@ t.test('who is back meanwhile is not given up, and nothing goes on after the end
   lost.add('b', SEAT, true)
   await clock.advance(DEAD_AFTER_MS - OPINION_MS_MAX)
   lost.remove('a')
-  t.same([...lost.ids], ['b'])
+  t.strictSame([...lost.ids], ['b'])
   lost.stop()
   await clock.advance(10 * DEAD_AFTER_MS)
-  t.same([dead, clock.pendingTimers], [[], 0])
+  t.strictSame([dead, clock.pendingTimers], [[], 0])
 })

@@ -22,19 +22,19 @@ const PAGES = [page('a', [10, 30, 50]), page('b', [20, 40]), page('empty', [])]
 
 t.test('the newest lines of all hosts come in the order of time', async t => {
   const { chunks, positions } = mergeOutput(PAGES, QUERY)
-  t.same(
+  t.strictSame(
     chunks.map(({ timeMs }) => timeMs),
     [30, 40, 50],
   )
-  t.same(Object.fromEntries(positions), { a: 3, b: 2 })
+  t.strictSame(Object.fromEntries(positions), { a: 3, b: 2 })
 })
 
 t.test('a reader continues after what it got, also on a host that did not answer', async t => {
   const merged = mergeOutput([...PAGES, { warning: 'c is unreachable' }], { ...QUERY, after: { c: 7 } })
-  t.same(
+  t.strictSame(
     merged.chunks.map(({ timeMs }) => timeMs),
     [10, 20, 30],
   )
-  t.same(Object.fromEntries(merged.positions), { a: 2, b: 1, c: 7 })
+  t.strictSame(Object.fromEntries(merged.positions), { a: 2, b: 1, c: 7 })
   t.match(merged, { isCut: true, warnings: ['c is unreachable'] })
 })

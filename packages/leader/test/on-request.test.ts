@@ -62,9 +62,9 @@ t.test(
     const { w, router, instanceId } = await serving(t)
     w.leader.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 10_000 })
     await w.pass(6_900)
-    t.same(router.closing.get(hello.id), [], 'not before its time')
+    t.strictSame(router.closing.get(hello.id), [], 'not before its time')
     await w.pass(200)
-    t.same(router.closing.get(hello.id), [instanceId])
+    t.strictSame(router.closing.get(hello.id), [instanceId])
     t.equal(w.scheduler.count('kill'), 0, 'there is time for it')
     router.finish(hello.id, instanceId)
     await w.pass(1_000)
@@ -72,7 +72,7 @@ t.test(
     await w.pass(5_000)
     router.request(hello)
     await w.pass(1_000)
-    t.same(router.closing.get(hello.id), [], 'nothing to close any more')
+    t.strictSame(router.closing.get(hello.id), [], 'nothing to close any more')
   },
 )
 
@@ -123,12 +123,12 @@ t.test('the tokens of an earlier run are shown, but do not make a service stale'
   w.leader.need(hello, raw)
   t.hasStrict(w.view(hello.id)?.summary, { startingSinceMs })
   await w.pass(5_000)
-  t.same(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted])
+  t.strictSame(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted])
   t.equal(w.view(hello.id)?.summary.isStale, false)
   await w.stop()
   await w.start()
   await w.clock.settle()
-  t.same(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted], 'the next leader knows them')
+  t.strictSame(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted], 'the next leader knows them')
 })
 
 t.test('a report from a clock that is ahead is the newest for a minute', async t => {
@@ -144,7 +144,7 @@ t.test('a report from a clock that is ahead is the newest for a minute', async t
         reportJson,
       },
     ])
-  t.same([report(3_600_000, '"first"'), report(0, '"second"')], [true, false])
+  t.strictSame([report(3_600_000, '"first"'), report(0, '"second"')], [true, false])
   t.match(w.view(hello.id)?.externalMetrics, [{ instanceId, reportJson: '"first"' }])
   await w.pass(61_000)
   t.equal(report(0, '"third"'), true)
@@ -220,17 +220,17 @@ t.test('a question reaches every router; who is late, fails or leaves is silent'
       silentRouterIds,
     ]
   }
-  t.same(await ask('all', 5_000), [['a=a', 'b=b', 'c=c'], []])
-  t.same(asked.toSorted(), ['a all {"x":1}', 'b all {"x":1}', 'c all {"x":1}'])
-  t.same(await ask('slow', 100), [['a=a', 'c=c'], ['b']])
-  t.same(await ask('broken', 100), [['a=a', 'b=b'], ['c']])
+  t.strictSame(await ask('all', 5_000), [['a=a', 'b=b', 'c=c'], []])
+  t.strictSame(asked.toSorted(), ['a all {"x":1}', 'b all {"x":1}', 'c all {"x":1}'])
+  t.strictSame(await ask('slow', 100), [['a=a', 'c=c'], ['b']])
+  t.strictSame(await ask('broken', 100), [['a=a', 'b=b'], ['c']])
   const leaving = ask('slow', 60_000)
   await eventually(
     () => asked.filter(line => line.includes('slow')).length === 6 || undefined,
     'the question to arrive',
   )
   agents[1]!.close()
-  t.same(await leaving, [['a=a', 'c=c'], ['b']], 'nobody waits for a router that has left')
+  t.strictSame(await leaving, [['a=a', 'c=c'], ['b']], 'nobody waits for a router that has left')
 })
 
 t.test('signals, files and reports over the wire', async t => {
@@ -240,16 +240,16 @@ t.test('signals, files and reports over the wire', async t => {
   await eventually(() => scheduler.running(hello.id).length === 1 || undefined, 'an instance')
   const instanceId = scheduler.running(hello.id)[0]!.instanceId
   const piece = await agent.readLog(hello.id, instanceId, 'stdout', { offset: 0, length: 3 })
-  t.same([Buffer.from(piece.content).toString(), piece.size], ['abc', 3])
+  t.strictSame([Buffer.from(piece.content).toString(), piece.size], ['abc', 3])
   await t.rejects(agent.readLog(hello.id, 'absent', 'stdout', { offset: 0, length: 3 }), {
     code: 'WTR_NO_SUCH_INSTANCE',
     status: 404,
     message: /no such instance/,
   })
   const signal = { serviceId: hello.id, instanceId, kind: 'force-kill', drainTimeoutMs: 0 } as const
-  t.same(await agent.signalInstance({ ...signal, instanceId: 'absent' }), { isFound: false })
-  t.same(await agent.reportExternalMetrics([]), { isUsed: false })
-  t.same(await agent.signalInstance(signal), { isFound: true })
+  t.strictSame(await agent.signalInstance({ ...signal, instanceId: 'absent' }), { isFound: false })
+  t.strictSame(await agent.reportExternalMetrics([]), { isUsed: false })
+  t.strictSame(await agent.signalInstance(signal), { isFound: true })
   await t.rejects(agent.signalInstance({ ...signal, kind: 'maim' as 'expire' }), {
     code: 'WTR_NO_SUCH_SIGNAL',
     status: 400,
@@ -266,7 +266,7 @@ t.test('a watch of instances tells what is there, then what changes', async t =>
     for await (const change of agent.watchInstances(ending.signal)) changes.push(change)
     return 'ended'
   })()
-  t.same(await changes.waitFor(() => true), { isFull: true, services: [] })
+  t.strictSame(await changes.waitFor(() => true), { isFull: true, services: [] })
   agent.needService(hello, [])
   const came = await changes.waitFor(({ services }) => (services[0]?.instances.length ?? 0) === 1)
   t.match(came, { isFull: false, services: [{ serviceId: hello.id, definition: { id: hello.id } }] })

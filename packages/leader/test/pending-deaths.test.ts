@@ -7,19 +7,19 @@ import type { ModelRouter } from './support/model-router.ts'
 
 t.test('a dead router is buried when every survivor has heard of it', async t => {
   const burials = new PendingDeaths()
-  t.same(burials.begin('d', ['a', 'b']), [])
-  t.same(burials.unacknowledgedBy('a'), ['d'])
+  t.strictSame(burials.begin('d', ['a', 'b']), [])
+  t.strictSame(burials.unacknowledgedBy('a'), ['d'])
   t.equal(burials.acknowledge('d', 'a'), false)
-  t.same(burials.unacknowledgedBy('a'), [])
+  t.strictSame(burials.unacknowledgedBy('a'), [])
   t.equal(burials.acknowledge('d', 'b'), true)
   t.equal(burials.acknowledge('d', 'b'), false, 'once')
-  t.same(burials.begin('e', []), ['e'], 'nobody is left to hear of it')
+  t.strictSame(burials.begin('e', []), ['e'], 'nobody is left to hear of it')
 })
 
 t.test('a survivor that dies itself need not hear of it', async t => {
   const burials = new PendingDeaths()
   burials.begin('d', ['a'])
-  t.same(burials.begin('a', []), ['d', 'a'])
+  t.strictSame(burials.begin('a', []), ['d', 'a'])
 })
 
 t.test('a burial is pending until it is over', async t => {
@@ -57,7 +57,7 @@ t.test('slots of a dead router are leased anew only when the others have acknowl
   await world.clock.advance(20_000)
   while (second.outbox.length > 0) second.send()
   await world.clock.advance(5_000)
-  t.same(deadIn(second.inbox), ['r1'], 'it is told')
+  t.strictSame(deadIn(second.inbox), ['r1'], 'it is told')
   t.equal(world.view(definition.id)?.instances.length, 1)
   const offered = (): number =>
     second.inbox
@@ -84,7 +84,7 @@ t.test(
     // It is cut off for long, and comes back while its death is on its way to the second router.
     first.disconnect()
     await world.clock.advance(20_000)
-    t.same(deadIn(second.inbox), ['r1'])
+    t.strictSame(deadIn(second.inbox), ['r1'])
     t.throws(() => first.attach(), { code: 'WTR_ROUTER_GIVEN_UP', retryable: true })
     await world.pass(2_000)
     t.equal(second.slots(definition.id, instanceId), 1, 'it knows, and has the slot')
@@ -98,11 +98,11 @@ t.test(
 t.test('a router that is being given up is not given up again because another had slots of it', async t => {
   const { world, lost, heir } = await worldWithHeir(t)
   await world.clock.advance(20_000)
-  t.same(deadIn(heir.inbox), ['r1'])
+  t.strictSame(deadIn(heir.inbox), ['r1'])
   t.throws(() => lost.attach(), { code: 'WTR_ROUTER_GIVEN_UP' }, 'the other one has not heard of it')
   const related = world.router('r3', ['r1'])
   await world.clock.advance(20_000)
-  t.same(deadIn(heir.inbox), ['r1'], 'once')
+  t.strictSame(deadIn(heir.inbox), ['r1'], 'once')
   heir.exchangeAll()
   related.exchangeAll()
   await world.clock.settle()
@@ -192,13 +192,13 @@ t.test('a router is told of nothing before the store knows it', async t => {
   const router = world.router('r1')
   router.request(service('single', { 'max-instances': 1 }))
   await world.clock.advance(5_000)
-  t.same(
+  t.strictSame(
     router.inbox.map(({ message }) => message?.$case),
     ['welcome'],
   )
   world.store.compareAndSet = compareAndSet
   await world.clock.advance(1_000)
-  t.same(
+  t.strictSame(
     router.inbox.map(({ message }) => message?.$case),
     ['welcome', 'assignment'],
   )
@@ -257,26 +257,29 @@ t.test('a router that may have been given up meets the others when it works from
   lost.attach()
   await world.clock.settle()
   t.equal(lost.slots(definition.id, instanceId), 1, 'it would lend what is not its own')
-  t.same(peersIn(heir), [])
+  const routersNamedTo = ({ inbox }: typeof heir) =>
+    inbox.flatMap(({ message }) =>
+      message?.$case === 'assignment'
+        ? [{ peers: message.value.peers, awaitedRouterIds: message.value.awaitedRouterIds }]
+        : [],
+    )
+  t.strictSame(peersIn(heir), [])
   t.match(
     lost.inbox.map(({ message }) => message),
-    [
-      { $case: 'welcome' },
-      { $case: 'assignment', value: { full: true, namesAllRouters: true, peers: [], awaitedRouterIds: [] } },
-    ],
-    'who is not named is dead to it',
+    [{ $case: 'welcome' }, { $case: 'assignment', value: { full: true, namesAllRouters: true } }],
   )
+  t.strictSame(routersNamedTo(lost), [{ peers: [], awaitedRouterIds: [] }], 'who is not named is dead to it')
   heir.disconnect()
   heir.attach()
   await world.clock.settle()
   t.match(
     heir.inbox.map(({ message }) => message),
-    [{ $case: 'welcome' }, { $case: 'assignment', value: { full: true, peers: [], awaitedRouterIds: ['r1'] } }],
-    'it lives, and is not to be asked',
+    [{ $case: 'welcome' }, { $case: 'assignment', value: { full: true } }],
   )
+  t.strictSame(routersNamedTo(heir), [{ peers: [], awaitedRouterIds: ['r1'] }], 'it lives, and is not to be asked')
   lost.exchangeAll()
   t.equal(lost.slots(definition.id, instanceId), 0)
   await world.clock.settle()
-  t.same(peersIn(heir), ['r1'])
-  t.same(peersIn(lost), ['r2'])
+  t.strictSame(peersIn(heir), ['r1'])
+  t.strictSame(peersIn(lost), ['r2'])
 })

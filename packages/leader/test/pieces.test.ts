@@ -35,11 +35,11 @@ t.test('a piece ends when it is large enough, and has one thing at least', async
       sizeMax,
     ),
   ]
-  t.same(
+  t.strictSame(
     [1, 3, 4, 6, 7, 100].map(sizeMax => fill(sizeMax).length),
     [1, 1, 2, 2, 3, 3],
   )
-  t.same(fill(4), ['ONE', 'TWO'])
+  t.strictSame(fill(4), ['ONE', 'TWO'])
 })
 
 t.test('of what two pieces say of a service, the later counts', async t => {
@@ -47,15 +47,15 @@ t.test('of what two pieces say of a service, the later counts', async t => {
     ({ definition: { id }, waitingElsewhere }) as unknown as ServiceLeases
   const earlier = { isFull: false, upserts: [leases('a', 1), leases('b', 1), leases('c', 1)], removals: ['d', 'e'] }
   const later = { isFull: true, upserts: [leases('a', 2), leases('d', 2)], removals: ['b'] }
-  t.same(joinAssignments(undefined, earlier), earlier)
-  t.same(joinAssignments(earlier, later), {
+  t.strictSame(joinAssignments(undefined, earlier), earlier)
+  t.strictSame(joinAssignments(earlier, later), {
     isFull: true,
     upserts: [leases('c', 1), leases('a', 2), leases('d', 2)],
     removals: ['e', 'b'],
   })
   const row = (serviceId: string, count: number) => ({ serviceId, definition: undefined, instances: Array(count) })
   const change = { isFull: true, services: [row('a', 2)] }
-  t.same(joinInstances({ isFull: false, services: [row('a', 1), row('b', 1)] }, change), {
+  t.strictSame(joinInstances({ isFull: false, services: [row('a', 1), row('b', 1)] }, change), {
     isFull: true,
     services: [row('b', 1), row('a', 2)],
   })
@@ -95,11 +95,11 @@ function assign(joinsPieces: boolean): Assignment[] {
 
 t.test('a large assignment goes in pieces, the last of which says what they are', async t => {
   const sent = assign(true)
-  t.same(
+  t.strictSame(
     sent.map(({ moreFollows, full, peers }) => [moreFollows, full, peers.length]),
     [...Array(3).fill([true, false, 0]), [false, true, 1]],
   )
-  t.same(sent.flatMap(({ upserts }) => upserts.map(({ serviceId }) => serviceId)).sort(), ALL)
+  t.strictSame(sent.flatMap(({ upserts }) => upserts.map(({ serviceId }) => serviceId)).sort(), ALL)
 })
 
 t.test('a router of an earlier release gets it whole, as it always did', async t => {
@@ -118,10 +118,10 @@ t.test('a router that joins hears of everything at once, however large that is',
   t.teardown(() => agent.close())
   const assigned: AssignmentChange = await host.changes.waitFor(({ isFull }) => isFull)
   t.equal(host.changes.items.length, 1, 'nothing was applied before')
-  t.same(idsOf(assigned.upserts.map(({ definition }) => definition)), ALL)
+  t.strictSame(idsOf(assigned.upserts.map(({ definition }) => definition)), ALL)
   t.equal(assigned.upserts[0]?.definition.core.env?.BIG, ENV.BIG)
 
-  t.same(idsOf((await agent.viewServices()).services.map(({ definition }) => definition)), ALL)
+  t.strictSame(idsOf((await agent.viewServices()).services.map(({ definition }) => definition)), ALL)
   t.equal((await agent.viewServices(ALL[0])).services.length, 1)
 
   t.ok(ALL.every(id => scheduler.running(id).length > 0))
@@ -132,7 +132,7 @@ t.test('a router that joins hears of everything at once, however large that is',
   })()
   const { isFull, services: listed } = await changes.waitFor(() => true)
   t.equal(isFull, true)
-  t.same(listed.map(({ serviceId }) => serviceId).sort(), ALL)
+  t.strictSame(listed.map(({ serviceId }) => serviceId).sort(), ALL)
   ending.abort()
   await following
 })
@@ -154,5 +154,5 @@ t.test('a leader hears of everything that runs on another host, however large th
   }
   ending.abort()
   t.equal(first?.kind, 'listing')
-  t.same(first?.kind === 'listing' && idsOf(first.services.map(({ definition }) => definition)), ALL)
+  t.strictSame(first?.kind === 'listing' && idsOf(first.services.map(({ definition }) => definition)), ALL)
 })

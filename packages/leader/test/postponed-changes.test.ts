@@ -84,9 +84,9 @@ t.test('how urgent a new summary is', async t => {
     const throttle = new SummaryThrottle()
     const offer = (summary, nowMs) => throttle.offer(summary, { routers: subscribers, subscribers }, nowMs)
     offer(before, 0)
-    t.same(offer({ ...before, ...change }, 1), expected)
+    t.strictSame(offer({ ...before, ...change }, 1), expected)
     if (expected.postponedUntilMs)
-      t.same(offer({ ...before, ...change }, expected.postponedUntilMs), { urgency: 'soon' })
+      t.strictSame(offer({ ...before, ...change }, expected.postponedUntilMs), { urgency: 'soon' })
   }
 })
 
@@ -94,7 +94,7 @@ t.test("a session's stream drains once, when its last message is sent", async t 
   const unsent = []
   const stream = toSessionStream({ write: (_, onSent) => unsent.push(onSent) })
   let drains = 0
-  t.same([stream.write({}), stream.write({})], [false, false])
+  t.strictSame([stream.write({}), stream.write({})], [false, false])
   stream.onDrain(() => drains++)
   unsent.shift()()
   t.equal(drains, 0)

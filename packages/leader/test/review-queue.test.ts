@@ -21,7 +21,7 @@ t.test('who is touched several times in a turn is reviewed once', async t => {
   const { clock, queue, reviewed } = world()
   for (const service of ['a', 'b', 'a']) queue.touch(service)
   await clock.settle()
-  t.same(reviewed, ['a@0', 'b@0'])
+  t.strictSame(reviewed, ['a@0', 'b@0'])
 })
 
 t.test('news that can wait is seen to by then, once, and with whatever comes sooner', async t => {
@@ -33,10 +33,10 @@ t.test('news that can wait is seen to by then, once, and with whatever comes soo
   queue.touchBy('c', now)
   queue.touchBy('d', Number.POSITIVE_INFINITY)
   await clock.settle()
-  t.same(reviewed, ['c@0'])
+  t.strictSame(reviewed, ['c@0'])
   queue.touch('b')
   await clock.advance(500)
-  t.same(reviewed, ['c@0', 'b@0', 'a@80'])
+  t.strictSame(reviewed, ['c@0', 'b@0', 'a@80'])
   t.equal(clock.pendingTimers, 0)
 })
 
@@ -48,7 +48,7 @@ t.test('news brings a later review forward, never puts one off', async t => {
   await clock.advance(310)
   queue.touchBy('a', clock.nowMs() + 100)
   await clock.advance(110)
-  t.same(reviewed, ['a@0', 'a@300', 'a@410'])
+  t.strictSame(reviewed, ['a@0', 'a@300', 'a@410'])
   queue.stop()
 })
 
@@ -82,7 +82,7 @@ t.test('nothing is reviewed after the end, and no timer is left', async t => {
   queue.stop()
   await clock.settle()
   queue.touchBy('later', clock.nowMs() + 10)
-  t.same([reviewed, clock.pendingTimers], [['early'], 0])
+  t.strictSame([reviewed, clock.pendingTimers], [['early'], 0])
 })
 
 t.test('news is reviewed before a backlog of timers, which still moves on', async t => {
@@ -92,7 +92,7 @@ t.test('news is reviewed before a backlog of timers, which still moves on', asyn
   for (let turn = 0; turn < 10; turn++) await clock.settle()
   t.equal(reviewed[0], 'news0@0')
   t.ok(reviewed.indexOf('timer0@0') < reviewed.indexOf('news499@0'))
-  t.same([reviewed.length, new Set(reviewed).size], [1_000, 1_000])
+  t.strictSame([reviewed.length, new Set(reviewed).size], [1_000, 1_000])
 })
 
 t.test('a healthy instance comes before a backlog of other news', async t => {
@@ -100,7 +100,7 @@ t.test('a healthy instance comes before a backlog of other news', async t => {
   for (let at = 0; at < 500; at++) queue.touch(`news${at}`)
   queue.touchFirst('news499')
   await clock.settle()
-  t.same([reviewed[0], reviewed.length], ['news499@0', 500])
+  t.strictSame([reviewed[0], reviewed.length], ['news499@0', 500])
 })
 
 t.test('turns are short, but reviews get as much time as a lasting flood of messages', async t => {
@@ -118,7 +118,7 @@ t.test('turns are short, but reviews get as much time as a lasting flood of mess
     tasks.shift()()
     return nowMs - startMs
   })
-  t.same(turnsMs, [4, 4, 200, 150, 4])
+  t.strictSame(turnsMs, [4, 4, 200, 150, 4])
 })
 
 t.test('a stream of slow, urgent reviews starves no other queue', async t => {

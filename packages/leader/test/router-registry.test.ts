@@ -34,13 +34,13 @@ t.test(
     const note = (what: string) => () => void happened.push(what)
     first.register({ ...router('r1'), hostId: 'east', startId: 'start-1' }, note('r1'))
     first.register({ ...router('r2', 'west-1'), hostId: 'west', startId: 'start-7' }, note('r2'))
-    t.same(await world.settled(happened), ['r1', 'r2'])
+    t.strictSame(await world.settled(happened), ['r1', 'r2'])
     const on = async (hostId: string, startId: string) =>
       idsOf(await world.leader({ hostId, startId }).takeOver(signal))
-    t.same(await on('east', 'start-1'), ['r1', 'r2'])
-    t.same(await on('east', 'start-2'), ['r2'], 'its own ended with the former start')
-    t.same(await on('west', 'start-8'), ['r1'])
-    t.same(await on('north', 'start-1'), ['r1', 'r2'])
+    t.strictSame(await on('east', 'start-1'), ['r1', 'r2'])
+    t.strictSame(await on('east', 'start-2'), ['r2'], 'its own ended with the former start')
+    t.strictSame(await on('west', 'start-8'), ['r1'])
+    t.strictSame(await on('north', 'start-1'), ['r1', 'r2'])
   },
 )
 
@@ -52,9 +52,9 @@ t.test('a router that is given up is struck off last; until then, a later leader
   registry.register(router('r1'), note('registered'))
   await world.clock.settle()
   registry.register(router('r1'), note('again'))
-  t.same(happened, ['registered', 'again'], 'what is written down already is so at once')
+  t.strictSame(happened, ['registered', 'again'], 'what is written down already is so at once')
   registry.markDead('r1', note('marked'))
-  t.same(await world.settled(happened), ['registered', 'again', 'marked'])
+  t.strictSame(await world.settled(happened), ['registered', 'again', 'marked'])
   const records = async () => {
     const found: string[] = []
     for await (const { value } of world.store.list(ROUTER_PREFIX)) found.push(value)
@@ -62,11 +62,11 @@ t.test('a router that is given up is struck off last; until then, a later leader
   }
   t.match(await records(), [/"given-up":true/])
   registry.remove('r1', note('removed'))
-  t.same(await world.settled(happened), ['registered', 'again', 'marked', 'removed'])
-  t.same(await records(), [])
+  t.strictSame(await world.settled(happened), ['registered', 'again', 'marked', 'removed'])
+  t.strictSame(await records(), [])
   registry.remove('r1', note('removed again'))
   registry.markDead('r2', note('unknown'))
-  t.same(happened.slice(4), ['removed again', 'unknown'], 'there is nothing to be written')
+  t.strictSame(happened.slice(4), ['removed again', 'unknown'], 'there is nothing to be written')
 })
 
 t.test('who comes back before it is struck off is not; another one at its seat strikes it off', async t => {
@@ -78,11 +78,11 @@ t.test('who comes back before it is struck off is not; another one at its seat s
   await world.clock.settle()
   registry.remove('r1', note('r1 removed'))
   registry.register(router('r1'), note('r1 back'))
-  t.same(await world.settled(happened), ['r1', 'r1 back'])
+  t.strictSame(await world.settled(happened), ['r1', 'r1 back'])
   registry.remove('r1', note('r1 removed'))
   registry.register(router('r2'), note('r2'))
-  t.same(await world.settled(happened), ['r1', 'r1 back', 'r2', 'r1 removed'])
-  t.same(idsOf(await world.leader().takeOver(signal)), ['r2'])
+  t.strictSame(await world.settled(happened), ['r1', 'r1 back', 'r2', 'r1 removed'])
+  t.strictSame(idsOf(await world.leader().takeOver(signal)), ['r2'])
 })
 
 t.test('a later leader takes it over: what a former one still writes comes too late', async t => {
@@ -92,12 +92,12 @@ t.test('a later leader takes it over: what a former one still writes comes too l
   const note = (what: string) => () => void happened.push(what)
   former.register(router('r1'), note('r1'))
   await world.clock.settle()
-  t.same(idsOf(await world.leader().takeOver(signal)), ['r1'])
+  t.strictSame(idsOf(await world.leader().takeOver(signal)), ['r1'])
   former.markDead('r1', note('r1 given up'))
   former.register(router('r2', 'east-2'), note('r2'))
-  t.same((await world.settled(happened)).includes('r1 given up'), false, 'it does not lead, and gives nobody up')
+  t.strictSame((await world.settled(happened)).includes('r1 given up'), false, 'it does not lead, and gives nobody up')
   former.remove('r1', note('r1 removed'))
-  t.same(await world.settled(happened), ['r1'])
+  t.strictSame(await world.settled(happened), ['r1'])
   t.ok(idsOf(await world.leader().takeOver(signal)).includes('r1'))
 })
 
@@ -113,8 +113,8 @@ t.test('a store that does not answer is asked until it does, and nothing counts 
   const happened: string[] = []
   registry.register(router('r1'), () => void happened.push('r1'))
   await world.clock.advance(5_000)
-  t.same(happened, [])
+  t.strictSame(happened, [])
   isAway = false
   await world.clock.advance(1_000)
-  t.same(await world.settled(happened), ['r1'])
+  t.strictSame(await world.settled(happened), ['r1'])
 })

@@ -29,9 +29,13 @@ t.test('running totals become traffic', async t => {
     [3_000, 1, 902, 77_000],
   ]
   const expected = { requestSeconds: 9, busySeconds: 9, arrivals: 3, answers: 2 }
-  t.same(meter(reports), expected, 'what came before the first report does not count')
-  t.same(meter(reports.toSpliced(1, 1)), expected, 'a lost report loses nothing')
-  t.same(meter(reports.map(([atMs, outstanding, total]) => [atMs, outstanding, total, 0])), expected, 'an old router')
+  t.strictSame(meter(reports), expected, 'what came before the first report does not count')
+  t.strictSame(meter(reports.toSpliced(1, 1)), expected, 'a lost report loses nothing')
+  t.strictSame(
+    meter(reports.map(([atMs, outstanding, total]) => [atMs, outstanding, total, 0])),
+    expected,
+    'an old router',
+  )
   t.match(meter([...reports, [4_000, 1, 1, 5]]), { requestSeconds: 9, arrivals: 4 }, 'totals that start again')
 })
 
@@ -39,7 +43,7 @@ t.test('the last hundred changes are kept, each once', async t => {
   const log = new DecisionLog()
   for (let to = 1; to <= 150; to++)
     for (const from of [to - 1, to - 1, to]) log.add(new LoggedDecision(decisionOf(from, to, `to ${to}`), 'kpa', to))
-  t.same(
+  t.strictSame(
     log.list().map(({ reason }) => reason),
     Array.from({ length: 100 }, (_, at) => `to ${51 + at}`),
   )
@@ -52,7 +56,7 @@ t.test('a full series of demand becomes coarser and keeps its sums', async t => 
   for (let second = 0; second < 12; second++) series.add(traffic, { outstanding: 0, waiting: 0 }, second * 1_000)
   series.trim(4_000, 3)
   t.equal(series.intervalMs, 4_000)
-  t.same(series.read(0), [
+  t.strictSame(series.read(0), [
     [4_000, 8, 4_000],
     [8_000, 8, 4_000],
   ])
@@ -71,7 +75,7 @@ t.test('a report replaces all that the last one said about instances', async t =
     }))
     loads.set('r', { outstanding: 1, waiting: 0, total: 1, lastRequestMs: 0, latencyCounts: [], instances }, clocks)
     const used = [...loads.inUseByInstance()].map(([id, inUse]) => id.repeat(inUse))
-    t.same(
+    t.strictSame(
       [used, [...loads.suspects(1)], [...loads.asyncInstances(0)]].map(list => list.join('')),
       [ids, ids, ids],
     )

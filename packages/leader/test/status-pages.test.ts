@@ -53,7 +53,7 @@ t.test('once a version has the page, the next ones must have it; older ones may 
   t.equal(await start(w, 'v3', 200), undefined)
   t.equal(pageOf(w, 'v1'), 'missing', 'what runs without the page goes on')
   const { value = '{}' } = (await w.store.get(KEY)) ?? {}
-  t.same(JSON.parse(value), { exists: true, without: [service('v1').id] })
+  t.strictSame(JSON.parse(value), { exists: true, without: [service('v1').id] })
 })
 
 t.test('nothing is learnt where the page was chosen, and nothing is kept of deleted tokens', async t => {

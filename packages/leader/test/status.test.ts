@@ -53,7 +53,7 @@ t.test('a cold start has phases, and events outlive the service', async t => {
   await become('failed')
   await w.pass(300)
   await become('healthy')
-  t.same(
+  t.strictSame(
     explain().coldStarts.map(({ phases }) => phases.map(({ phase, ms }) => `${phase} ${ms}`)),
     [['schedule 100', 'retry 200', 'start 300', 'route 0']],
   )
@@ -80,7 +80,7 @@ t.test('a request that comes after a deployment is not part of its cold start', 
   await w.pass(SECOND)
   router.request(APP)
   await w.pass(SECOND)
-  t.same(
+  t.strictSame(
     explain().coldStarts[0]?.phases.map(({ phase }) => phase),
     ['schedule', 'start'],
   )
@@ -122,7 +122,7 @@ t.test('a new leader reports when it knows the tokens of its services', async t 
   const answer = w.leader.completeStatus().then(status => status.explain([APP.id]))
   await w.quiesce()
   gate.resolve()
-  t.same((await answer)[0]?.status.sources, sources)
+  t.strictSame((await answer)[0]?.status.sources, sources)
 })
 
 t.test('errors and latency are those of the last minute', async t => {
@@ -176,7 +176,7 @@ t.test('calm services take turns slowly, and one with an error does not wait for
   for (const id of ids) report(id, 1, id === ids.at(-1) ? 1 : 0)
   await w.pass(SECOND, SECOND)
   const { changed } = read()
-  t.same([changed.length, changed[0].id], [CALM_ROWS_PER_SECOND + 1, ids.at(-1)])
+  t.strictSame([changed.length, changed[0].id], [CALM_ROWS_PER_SECOND + 1, ids.at(-1)])
   await w.pass(2 * SECOND, SECOND)
   t.equal(changed.length + read().changed.length, ids.length)
 })

@@ -100,7 +100,7 @@ t.test('a new leader tells every router what it used of late', async t => {
     router.attach()
   }
   await w.quiesce()
-  t.same([...knowing()].sort(), [...before].sort())
+  t.strictSame([...knowing()].sort(), [...before].sort())
   t.equal(w.scheduler.count('kill'), 0)
 })
 

@@ -256,7 +256,7 @@ t.test('a WebSocket holds a superseded version for a while, and is then closed',
   w.leader.succeed(request)
   await w.pass(20 * MINUTE, 10 * SECOND)
   await w.pass(9 * MINUTE, 10 * SECOND)
-  t.same(
+  t.strictSame(
     [...(router.closing.get(oldService.id) ?? [])],
     [],
     'it may go on after the fallback period and the stale time-out',

@@ -100,7 +100,7 @@ t.test('whoever says so first, the leader of the highest term is known', async t
   one.control.say({ term: 6, leaderId: '', address: '' })
   two.control.say({ term: 6, leaderId: 'node-1', address: one.server.address })
   await eventually(() => directory.known?.term === 6 || undefined, 'the third')
-  t.same(told.items, [3, 5, 6], 'an old one, and that nobody leads, are no news')
+  t.strictSame(told.items, [3, 5, 6], 'an old one, and that nobody leads, are no news')
 })
 
 t.test('a lower term is followed only with a majority, and only when the former cluster is gone', async t => {
@@ -199,7 +199,7 @@ t.test('control nodes say where the others are; the latest list counts, beside w
   await eventually(() => directory.leader() === three.server.address || undefined, 'the third to be asked')
   one.control.say({ members: [member(one, 1)], membersVersion: 8, term: 5, leaderId: 'node-1', address: 'x:1' })
   await eventually(() => directory.known?.term === 5 || undefined, 'the old list to have come')
-  t.same(told.items, [7, 9])
+  t.strictSame(told.items, [7, 9])
 })
 
 t.test('control nodes may come, go and move', async t => {
@@ -252,20 +252,21 @@ t.test('a command reaches the member, and its outcome comes back; a member that 
   const { control, server } = await serve(t)
   const calls = createClusterCalls(auth)
   t.teardown(() => calls.close())
-  t.same(await calls.propose(server.address, Uint8Array.of(1, 2), 900.5), {
+  t.strictSame(await calls.propose(server.address, Uint8Array.of(1, 2), 900.5), {
     kind: 'applied',
     result: { kind: 'written', version: 7 },
   })
-  t.same([...(control.commands[0]?.command ?? [])], [1, 2])
+  t.strictSame([...(control.commands[0]?.command ?? [])], [1, 2])
   t.equal(control.commands[0]?.timeoutMs, 901)
-  t.same(await calls.propose(server.address, Uint8Array.of(0), 900), {
+  t.strictSame(await calls.propose(server.address, Uint8Array.of(0), 900), {
     kind: 'failed',
     mayHaveHappened: true,
     leader: 2,
     why: 'because',
   })
   const directory = open(t, [server])
-  t.match(await calls.members(directory), { nodeId: 'node-1', term: 3, members: [] })
+  const { nodeId, term, members } = await calls.members(directory)
+  t.strictSame({ nodeId, term, members }, { nodeId: 'node-1', term: 3, members: [] })
   control.say({ term: 3, leaderId: 'node-1', address: server.address })
   await t.rejects(calls.transferLeader(directory, 'node-2'), { code: 'WTR_NOT_LEADER', message: /node-2 leads/ })
   server.close()

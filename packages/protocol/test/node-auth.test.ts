@@ -108,7 +108,7 @@ t.test('a node of the cluster is answered, and its proof is not passed on', asyn
   const echo = await startEcho(t, auth)
   t.equal(await echo.call([auth.clientInterceptor]), 'hello')
   t.equal(await echo.call([authOf('node-2').clientInterceptor]), 'hello', 'any node id will do')
-  t.same(echo.seen, [])
+  t.strictSame(echo.seen, [])
 })
 
 t.test('who is refused', async t => {

@@ -234,9 +234,9 @@ t.test('a write that a former leader does not answer is put to the next one, and
   const writing = remote.compareAndSet('a', 0, '1')
   await untilAsked('first')
   secondLeads()
-  t.same(await writing, { kind: 'written', version: 1 })
-  t.same(asked, ['first', 'second'])
-  t.same(await remote.compareAndSet('a', 1, '2'), { kind: 'written', version: 2 })
+  t.strictSame(await writing, { kind: 'written', version: 1 })
+  t.strictSame(asked, ['first', 'second'])
+  t.strictSame(await remote.compareAndSet('a', 1, '2'), { kind: 'written', version: 2 })
 })
 
 t.test('the same when the former leader dies', async t => {
@@ -246,7 +246,7 @@ t.test('the same when the former leader dies', async t => {
   await untilAsked('first')
   closeFirst()
   secondLeads()
-  t.same(await writing, { kind: 'written', version: 1 })
+  t.strictSame(await writing, { kind: 'written', version: 1 })
 })
 
 t.test('when the next one has forgotten the session, nobody pretends to know', async t => {

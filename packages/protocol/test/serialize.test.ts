@@ -9,7 +9,7 @@ const welcome = (leaderId, term = 1) => ({
 t.test('a later message does not change an earlier one', async t => {
   const messages = ['a', 'ü'.repeat(500), 'b', 'c'.repeat(300_000), 'd'].map(id => welcome(id))
   const encoded = messages.map(message => serialize(AttachResponse, message))
-  t.same(
+  t.strictSame(
     encoded.map(bytes => AttachResponse.decode(bytes)),
     messages,
   )
@@ -17,7 +17,7 @@ t.test('a later message does not change an earlier one', async t => {
 
 t.test('a message that cannot be encoded leaves nothing in the next one', async t => {
   t.throws(() => serialize(AttachResponse, welcome('a', 1.5)))
-  t.same(AttachResponse.decode(serialize(AttachResponse, welcome('b'))), welcome('b'))
+  t.strictSame(AttachResponse.decode(serialize(AttachResponse, welcome('b'))), welcome('b'))
 })
 
 t.test('numbers of any size are read back, and a cut message is refused', async t => {
@@ -39,5 +39,5 @@ t.test("numbers have the same bytes as in the library's encoding", async t => {
       deserialize(AttachResponse, bytes).message.value.term !== term
     )
   })
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })

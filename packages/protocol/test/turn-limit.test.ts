@@ -42,8 +42,8 @@ t.test('of much work that comes at once, a few messages are read in each turn, a
       await nextTurn()
       perTurn.push(crowd.received.length - before)
     }
-    t.same(perTurn, [2, 2, 2, 2, 3, 3, 2], title)
-    t.same(crowd.received, [...crowd.received.keys()], 'in order, and all of them')
+    t.strictSame(perTurn, [2, 2, 2, 2, 3, 3, 2], title)
+    t.strictSame(crowd.received, [...crowd.received.keys()], 'in order, and all of them')
     await nextTurn()
   }
 })
@@ -53,7 +53,7 @@ t.test('the limit grows faster when many sources deliver at once', async t => {
   const crowds = Array.from({ length: 40 }, () => new Crowd(limit))
   for (const crowd of crowds) crowd.bring(30)
   for (const received of [2, 14, 30]) {
-    t.same(new Set(crowds.map(crowd => crowd.received.length)), new Set([received]))
+    t.strictSame(new Set(crowds.map(crowd => crowd.received.length)), new Set([received]))
     await nextTurn()
   }
 })

@@ -42,18 +42,18 @@ t.test('a backend that works on is busy until it has answered, closed, or had it
   ]
   for (const [name, end] of rows) {
     const { told, outcome, upstream } = await abandoned(harness)
-    t.same(outcome, { kind: 'client-gone', phase: 'waiting', isBackendBusy: true }, name)
+    t.strictSame(outcome, { kind: 'client-gone', phase: 'waiting', isBackendBusy: true }, name)
     harness.clock.advance(4_000)
     await turns()
-    t.same(told, [], 'the backend has seen the disconnect and keeps working')
+    t.strictSame(told, [], 'the backend has seen the disconnect and keeps working')
     end(upstream)
     if (name === 'answered in pieces') {
       await turns()
-      t.same(told, [])
+      t.strictSame(told, [])
       upstream.socket.end(' late')
     }
     while (told.length === 0) await turns()
-    t.same(told, ['free'], name)
+    t.strictSame(told, ['free'], name)
   }
   t.match(harness.proxy.stats(), { upstreamConnections: 0, activeExchanges: 0 })
 })
@@ -62,12 +62,12 @@ t.test('one that is retired is not waited for as long', async t => {
   const harness = await createHarness(t)
   const { told } = await abandoned(harness, { responseTimeoutMs: 900_000 })
   harness.clock.advance(40_000)
-  t.same(told, [])
+  t.strictSame(told, [])
   harness.proxy.closeUpstream('127.0.0.1', harness.backend.port)
   harness.clock.advance(20_000)
-  t.same(told, [])
+  t.strictSame(told, [])
   harness.clock.advance(10_500)
-  t.same(told, ['free'])
+  t.strictSame(told, ['free'])
 })
 
 t.test('one that streams on and does not look is cut soon after', async t => {
@@ -77,7 +77,7 @@ t.test('one that streams on and does not look is cut soon after', async t => {
   t.match(outcome, { kind: 'client-gone', phase: 'response', isBackendBusy: true })
   upstream.write('5\r\nevent\r\n')
   await turns()
-  t.same(told, [], 'this was in flight')
+  t.strictSame(told, [], 'this was in flight')
   harness.clock.advance(2_500)
   upstream.write('5\r\nevent\r\n')
   while (told.length === 0) await turns()
@@ -85,7 +85,7 @@ t.test('one that streams on and does not look is cut soon after', async t => {
     upstream.write('5\r\nevent\r\n')
     await turns()
   }
-  t.same(told, ['free'])
+  t.strictSame(told, ['free'])
 })
 
 t.test('a long answer is not read to its end', async t => {
@@ -103,7 +103,7 @@ t.test('an answer of the owner’s own leaves the backend at work, too', async t
     onBackendFree: () => told.push('free'),
   })
   exchange.respond({ status: 504, headers: [], body: 'enough' })
-  t.same(await outcome, { kind: 'aborted', isBackendBusy: true })
+  t.strictSame(await outcome, { kind: 'aborted', isBackendBusy: true })
   await client.until('enough')
   await upstream.ended()
   upstream.write(ok('too late'))
@@ -115,7 +115,7 @@ t.test('without onBackendFree the connection is closed at once', async t => {
   const harness = await createHarness(t)
   const { client, outcome } = await harness.forwarded(get('/'))
   client.socket.resetAndDestroy()
-  t.same(await outcome, { kind: 'client-gone', phase: 'waiting' })
+  t.strictSame(await outcome, { kind: 'client-gone', phase: 'waiting' })
   t.equal(harness.proxy.stats().upstreamConnections, 0)
 })
 

@@ -124,7 +124,7 @@ t.test('a body that stops in any phase is refused when its time is up', async t 
       harness.clock.advance(1_000)
       await turn()
     }
-    t.same(result, { kind: 'client-stalled', phase: 'request-body' }, phase)
+    t.strictSame(result, { kind: 'client-stalled', phase: 'request-body' }, phase)
     await upstream.ended()
     client.socket.destroy()
   }
@@ -240,13 +240,13 @@ t.test('after any kind of disconnect at any byte, every exchange ends once and n
   t.match(harness.proxy.stats(), { activeExchanges: 0, clientConnections: 0, bufferedBytes: 0 })
   await until(() => harness.proxy.stats().upstreamConnections === 0, 'no backend connection')
   t.ok(outcomes.size > ROUNDS / 2, `${outcomes.size} exchanges`)
-  t.same(
+  t.strictSame(
     [...outcomes.values()].filter(told => told.length === 0),
     [],
     'each has an outcome',
   )
   t.ok(kinds.size >= 4, [...kinds].join())
-  t.same(harness.logged, [], 'no exception was thrown')
+  t.strictSame(harness.logged, [], 'no exception was thrown')
 })
 
 t.test('a backend cannot slip a response to another client, whatever it sends and when', async t => {

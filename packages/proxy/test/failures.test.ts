@@ -19,7 +19,7 @@ t.test('a closed port: not sent, and the same exchange goes elsewhere with its b
   const client = await harness.client()
   client.write(`${POST}0123456789`)
   const exchange = await harness.nextExchange()
-  t.same(await harness.forward(exchange, { port }), { kind: 'not-sent', reason: 'refused', code: 'ECONNREFUSED' })
+  t.strictSame(await harness.forward(exchange, { port }), { kind: 'not-sent', reason: 'refused', code: 'ECONNREFUSED' })
   t.notOk(exchange.isFinished)
   const outcome = harness.forward(exchange)
   const upstream = await harness.backend.next()
@@ -67,7 +67,7 @@ t.test('responses that break the rules: the backend is cut, the client untouched
   for (const [bytes, detail] of rows) {
     const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'))
     upstream.write(bytes)
-    t.same(
+    t.strictSame(
       await outcome,
       { kind: 'failed-before-response', reason: 'malformed-response', detail, retryable: false },
       'the outcome names the rule',
@@ -274,7 +274,7 @@ t.test('a client that leaves', async t => {
       clearInterval(pulse)
       t.equal(times, 1, leave)
       t.ok(exchange.isFinished)
-      t.same(await harness.forward(exchange), { kind: 'client-gone', phase: 'waiting' })
+      t.strictSame(await harness.forward(exchange), { kind: 'client-gone', phase: 'waiting' })
     }
     t.equal(harness.backend.peers.length, 0)
     t.match(harness.proxy.stats(), { activeExchanges: 0, clientConnections: 0 })
@@ -286,9 +286,9 @@ t.test('a client that leaves', async t => {
     exchange.onClientGone = () => told.push('gone')
     void outcome.then(() => told.push('outcome'))
     client.socket.resetAndDestroy()
-    t.same(await outcome, { kind: 'client-gone', phase: 'waiting' })
+    t.strictSame(await outcome, { kind: 'client-gone', phase: 'waiting' })
     await upstream.ended()
-    t.same(told.includes('gone'), true)
+    t.strictSame(told.includes('gone'), true)
   })
 
   t.test('in the middle of its body', async t => {
@@ -297,7 +297,7 @@ t.test('a client that leaves', async t => {
       await upstream.until('01234')
       if (leave === 'reset') client.socket.resetAndDestroy()
       else client.socket.end()
-      t.same(await outcome, { kind: 'client-gone', phase: 'request-body' }, leave)
+      t.strictSame(await outcome, { kind: 'client-gone', phase: 'request-body' }, leave)
       await upstream.ended()
     }
   })
@@ -307,7 +307,7 @@ t.test('a client that leaves', async t => {
     upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart')
     await client.until('part')
     client.socket.resetAndDestroy()
-    t.same(await outcome, { kind: 'client-gone', phase: 'response' })
+    t.strictSame(await outcome, { kind: 'client-gone', phase: 'response' })
     await upstream.ended()
   })
 
@@ -330,7 +330,7 @@ t.test('an owner that throws is answered for and logged', async t => {
   const client = await harness.client()
   client.write(get('/'))
   t.match(await client.until('Internal error'), /^HTTP\/1\.1 500 /)
-  t.same(harness.logged, ['onExchange threw'])
+  t.strictSame(harness.logged, ['onExchange threw'])
 })
 
 t.test('an owner that throws in onOutcome is logged, and the connection stays usable', async t => {
@@ -349,14 +349,14 @@ t.test('an owner that throws in onOutcome is logged, and the connection stays us
   await client.until('x')
   client.write(get('/next'))
   t.equal((await harness.nextExchange()).head.path, '/next')
-  t.same(harness.logged, ['onOutcome threw'])
+  t.strictSame(harness.logged, ['onOutcome threw'])
 })
 
 t.test('abort cuts the client and the backend and reports it', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'))
   exchange.abort()
-  t.same(await outcome, { kind: 'aborted' })
+  t.strictSame(await outcome, { kind: 'aborted' })
   await client.ended()
   await upstream.ended()
   t.equal(client.text, '')

@@ -353,7 +353,7 @@ t.test('the owner sees the response head in time to add to it', async t => {
     undated(await client.until('\r\n\r\n')),
     /^HTTP\/1\.1 503 \r\nX-A: 1\r\nx-a: 2\r\nContent-Length: 0\r\nx-late: 1\r\n\r\n$/,
   )
-  t.same(seen, [[503, '1, 2', undefined]])
+  t.strictSame(seen, [[503, '1, 2', undefined]])
   t.match(await outcome, { kind: 'completed', status: 503 })
 })
 

@@ -12,11 +12,11 @@ t.test('more hosts than the cache holds keep their own spelling and port', async
       if (parsed?.authority !== authority || parsed.host !== host) wrong.push(authority)
     }
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 t.test('invalid hosts are refused every time', async t => {
-  for (const value of ['', 'a b', ':80', 'a:x', '[::1']) t.same([parse(value), parse(value)], [null, null], value)
+  for (const value of ['', 'a b', ':80', 'a:x', '[::1']) t.strictSame([parse(value), parse(value)], [null, null], value)
 })
 
 t.test('only hosts of a usual length are cached', async t => {

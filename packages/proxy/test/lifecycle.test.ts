@@ -78,7 +78,7 @@ t.test('close cuts at its deadline what has not ended', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(get('/'))
   await harness.proxy.close(10)
-  t.same(await outcome, { kind: 'client-gone', phase: 'waiting' })
+  t.strictSame(await outcome, { kind: 'client-gone', phase: 'waiting' })
   await client.ended()
   await upstream.ended()
 })
@@ -208,7 +208,7 @@ t.test('an exchange reports its origin', async t => {
   head.forEach((name, value) => {
     fields.push(`${name}=${value}`)
   })
-  t.same(fields, ['HOST=Svc.Example:8080', 'X-A=1', 'x-a=2', 'Cookie=a=1', 'Cookie=b=2'])
+  t.strictSame(fields, ['HOST=Svc.Example:8080', 'X-A=1', 'x-a=2', 'Cookie=a=1', 'Cookie=b=2'])
 })
 
 t.test('the process’s own clock ticks until it is stopped', async t => {

@@ -295,7 +295,7 @@ t.test('a client that sent FIN', async t => {
     client.write(`${get('/first')}${POST.replace('/', '/second')}Content-Length: 9\r\n\r\nabc`)
     client.socket.end()
     await client.closed()
-    t.same(gone, ['/second'])
+    t.strictSame(gone, ['/second'])
   })
 
   await t.test('in the middle of chunks, before there was a backend connection, is gone at the next probe', async t => {

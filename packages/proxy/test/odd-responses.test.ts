@@ -116,7 +116,7 @@ t.test('a chunk that breaks the rules cuts the response, and the outcome says wh
   for (const [body, detail] of rows) {
     const { client, outcome, upstream } = await harness.forwarded(get('/'))
     upstream.write(`${OK}${CHUNKED}\r\n${body}`)
-    t.same(await outcome, { kind: 'failed-mid-response', status: 200, detail })
+    t.strictSame(await outcome, { kind: 'failed-mid-response', status: 200, detail })
     await client.ended()
     t.notMatch(client.text, /\r\n0+\r\n\r\n$/, 'the client can see that it is not whole')
   }

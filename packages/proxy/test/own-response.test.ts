@@ -324,7 +324,7 @@ t.test('respond while a backend has not answered cancels the forward', async t =
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'))
   exchange.respond({ status: 503, headers: [], body: 'enough' })
-  t.same(await outcome, { kind: 'aborted' })
+  t.strictSame(await outcome, { kind: 'aborted' })
   await client.until('enough')
   await upstream.ended()
 })

@@ -27,7 +27,7 @@ t.test(
       undated(await client.until('hello')),
       'HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-A: 1\r\nX-Location: /kept\r\nvia: 1.1 w\r\nlocation: /ours\r\n\r\nhello',
     )
-    t.same(seen, ['/theirs, /again'], 'the owner sees what the backend said')
+    t.strictSame(seen, ['/theirs, /again'], 'the owner sees what the backend said')
   },
 )
 

@@ -56,7 +56,7 @@ t.test('a backend that never answers: response-timeout, and the owner answers', 
   harness.clock.advance(1_900)
   t.notOk(exchange.isFinished)
   harness.clock.advance(500)
-  t.same(await outcome, { kind: 'response-timeout' })
+  t.strictSame(await outcome, { kind: 'response-timeout' })
   exchange.respond({ status: 504, headers: [], body: 'too late' })
   await client.until('too late')
   await upstream.ended()
@@ -68,7 +68,7 @@ t.test('an interim response is no answer', async t => {
   upstream.write('HTTP/1.1 102 Processing\r\n\r\n')
   await client.until('102')
   harness.clock.advance(2_500)
-  t.same(await outcome, { kind: 'response-timeout' })
+  t.strictSame(await outcome, { kind: 'response-timeout' })
 })
 
 t.test('a backend that cannot be connected to: connect-timeout', async t => {
@@ -79,7 +79,7 @@ t.test('a backend that cannot be connected to: connect-timeout', async t => {
   const outcome = harness.forward(exchange, { connectTimeoutMs: 1_000 })
   // Before the event loop has run once no connection can be established.
   harness.clock.advance(1_500)
-  t.same(await outcome, { kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' })
+  t.strictSame(await outcome, { kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' })
   exchange.respond({ status: 502, headers: [] })
   await client.until('502')
 })
@@ -115,7 +115,7 @@ t.test('a client that falls silent within its body is answered 408; one that is 
   harness.clock.advance(59_000)
   t.notOk(exchange.isFinished, 'a byte a minute is enough')
   harness.clock.advance(1_500)
-  t.same(await outcome, { kind: 'client-stalled', phase: 'request-body' })
+  t.strictSame(await outcome, { kind: 'client-stalled', phase: 'request-body' })
   t.match(await client.until('\r\n\r\n'), /^HTTP\/1\.1 408 /)
   await upstream.ended()
 })
@@ -209,7 +209,7 @@ t.test('over HTTP/2', async t => {
     }
     const response = once(stream, 'response')
     harness.clock.advance(61_500)
-    t.same(await outcome, { kind: 'client-stalled', phase: 'request-body' })
+    t.strictSame(await outcome, { kind: 'client-stalled', phase: 'request-body' })
     t.match((await response)[0], { ':status': 408 })
   })
 
@@ -364,7 +364,7 @@ t.test('a client that does not read: memory stays bounded, and in the end it is 
     last = upstream.socket.writableLength
   }
   t.ok(mostBytes > 0 && mostBytes < 1024 * 1024, `held ${mostBytes} bytes of ${total}`)
-  t.same(await passTime(harness, outcome), { kind: 'client-stalled', phase: 'response' })
+  t.strictSame(await passTime(harness, outcome), { kind: 'client-stalled', phase: 'response' })
   await upstream.ended()
 })
 

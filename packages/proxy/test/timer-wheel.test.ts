@@ -36,9 +36,9 @@ t.test('re-arming moves the deadline either way; disarming and releasing stop it
   released.arm(1_000)
   released.release()
   clock.advance(2_000)
-  t.same(fired, ['sooner'])
+  t.strictSame(fired, ['sooner'])
   clock.advance(5_000)
-  t.same(fired, ['sooner', 'later'])
+  t.strictSame(fired, ['sooner', 'later'])
   t.equal(wheel.size, 0)
 })
 
@@ -107,7 +107,7 @@ t.test('random arming and disarming agrees with a plain list of deadlines', asyn
       for (const deadline of overdue) wrong.push(`seed ${seed}: overdue for ${clock.nowMs() - deadline} ms`)
     }
   }
-  t.same(wrong, [], 'every timer fires in time')
+  t.strictSame(wrong, [], 'every timer fires in time')
 })
 
 t.test('the wheel does not tick without timers, and a later timer fires on time', async t => {

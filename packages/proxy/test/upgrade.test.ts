@@ -28,7 +28,7 @@ t.test('after a 101 that was asked for, bytes pass both ways unread', async t =>
     'HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: a\r\nx-cid: 1\r\n' +
       'connection: upgrade\r\nupgrade: websocket\r\n\r\n\x81\x05first',
   )
-  t.same(statuses, [101])
+  t.strictSame(statuses, [101])
   client.write('GET / HTTP/1.1\n\n not http at all \x00\xff')
   await upstream.until('\x00\xff')
   upstream.write('HTTP/1.1 999 whatever\r\n')

@@ -31,7 +31,7 @@ t.test('D5 an answer of an earlier term does not make durable what has come back
   node.handle()
   t.equal(node.appendWork.length, 3)
   const answers = [1, 2, 3].map(() => node.appendNext())
-  t.same(answers.map(promises), [['2 2'], ['3 2'], ['2 2']], 'each leader is answered for what it sent')
+  t.strictSame(answers.map(promises), [['2 2'], ['3 2'], ['2 2']], 'each leader is answered for what it sent')
   const own = answers.map(all => all.filter(({ to }) => to === 1))
   // Committed: applied only once it is durable under its present name.
   node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 4, commit: 2, readRound: 0 })
@@ -67,18 +67,18 @@ t.test(
     node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 1, commit: 4, readRound: 0 })
     node.handle()
     const handedOut = () => node.applyWork.flatMap(({ entries }) => entries.map(({ index }) => index))
-    t.same(handedOut(), [1, 2])
+    t.strictSame(handedOut(), [1, 2])
     t.notOk(node.raw.hasReady(), 'it rests until the disk answers')
     t.equal(node.appendWork[0]?.hardState?.commit, 4)
     for (const message of [...node.applyNext(), ...node.appendNext()]) if (message.to === 1) node.raw.step(message)
     node.handle()
-    t.same(handedOut(), [2, 3, 4])
+    t.strictSame(handedOut(), [2, 3, 4])
   },
 )
 
 t.test('local messages are not accepted from the network', async t => {
   const { raw } = follower()
-  t.same(raw.step({ type: 'MsgHup', from: 2, to: 1, term: 0 }), { kind: 'ignored', reason: 'localMessage' })
+  t.strictSame(raw.step({ type: 'MsgHup', from: 2, to: 1, term: 0 }), { kind: 'ignored', reason: 'localMessage' })
   const forged = {
     type: 'MsgStorageApplyResp',
     from: 2,
@@ -88,9 +88,9 @@ t.test('local messages are not accepted from the network', async t => {
     batchBytes: 0,
     payloadBytes: 0,
   } as const
-  t.same(raw.step(forged), { kind: 'ignored', reason: 'localMessage' })
+  t.strictSame(raw.step(forged), { kind: 'ignored', reason: 'localMessage' })
   const isDone = { type: 'MsgStorageAppendResp', from: APPEND_THREAD, to: 1, term: 1, snapshot: 0 } as const
-  t.same(raw.step({ ...isDone, upTo: { index: 0, term: 0 } }), { kind: 'stepped' })
+  t.strictSame(raw.step({ ...isDone, upTo: { index: 0, term: 0 } }), { kind: 'stepped' })
 })
 
 t.test('options that cannot work together are refused', async t => {

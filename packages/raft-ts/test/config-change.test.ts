@@ -83,9 +83,9 @@ t.test('C4 leaving drops the outgoing half and lets learners be', async t => {
 
 t.test('C4 which changes pass through a joint configuration', async t => {
   t.equal(jointTransition(change([add(1)])), undefined)
-  t.same(jointTransition(change([add(1), add(2)])), { autoLeave: true })
-  t.same(jointTransition(change([add(1)], 'implicit')), { autoLeave: true })
-  t.same(jointTransition(change([add(1)], 'explicit')), { autoLeave: false })
+  t.strictSame(jointTransition(change([add(1), add(2)])), { autoLeave: true })
+  t.strictSame(jointTransition(change([add(1)], 'implicit')), { autoLeave: true })
+  t.strictSame(jointTransition(change([add(1)], 'explicit')), { autoLeave: false })
   t.ok(isLeaveJoint(change([])))
   t.notOk(isLeaveJoint(change([], 'explicit')))
 })

@@ -22,7 +22,7 @@ t.test('V1 one vote per term, repeated to the same candidate', async t => {
   node.raw.step(voteFrom(2, 5))
   node.raw.step(voteFrom(3, 5))
   node.raw.step(voteFrom(2, 5))
-  t.same(
+  t.strictSame(
     answers(node).map(({ to, reject }) => `${to} ${reject}`),
     ['2 false', '3 true', '2 false'],
   )
@@ -35,7 +35,7 @@ t.test('V1 the vote survives a restart', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]), hardState: { term: 5, vote: 2, commit: 0 } })
   node.raw.step(voteFrom(3, 5))
   node.raw.step(voteFrom(2, 5))
-  t.same(
+  t.strictSame(
     answers(node).map(({ to, reject }) => `${to} ${reject}`),
     ['3 true', '2 false'],
   )
@@ -97,7 +97,7 @@ t.test('V4 a granted pre-vote carries the asked term, a refused one its own', as
   node.raw.step({ ...voteFrom(2, 7, { index: 1, logTerm: 3 }), type: 'MsgPreVote' } as Message)
   node.raw.step({ ...voteFrom(3, 7, { index: 1, logTerm: 2 }), type: 'MsgPreVote' } as Message)
   node.raw.step({ ...voteFrom(3, 2, { index: 9, logTerm: 9 }), type: 'MsgPreVote' } as Message)
-  t.same(answers(node), [
+  t.strictSame(answers(node), [
     { type: 'MsgPreVoteResp', to: 2, term: 7, reject: false },
     { type: 'MsgPreVoteResp', to: 3, term: 4, reject: true },
     { type: 'MsgPreVoteResp', to: 3, term: 4, reject: true },
@@ -121,7 +121,7 @@ t.test('E1 time-outs lie in [T, 2T) and all of them occur', async t => {
     }
     seen.add(ticks)
   }
-  t.same(
+  t.strictSame(
     [...seen].sort((a, b) => a - b),
     [10, 11, 12, 13, 14, 15, 16, 17, 18, 19],
   )
@@ -133,7 +133,7 @@ t.test('E2 a learner, an outsider and a node without configuration never campaig
     for (let at = 0; at < 100; at++) node.raw.tick()
     node.raw.campaign()
     t.equal(node.status.role, 'follower')
-    t.same(node.drain(), [])
+    t.strictSame(node.drain(), [])
   }
 })
 
@@ -159,37 +159,37 @@ t.test('E4 with pre-vote a returning node does not disrupt the group', async t =
   cluster.heal()
   cluster.tick(3, 30)
   cluster.tick(1, 1)
-  t.same(cluster.leaders, [1])
+  t.strictSame(cluster.leaders, [1])
   t.equal(cluster.node(1).status.hardState.term, 1)
 })
 
 t.test('E4 a pre-candidate asks in the next term but stays in its own', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) })
   node.raw.campaign()
-  t.same(
+  t.strictSame(
     answers(node).map(({ type, to, term }) => `${type} ${to} ${term}`),
     ['MsgPreVote 2 1', 'MsgPreVote 3 1'],
   )
-  t.same(node.status.hardState, { term: 0, vote: 0, commit: 0 })
+  t.strictSame(node.status.hardState, { term: 0, vote: 0, commit: 0 })
   node.raw.step({ type: 'MsgPreVoteResp', from: 2, to: 1, term: 1, reject: false })
-  t.same(
+  t.strictSame(
     answers(node).map(({ type, to, term }) => `${type} ${to} ${term}`),
     ['MsgVote 2 1', 'MsgVote 3 1'],
   )
-  t.same(node.status.hardState, { term: 1, vote: 1, commit: 0 })
+  t.strictSame(node.status.hardState, { term: 1, vote: 1, commit: 0 })
 })
 
 t.test('E5 an isolated leader steps down, and one in contact with a quorum stays', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.tick(1, 50)
-  t.same(cluster.leaders, [1])
+  t.strictSame(cluster.leaders, [1])
   cluster.isolate(2)
   cluster.tick(1, 50)
-  t.same(cluster.leaders, [1])
+  t.strictSame(cluster.leaders, [1])
   cluster.isolate(1)
   cluster.tick(1, 21)
-  t.same(cluster.leaders, [])
+  t.strictSame(cluster.leaders, [])
 })
 
 t.test('E5 learners do not keep a leader in office', async t => {
@@ -199,7 +199,7 @@ t.test('E5 learners do not keep a leader in office', async t => {
   cluster.elect(1)
   cluster.isolate(2, 3)
   cluster.tick(1, 21)
-  t.same(cluster.leaders, [])
+  t.strictSame(cluster.leaders, [])
 })
 
 t.test('E6 a node in contact with a leader refuses votes, and keeps its term', async t => {
@@ -207,7 +207,7 @@ t.test('E6 a node in contact with a leader refuses votes, and keeps its term', a
   node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 4, commit: 0, readRound: 0 })
   node.drain()
   node.raw.step(voteFrom(3, 9, { index: 9, logTerm: 9 }))
-  t.same(node.drain(), [])
+  t.strictSame(node.drain(), [])
   t.equal(node.status.hardState.term, 4)
   for (let at = 0; at < 10; at++) node.raw.tick()
   node.raw.step(voteFrom(3, 9, { index: 9, logTerm: 9 }))
@@ -219,7 +219,7 @@ t.test('E6 one broken link does not depose the leader', async t => {
   cluster.elect(1)
   cluster.filter = ({ from, to }) => !(from + to === 4 && from * to === 3)
   for (let at = 0; at < 100; at++) for (const id of [1, 2, 3]) cluster.tick(id)
-  t.same(cluster.leaders, [1])
+  t.strictSame(cluster.leaders, [1])
   t.equal(cluster.node(1).status.hardState.term, 1)
 })
 
@@ -233,7 +233,7 @@ t.test('E7 a leader of an older term learns of the newer term', async t => {
     { checkQuorum: false, preVote: false },
   )
   silent.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 3, commit: 0, readRound: 0 })
-  t.same(silent.drain(), [], 'without these options its next vote request tells')
+  t.strictSame(silent.drain(), [], 'without these options its next vote request tells')
 })
 
 t.test('E8 a candidate follows a leader of its term', async t => {
@@ -327,9 +327,9 @@ t.test('E9 a group is not left to a joint configuration that only outsiders know
   const cluster = abandonedJointCluster()
   cluster.elect(5)
   t.equal(cluster.node(5).status.role, 'follower', 'no node campaigns while a committed change is unapplied')
-  t.same(cluster.node(5).conf.votersOutgoing, [], 'it learned this from the answer of node 1')
+  t.strictSame(cluster.node(5).conf.votersOutgoing, [], 'it learned this from the answer of node 1')
   cluster.elect(5)
-  t.same(cluster.leaders, [5])
+  t.strictSame(cluster.leaders, [5])
   t.equal(cluster.node(4).status.hardState.commit, cluster.node(5).status.lastIndex)
 })
 
@@ -391,7 +391,7 @@ t.test('E11 a single voter whose log adds other voters is not elected without th
   const refused = restartedAlone()
   refused.raw.campaign()
   const asked = refused.drain().filter(({ type }) => type === 'MsgPreVote' || type === 'MsgVote')
-  t.same(
+  t.strictSame(
     asked.map(({ to }) => to),
     [2, 3],
   )
@@ -408,7 +408,7 @@ t.test('E11 a single voter whose log adds other voters is not elected without th
   elected.raw.step(vote('MsgVoteResp', 3, 2, false))
   elected.drain()
   t.equal(elected.status.role, 'leader')
-  t.same(elected.conf.voters, [1, 2, 3])
+  t.strictSame(elected.conf.voters, [1, 2, 3])
 
   const careless = restartedAlone({ ...RULES, electorates: conf => [conf] })
   careless.raw.campaign()
@@ -419,8 +419,12 @@ t.test('E11 a single voter whose log adds other voters is not elected without th
 t.test('E11 the configurations on the way are counted one by one', async t => {
   const joint = confOf([1, 2, 3], { votersOutgoing: [1], autoLeave: true })
   const changes = [change([2, 3].map(id => ({ kind: 'addVoter', id }) as const)), change([])]
-  t.same(RULES.electorates(confOf([1]), changes), [confOf([1]), joint, confOf([1, 2, 3])])
-  t.same(RULES.electorates(confOf([1]), [change([])]), [confOf([1])], 'one that cannot be applied counts for nothing')
+  t.strictSame(RULES.electorates(confOf([1]), changes), [confOf([1]), joint, confOf([1, 2, 3])])
+  t.strictSame(
+    RULES.electorates(confOf([1]), [change([])]),
+    [confOf([1])],
+    'one that cannot be applied counts for nothing',
+  )
 })
 
 const tellGone = (cluster: TestCluster, leader: number, told: readonly number[]): void => {
@@ -463,7 +467,7 @@ t.test('E10 a pending vote request is dropped when the leader sends a message ag
   cluster.tick(1)
   t.equal(cluster.node(2).status.leader, 1)
   cluster.node(3).raw.reportGone(1)
-  t.same(
+  t.strictSame(
     cluster
       .node(3)
       .drain()

@@ -67,7 +67,7 @@ t.test('P2 probing sends once and waits', async t => {
   t.equal(follower.next, 5, 'nothing is taken for granted')
   t.ok(follower.maybeUpdate(7))
   t.notOk(follower.isPaused)
-  t.same([follower.match, follower.next], [7, 8])
+  t.strictSame([follower.match, follower.next], [7, 8])
 })
 
 t.test('P2 replicating sends on until the window is full', async t => {

@@ -52,11 +52,11 @@ class Applier {
 
 t.test('K1 versions count every write and are never reused', async t => {
   const map = new Applier()
-  t.same(map.write('a', '1'), { kind: 'written', version: 1 })
-  t.same(map.write('b', '1'), { kind: 'written', version: 2 })
-  t.same(map.write('a', undefined), { kind: 'written', version: 3 })
-  t.same(map.write('a', '2'), { kind: 'written', version: 4 })
-  t.same(map.machine.get('a'), { key: 'a', value: '2', version: 4 })
+  t.strictSame(map.write('a', '1'), { kind: 'written', version: 1 })
+  t.strictSame(map.write('b', '1'), { kind: 'written', version: 2 })
+  t.strictSame(map.write('a', undefined), { kind: 'written', version: 3 })
+  t.strictSame(map.write('a', '2'), { kind: 'written', version: 4 })
+  t.strictSame(map.machine.get('a'), { key: 'a', value: '2', version: 4 })
   t.equal(map.machine.version, 4)
   t.equal(map.machine.size, 2)
 })
@@ -72,7 +72,7 @@ for (const [story, prepare, expected, want] of [
   t.test(`K2 ${story}`, async t => {
     const map = new Applier()
     for (const value of prepare) map.write('a', value)
-    t.same(map.write('a', 'new', { expected }), want)
+    t.strictSame(map.write('a', 'new', { expected }), want)
   })
 }
 
@@ -80,9 +80,9 @@ t.test('K3 a retried write is answered as the first time, and applied once', asy
   const map = new Applier()
   const session = map.open()
   const command = { session, sequence: 1, firstPending: 1, expected: 0 }
-  t.same(map.write('a', 'x', command), { kind: 'written', version: 1 })
+  t.strictSame(map.write('a', 'x', command), { kind: 'written', version: 1 })
   map.write('a', 'y', { expected: 1 })
-  t.same(map.write('a', 'x', command), { kind: 'written', version: 1 })
+  t.strictSame(map.write('a', 'x', command), { kind: 'written', version: 1 })
   t.match(map.machine.get('a'), { value: 'y', version: 2 })
 })
 
@@ -93,7 +93,7 @@ t.test('K3 a retried conflict stays one, though it would fit now', async t => {
   const command = { session, sequence: 1, firstPending: 1, expected: 0 }
   t.match(map.write('a', 'y', command), { kind: 'conflict', current: { value: 'x' } })
   map.write('a', undefined)
-  t.same(map.write('a', 'y', command), { kind: 'conflict', current: undefined })
+  t.strictSame(map.write('a', 'y', command), { kind: 'conflict', current: undefined })
   t.equal(map.machine.get('a'), undefined)
 })
 
@@ -111,7 +111,7 @@ t.test('K4 the least recently used session is forgotten', async t => {
   map.write('a', 'x', { session: first, sequence: 1, firstPending: 1 })
   map.open()
   t.match(map.write('a', 'y', { session: first, sequence: 2, firstPending: 2 }), { kind: 'written' })
-  t.same(map.write('a', 'y', { session: second, sequence: 1, firstPending: 1 }), {
+  t.strictSame(map.write('a', 'y', { session: second, sequence: 1, firstPending: 1 }), {
     kind: 'refused',
     reason: 'unknownSession',
   })
@@ -121,9 +121,12 @@ t.test('K4 results are bounded until the client acknowledges them', async t => {
   const map = new Applier({ limits: { maxResultsPerSession: 2 } })
   const session = map.open()
   for (const sequence of [1, 2]) map.write('a', 'x', { session, sequence, firstPending: 1 })
-  t.same(map.write('a', 'x', { session, sequence: 3, firstPending: 1 }), { kind: 'refused', reason: 'tooManyPending' })
+  t.strictSame(map.write('a', 'x', { session, sequence: 3, firstPending: 1 }), {
+    kind: 'refused',
+    reason: 'tooManyPending',
+  })
   t.match(map.write('a', 'x', { session, sequence: 3, firstPending: 3 }), { kind: 'written', version: 3 })
-  t.same(map.write('a', 'x', { session, sequence: 1, firstPending: 1 }), {
+  t.strictSame(map.write('a', 'x', { session, sequence: 1, firstPending: 1 }), {
     kind: 'refused',
     reason: 'alreadyForgotten',
   })
@@ -132,8 +135,11 @@ t.test('K4 results are bounded until the client acknowledges them', async t => {
 t.test('K5 a closed session is unknown, and nothing is changed', async t => {
   const map = new Applier()
   const session = map.open()
-  t.same(map.apply({ kind: 'closeSession', session }), { kind: 'closed' })
-  t.same(map.write('a', 'x', { session, sequence: 1, firstPending: 1 }), { kind: 'refused', reason: 'unknownSession' })
+  t.strictSame(map.apply({ kind: 'closeSession', session }), { kind: 'closed' })
+  t.strictSame(map.write('a', 'x', { session, sequence: 1, firstPending: 1 }), {
+    kind: 'refused',
+    reason: 'unknownSession',
+  })
   t.equal(map.machine.version, 0)
 })
 
@@ -141,13 +147,13 @@ t.test('K6 lists by literal prefix, in key order', async t => {
   const map = new Applier()
   for (const key of ['b', 'a/2', 'a', 'a/1', 'a.', 'a/10']) map.write(key, key)
   const keys = (prefix: string) => map.machine.list(prefix).map(entry => entry.key)
-  t.same(keys('a/'), ['a/1', 'a/10', 'a/2'])
-  t.same(keys(''), ['a', 'a.', 'a/1', 'a/10', 'a/2', 'b'])
+  t.strictSame(keys('a/'), ['a/1', 'a/10', 'a/2'])
+  t.strictSame(keys(''), ['a', 'a.', 'a/1', 'a/10', 'a/2', 'b'])
   map.write('a/1', undefined)
   map.write('a/3', 'x')
   map.write('a/2', 'changed')
-  t.same(keys('a/'), ['a/10', 'a/2', 'a/3'])
-  t.same(keys('c'), [])
+  t.strictSame(keys('a/'), ['a/10', 'a/2', 'a/3'])
+  t.strictSame(keys('c'), [])
 })
 
 t.test('K7 a watcher gets every change below its prefix, in order and in portions', async t => {
@@ -159,7 +165,7 @@ t.test('K7 a watcher gets every change below its prefix, in order and in portion
     ['a/2', 'y'],
   ] as const)
     map.write(key, value)
-  t.same(map.machine.changesSince(0, { prefix: 'a/', limit: 2 }), {
+  t.strictSame(map.machine.changesSince(0, { prefix: 'a/', limit: 2 }), {
     kind: 'changes',
     version: 3,
     changes: [
@@ -168,22 +174,23 @@ t.test('K7 a watcher gets every change below its prefix, in order and in portion
     ],
   })
   t.match(map.machine.changesSince(3, { prefix: 'a/', limit: 2 }), { version: 4, changes: [{ key: 'a/2' }] })
-  t.same(map.machine.changesSince(4, { prefix: 'a/', limit: 2 }), { kind: 'changes', version: 4, changes: [] })
+  t.strictSame(map.machine.changesSince(4, { prefix: 'a/', limit: 2 }), { kind: 'changes', version: 4, changes: [] })
 })
 
 t.test('K7 a watcher that is too far behind is notified', async t => {
   const map = new Applier({ limits: { maxRecentChanges: 4 } })
   for (let at = 0; at < 50; at++) map.write('a', String(at))
-  t.same(map.machine.changesSince(10, { prefix: '', limit: 100 }), { kind: 'lagged' })
+  t.strictSame(map.machine.changesSince(10, { prefix: '', limit: 100 }), { kind: 'lagged' })
   t.match(map.machine.changesSince(46, { prefix: '', limit: 100 }), { changes: { length: 4 } })
   const other = new KeyValueMachine()
   other.restore(map.machine.encode())
-  t.same(
+  t.strictSame(
     other.changesSince(49, { prefix: '', limit: 100 }),
     { kind: 'lagged' },
     'after a snapshot only the present is known',
   )
-  t.match(other.changesSince(50, { prefix: '', limit: 100 }), { changes: [] })
+  const present = other.changesSince(50, { prefix: '', limit: 100 })
+  t.strictSame('changes' in present && present.changes, [])
 })
 
 const ofSession = {
@@ -218,14 +225,14 @@ t.test('K10 several writes take effect all together, or none of them', async t =
   ]
   const all = { kind: 'writeAll', session, sequence: 1, firstPending: 1 } as const
   const misfit = { ...all, writes: [...writes, { key: 'd', expected: 9, value: 'x' }] }
-  t.same(map.apply({ ...misfit, session: 0 }), { kind: 'conflict', current: undefined })
-  t.same(
+  t.strictSame(map.apply({ ...misfit, session: 0 }), { kind: 'conflict', current: undefined })
+  t.strictSame(
     map.machine.list('').map(({ key, value }) => `${key} ${value}`),
     ['b old', 'c goes'],
     'nothing, though most of them would have fitted',
   )
-  t.same(map.apply({ ...all, writes }), { kind: 'written', version: 5 })
-  t.same(
+  t.strictSame(map.apply({ ...all, writes }), { kind: 'written', version: 5 })
+  t.strictSame(
     map.machine.list('').map(({ key, value, version }) => `${key} ${value} ${version}`),
     ['a new 3', 'b new 4'],
     'each is a write with a version of its own',
@@ -233,7 +240,7 @@ t.test('K10 several writes take effect all together, or none of them', async t =
   t.match(map.machine.changesSince(2, { prefix: '', limit: 9 }), {
     changes: [{ key: 'a' }, { key: 'b' }, { key: 'c' }],
   })
-  t.same(map.apply({ ...all, writes }), { kind: 'written', version: 5 }, 'a retry is answered as the first time')
+  t.strictSame(map.apply({ ...all, writes }), { kind: 'written', version: 5 }, 'a retry is answered as the first time')
   const late = { ...all, sequence: 2, writes: [{ key: 'b', expected: 1, value: 'late' }] }
   for (const _ of ['first', 'retry']) t.match(map.apply(late), { kind: 'conflict', current: { key: 'b', version: 4 } })
   t.equal(map.machine.version, 5)
@@ -270,7 +277,7 @@ t.test('K8 an entry is applied once, and in order', async t => {
   t.equal(machine.apply(1, data), undefined)
   t.throws(() => machine.apply(3, data), /entry 3 applied after 1/)
   machine.skip(2)
-  t.same(machine.apply(3, new Uint8Array(0))?.result, { kind: 'nothing' })
+  t.strictSame(machine.apply(3, new Uint8Array(0))?.result, { kind: 'nothing' })
 })
 
 t.test('K8 a state is captured in pieces, and read from pieces that are cut anywhere', async t => {
@@ -376,12 +383,12 @@ t.test('K9 a machine may start with imported entries, and continues their versio
     { key: 'b', value: '2', version: 2 },
   ]
   map.machine.seed(entries, 6)
-  t.same(map.machine.list(''), entries)
-  t.same(map.write('a', '3', { expected: 4 }), { kind: 'written', version: 7 })
-  t.same(map.machine.changesSince(5, { prefix: '', limit: 10 }), { kind: 'lagged' })
+  t.strictSame(map.machine.list(''), entries)
+  t.strictSame(map.write('a', '3', { expected: 4 }), { kind: 'written', version: 7 })
+  t.strictSame(map.machine.changesSince(5, { prefix: '', limit: 10 }), { kind: 'lagged' })
   const copy = new KeyValueMachine()
   copy.restore(map.machine.encode())
-  t.same(copy.list(''), map.machine.list(''))
+  t.strictSame(copy.list(''), map.machine.list(''))
   t.throws(() => map.machine.seed(entries, 9), /applied nothing/)
   t.throws(() => new KeyValueMachine().seed(entries, 3), /version 4 in a state of version 3/)
 })

@@ -150,7 +150,7 @@ t.test('L4 the hint is the last place whose term fits', async () => {
 t.test('L4 a compacted place has no term to offer', async t => {
   const storage = new MemoryStorage({ snapshot: { index: 5, term: 3, conf: confOf([1]), data: NO_DATA } })
   const log = new RaftLog(storage, 1e9)
-  t.same(log.findConflictByTerm(4, 1), { index: 4, term: 0 })
+  t.strictSame(log.findConflictByTerm(4, 1), { index: 4, term: 0 })
   t.equal(log.term(5), 3)
   t.equal(log.term(4), undefined)
   t.equal(log.slice(5, 6, 1e9), undefined)
@@ -189,7 +189,7 @@ t.test('F3 committed entries come in batches of bounded size, at least one', asy
     t.notOk(log.hasNextCommitted(), 'one batch at a time')
     log.appliedTo(batch.at(-1)!.index, entriesBytes(batch))
   }
-  t.same(batches, [2, 2])
+  t.strictSame(batches, [2, 2])
   const tiny = new RaftLog(storage, 1)
   tiny.commitTo(4)
   t.equal(tiny.nextCommitted().length, 1)
@@ -238,7 +238,7 @@ t.test('D4 compaction keeps to the snapshot', async t => {
   t.throws(() => storage.compact(3), /beyond the snapshot/)
   storage.saveSnapshot(4, confOf([1]), NO_DATA)
   storage.compact(2)
-  t.same([storage.firstIndex(), storage.lastIndex()], [3, 5])
+  t.strictSame([storage.firstIndex(), storage.lastIndex()], [3, 5])
   t.equal(storage.term(2), 1)
   t.equal(storage.entries(2, 4, 1e9), undefined)
   t.throws(() => storage.saveSnapshot(9, confOf([1]), NO_DATA), /snapshot of 9/)

@@ -133,8 +133,8 @@ function changesApplied(options: Partial<RaftOptions>): { isKnown: boolean; must
 
 t.test('D6 the disk knows that a membership change is committed before it is applied', async t => {
   const known = { isKnown: true, mustSync: true }
-  t.same(changesApplied({}), [known, known])
-  t.same(changesApplied({ maxApplyBytes: 1 }), [known, known], 'also when the commit index was sent long before')
+  t.strictSame(changesApplied({}), [known, known])
+  t.strictSame(changesApplied({ maxApplyBytes: 1 }), [known, known], 'also when the commit index was sent long before')
   const hints = changesApplied({ ...ETCD_OPTIONS })
   t.ok(hints.length === 2 && hints.every(({ mustSync }) => !mustSync), 'etcd takes it for a hint')
 })

@@ -33,7 +33,7 @@ function dumbVote(voters: readonly number[], cast: Record<string, boolean>): str
 const asMap = (cast: Record<string, boolean>) => new Map(Object.entries(cast).map(([id, vote]) => [Number(id), vote]))
 
 t.test('Q1 sizes of majorities', async t => {
-  t.same([1, 2, 3, 4, 5, 6, 7].map(quorumSize), [1, 2, 2, 3, 3, 4, 4])
+  t.strictSame([1, 2, 3, 4, 5, 6, 7].map(quorumSize), [1, 2, 2, 3, 3, 4, 4])
   t.equal(
     majorityCommitted([], () => 3),
     ALL_INDEXES,
@@ -115,6 +115,6 @@ t.test('Q4 two quorums of a joint configuration always overlap', async () => {
 })
 
 t.test('Q4 the voters of both halves, each once', async t => {
-  t.same(voterIds({ voters: [2, 3, 5], votersOutgoing: [1, 2, 3] }), [1, 2, 3, 5])
-  t.same(voterIds({ voters: [1, 2], votersOutgoing: [] }), [1, 2])
+  t.strictSame(voterIds({ voters: [2, 3, 5], votersOutgoing: [1, 2, 3] }), [1, 2, 3, 5])
+  t.strictSame(voterIds({ voters: [1, 2], votersOutgoing: [] }), [1, 2])
 })

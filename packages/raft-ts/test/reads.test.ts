@@ -9,11 +9,11 @@ t.test('R1 a read waits for a quorum of answers', async t => {
   cluster.isolate(1)
   cluster.node(1).raw.readIndex('a')
   cluster.settle()
-  t.same(cluster.node(1).reads, [], 'an isolated leader answers nothing')
+  t.strictSame(cluster.node(1).reads, [], 'an isolated leader answers nothing')
   cluster.heal()
   cluster.node(1).raw.beat()
   cluster.settle()
-  t.same(cluster.node(1).reads, [{ readId: 'a', index: 2 }], 'the next heartbeat asks again')
+  t.strictSame(cluster.node(1).reads, [{ readId: 'a', index: 2 }], 'the next heartbeat asks again')
 })
 
 t.test('R1 a single voter answers at once', async t => {
@@ -21,7 +21,7 @@ t.test('R1 a single voter answers at once', async t => {
   cluster.elect(1)
   cluster.node(1).raw.readIndex('a')
   cluster.settle()
-  t.same(cluster.node(1).reads, [{ readId: 'a', index: 1 }])
+  t.strictSame(cluster.node(1).reads, [{ readId: 'a', index: 1 }])
 })
 
 t.test('R1 a joint configuration needs both halves', async t => {
@@ -32,7 +32,7 @@ t.test('R1 a joint configuration needs both halves', async t => {
   cluster.isolate(4, 5)
   cluster.node(1).raw.readIndex('a')
   cluster.settle()
-  t.same(cluster.node(1).reads, [])
+  t.strictSame(cluster.node(1).reads, [])
 })
 
 t.test('R2 a late answer to an older round does not confirm a newer read', async t => {
@@ -50,13 +50,13 @@ t.test('R2 a late answer to an older round does not confirm a newer read', async
   cluster.settle()
   for (const message of answersToOld) cluster.node(1).raw.step(message)
   cluster.settle()
-  t.same(
+  t.strictSame(
     cluster.node(1).reads.map(read => read.readId),
     ['old'],
   )
   for (const message of late) cluster.node(1).raw.step(message)
   cluster.settle()
-  t.same(
+  t.strictSame(
     cluster.node(1).reads.map(read => read.readId),
     ['old', 'new'],
     'an answer to the newer round confirms it',
@@ -71,7 +71,7 @@ t.test('R2 an answer to a newer round confirms older reads too, in order', async
     cluster.node(1).raw.readIndex(id)
     cluster.settle()
   }
-  t.same(
+  t.strictSame(
     cluster.node(1).reads.map(read => read.readId),
     ['a', 'b', 'c'],
   )
@@ -84,11 +84,11 @@ t.test('R3 a new leader answers only after a commit of its own term', async t =>
   t.equal(cluster.node(1).status.role, 'leader')
   cluster.node(1).raw.readIndex('a')
   cluster.settle()
-  t.same(cluster.node(1).reads, [])
+  t.strictSame(cluster.node(1).reads, [])
   cluster.heal()
   cluster.node(1).raw.beat()
   cluster.settle()
-  t.same(cluster.node(1).reads, [{ readId: 'a', index: 3 }])
+  t.strictSame(cluster.node(1).reads, [{ readId: 'a', index: 3 }])
 })
 
 t.test('R4 a follower asks the leader', async t => {
@@ -98,8 +98,8 @@ t.test('R4 a follower asks the leader', async t => {
   cluster.propose(1, 'x')
   t.equal(cluster.node(2).raw.readIndex('a'), 'pending')
   cluster.settle()
-  t.same(cluster.node(2).reads, [{ readId: 'a', index: 2 }])
-  t.same(cluster.node(1).reads, [])
+  t.strictSame(cluster.node(2).reads, [{ readId: 'a', index: 2 }])
+  t.strictSame(cluster.node(1).reads, [])
 })
 
 t.test('R4 a deposed leader reports the reads that it will never answer', async t => {
@@ -109,7 +109,7 @@ t.test('R4 a deposed leader reports the reads that it will never answer', async 
   cluster.node(1).raw.readIndex('a')
   cluster.tick(1, 21)
   t.equal(cluster.node(1).status.role, 'follower')
-  t.same(cluster.node(1).droppedReads, ['a'])
+  t.strictSame(cluster.node(1).droppedReads, ['a'])
 })
 
 t.test('R4 waiting reads are bounded', async t => {

@@ -139,7 +139,7 @@ t.test('P2 a follower is probed with one message until it answers', async t => {
   const node = leaderAlone()
   t.equal(node.drain().filter(message => message.type === 'MsgApp').length, 2, 'the first probe of each')
   for (let at = 0; at < 3; at++) node.raw.propose(encodeText('x'))
-  t.same(node.drain(), [], 'nothing more is sent without a response')
+  t.strictSame(node.drain(), [], 'nothing more is sent without a response')
   node.raw.step({ type: 'MsgHeartbeatResp', from: 2, to: 1, term: 1, readRound: 0 })
   t.match(node.drain(), [{ type: 'MsgApp', to: 2, index: 0, entries: { length: 4 } }], 'a sign of life allows one more')
   node.raw.step(ack(2, 4))
@@ -156,8 +156,8 @@ t.test('P3 an old refusal moves nothing', async t => {
   node.drain()
   const before = node.status.progress
   node.raw.step(refuse(2, 1, 0, 0))
-  t.same(node.status.progress, before)
-  t.same(node.drain(), [])
+  t.strictSame(node.status.progress, before)
+  t.strictSame(node.drain(), [])
 })
 
 t.test('P4 the window bounds messages, and opens by acknowledgement', async t => {
@@ -170,7 +170,7 @@ t.test('P4 the window bounds messages, and opens by acknowledgement', async t =>
   t.equal(toTwo().length, 3)
   t.match(node.status.progress[1], { id: 2, isInflightFull: true, isPaused: true })
   node.raw.step(ack(2, 2))
-  t.same(
+  t.strictSame(
     toTwo().map(message => message.entries.length),
     [7],
     'the rest in one message',
@@ -195,7 +195,12 @@ t.test('P4 a full window lets one empty message through per heartbeat answer', a
   node.drain()
   for (let at = 0; at < 3; at++) {
     node.raw.step({ type: 'MsgHeartbeatResp', from: 2, to: 1, term: 1, readRound: 0 })
-    t.match(node.drain(), [{ type: 'MsgApp', to: 2, entries: [] }])
+    const sent = node.drain()
+    t.match(sent, [{ type: 'MsgApp', to: 2 }])
+    t.strictSame(
+      sent.flatMap(message => (message.type === 'MsgApp' ? message.entries : [])),
+      [],
+    )
     t.equal(node.status.progress[1]?.isPaused, true)
   }
 })
@@ -213,19 +218,19 @@ t.test('P5 an unreachable follower is probed again', async t => {
 
 t.test('F1 followers and candidates drop proposals and say who leads', async t => {
   const cluster = new TestCluster(3)
-  t.same(cluster.propose(2, 'x'), { kind: 'dropped', reason: 'noLeader', leader: 0 })
+  t.strictSame(cluster.propose(2, 'x'), { kind: 'dropped', reason: 'noLeader', leader: 0 })
   cluster.elect(1)
-  t.same(cluster.propose(2, 'x'), { kind: 'dropped', reason: 'notLeader', leader: 1 })
-  t.same(cluster.propose(1, 'x'), { kind: 'appended', index: 2, term: 1 })
+  t.strictSame(cluster.propose(2, 'x'), { kind: 'dropped', reason: 'notLeader', leader: 1 })
+  t.strictSame(cluster.propose(1, 'x'), { kind: 'appended', index: 2, term: 1 })
   cluster.isolate(3)
   cluster.node(3).raw.campaign()
-  t.same(cluster.propose(3, 'x'), { kind: 'dropped', reason: 'noLeader', leader: 0 })
+  t.strictSame(cluster.propose(3, 'x'), { kind: 'dropped', reason: 'noLeader', leader: 0 })
 })
 
 t.test('F1 a follower forwards proposals if it is configured to', async t => {
   const cluster = new TestCluster(3, { forwardProposals: true })
   cluster.elect(1)
-  t.same(cluster.propose(2, 'x'), { kind: 'forwarded', to: 1 })
+  t.strictSame(cluster.propose(2, 'x'), { kind: 'forwarded', to: 1 })
   t.equal(cluster.node(3).status.applied, 2)
 })
 
@@ -274,7 +279,7 @@ t.test('D2 promises wait for the disk, appends need not', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) })
   node.raw.step({ type: 'MsgVote', from: 2, to: 1, term: 1, index: 0, logTerm: 0, isTransfer: false })
   const vote = node.raw.ready()
-  t.same(vote.messages, [])
+  t.strictSame(vote.messages, [])
   t.match(vote.messagesAfterAppend, [{ type: 'MsgVoteResp' }])
   t.ok(vote.mustSync)
   node.persist(vote)
@@ -288,7 +293,7 @@ t.test('D2 a candidate asks for votes only when its term is durable', async t =>
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) }, { preVote: false })
   node.raw.campaign()
   const ready = node.raw.ready()
-  t.same(ready.messages, [])
+  t.strictSame(ready.messages, [])
   t.match(ready.messagesAfterAppend, [
     { type: 'MsgVote', to: 2 },
     { type: 'MsgVote', to: 3 },
@@ -332,7 +337,7 @@ t.test('D6 the state machine proves more than the commit hint', async t => {
   )
   t.match(node.status, { applied: 2, hardState: { commit: 2 } })
   node.drain()
-  t.same(node.applied, [], 'nothing is applied twice')
+  t.strictSame(node.applied, [], 'nothing is applied twice')
   const fresh = new TestNode(1, { conf, entries: entriesOf(1, 1, 1), hardState: { term: 1, vote: 0, commit: 2 } })
   fresh.drain()
   t.equal(fresh.applied.length, 2, 'without a durable machine the log is replayed')
@@ -357,9 +362,9 @@ t.test('D2 ready and advance take turns', async t => {
 t.test('F1 strangers and local messages are not taken from the network', async t => {
   const node = leaderAlone()
   node.drain()
-  t.same(node.raw.step(ack(9, 1)), { kind: 'ignored', reason: 'unknownPeer' })
-  t.same(node.raw.step({ type: 'MsgHup', from: 2, to: 1, term: 0 }), { kind: 'ignored', reason: 'localMessage' })
-  t.same(node.raw.step(ack(2, 1)), { kind: 'stepped' })
+  t.strictSame(node.raw.step(ack(9, 1)), { kind: 'ignored', reason: 'unknownPeer' })
+  t.strictSame(node.raw.step({ type: 'MsgHup', from: 2, to: 1, term: 0 }), { kind: 'ignored', reason: 'localMessage' })
+  t.strictSame(node.raw.step(ack(2, 1)), { kind: 'stepped' })
 })
 
 t.test('F1 several proposals at once travel in one message', async t => {
@@ -368,7 +373,7 @@ t.test('F1 several proposals at once travel in one message', async t => {
   node.raw.step(ack(2, 1))
   node.drain()
   const outcome = node.raw.proposeAll([encodeText('a'), encodeText('b'), encodeText('c')])
-  t.same(outcome, { kind: 'appended', index: 4, term: 1 })
+  t.strictSame(outcome, { kind: 'appended', index: 4, term: 1 })
   t.match(
     node.drain().filter(({ to }) => to === 2),
     [{ type: 'MsgApp', entries: { length: 3 } }],

@@ -45,7 +45,7 @@ t.test('X1 equal seeds give equal runs, other seeds others', async t => {
   const hashes = new Set<string>()
   for (const seed of [11, 12, 13, 14, 15]) {
     const [first, second] = [simulate({ seed }), simulate({ seed })]
-    t.same(first, second)
+    t.strictSame(first, second)
     hashes.add(first.traceHash)
   }
   t.equal(hashes.size, 5)
@@ -54,14 +54,14 @@ t.test('X1 equal seeds give equal runs, other seeds others', async t => {
 t.test('X1 watching a run does not change it', async t => {
   let lines = 0
   const watched = simulate({ seed: 3, onTrace: () => lines++ })
-  t.same(watched, simulate({ seed: 3 }))
+  t.strictSame(watched, simulate({ seed: 3 }))
   t.ok(lines > 100)
 })
 
 t.test('X1 leaving out a fault leaves the rest of the profile', async t => {
   const whole = drawProfile(8)
   const less = drawProfile(8, new Set(['crash', 'partition']))
-  t.same({ ...less, enabled: 0 }, { ...whole, enabled: 0 })
+  t.strictSame({ ...less, enabled: 0 }, { ...whole, enabled: 0 })
   t.notOk(less.enabled.has('crash'))
 })
 
@@ -104,7 +104,7 @@ t.test('D8 a failed sync ends the node, and nothing is acknowledged', async t =>
   while (leader.isUp && world.runNext());
   t.notOk(leader.isUp)
   t.ok(leader.disk.lastIndex < lastIndex, 'the entry is not on its disk')
-  t.same(replies, [])
+  t.strictSame(replies, [])
 })
 
 t.test('D2 a crash keeps what was synced and any prefix of what was not', async t => {

@@ -66,16 +66,16 @@ t.test('S3 a change that is being applied when a snapshot comes does not touch i
   node.raw.step(snap(snapshotOf(9, 2, [1, 2, 4])))
   node.persist(ready)
   node.finish(ready)
-  t.same(node.conf.voters, [1, 2], 'the members as of the entry')
-  t.same(node.status.conf.voters, [1, 2, 4], 'those of the snapshot are in force')
+  t.strictSame(node.conf.voters, [1, 2], 'the members as of the entry')
+  t.strictSame(node.status.conf.voters, [1, 2, 4], 'those of the snapshot are in force')
   node.drain()
-  t.same(node.conf.voters, [1, 2, 4])
+  t.strictSame(node.conf.voters, [1, 2, 4])
   const add = change([{ kind: 'addVoter', id: 5 }])
   const later = [{ kind: 'confChange', index: 10, term: 3, change: add }] as const
   node.raw.step({ type: 'MsgApp', from: 2, to: 1, term: 3, index: 9, logTerm: 2, entries: later, commit: 10 })
   node.drain()
-  t.same(node.conf.voters, [1, 2, 4, 5], 'later changes apply to these members')
-  t.same(node.status.conf.voters, node.conf.voters)
+  t.strictSame(node.conf.voters, [1, 2, 4, 5], 'later changes apply to these members')
+  t.strictSame(node.status.conf.voters, node.conf.voters)
 })
 
 t.test('S3 while a snapshot is installed nothing is applied and the node does not campaign', async t => {
@@ -99,7 +99,7 @@ t.test('S3 while a snapshot is installed nothing is applied and the node does no
   node.persist(ready)
   node.finish(ready)
   node.drain()
-  t.same(
+  t.strictSame(
     node.applied.map(entry => entry.index),
     [4],
   )
@@ -158,7 +158,7 @@ t.test('S5 a failed snapshot is tried again after the next sign of life', async 
   leader.drain()
   leader.raw.reportSnapshot(3, false)
   t.match(leader.status.progress[2], { state: 'probe', next: 2, isPaused: true })
-  t.same(leader.drain(), [])
+  t.strictSame(leader.drain(), [])
   leader.raw.step(alive)
   t.match(leader.drain(), [{ type: 'MsgSnap', to: 3 }])
 })

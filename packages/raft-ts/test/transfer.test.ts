@@ -6,7 +6,7 @@ t.test('T1 an up-to-date successor takes over at once, without a pre-vote', asyn
   cluster.elect(1)
   cluster.node(1).raw.transferLeader(2)
   cluster.settle()
-  t.same(cluster.leaders, [2])
+  t.strictSame(cluster.leaders, [2])
   t.equal(cluster.node(2).status.hardState.term, 2)
 })
 
@@ -19,7 +19,7 @@ t.test('T1 a slow successor first gets everything', async t => {
   cluster.node(1).raw.transferLeader(3)
   cluster.settle()
   cluster.tick(1, 1)
-  t.same(cluster.leaders, [3])
+  t.strictSame(cluster.leaders, [3])
 })
 
 t.test('T1 also by snapshot', async t => {
@@ -32,7 +32,7 @@ t.test('T1 also by snapshot', async t => {
   cluster.node(1).raw.transferLeader(3)
   cluster.settle()
   cluster.tick(1, 2)
-  t.same(cluster.leaders, [3])
+  t.strictSame(cluster.leaders, [3])
 })
 
 t.test('T1 a follower passes the wish on', async t => {
@@ -40,7 +40,7 @@ t.test('T1 a follower passes the wish on', async t => {
   cluster.elect(1)
   cluster.node(3).raw.transferLeader(3)
   cluster.settle()
-  t.same(cluster.leaders, [3])
+  t.strictSame(cluster.leaders, [3])
 })
 
 t.test('T2 nodes vote even if they have contact with the leader', async t => {
@@ -49,7 +49,7 @@ t.test('T2 nodes vote even if they have contact with the leader', async t => {
   cluster.tick(1, 2)
   cluster.node(1).raw.transferLeader(4)
   cluster.settle()
-  t.same(cluster.leaders, [4])
+  t.strictSame(cluster.leaders, [4])
 })
 
 t.test('T3 C4 a joint configuration that had to wait for a transfer is left when that is given up', async t => {
@@ -59,9 +59,9 @@ t.test('T3 C4 a joint configuration that had to wait for a transfer is left when
   leader.raw.proposeConfChange(change([{ kind: 'addLearner', id: 3 }], 'implicit'))
   leader.raw.transferLeader(3)
   cluster.settle()
-  t.same(leader.conf.votersOutgoing, [1, 2, 3])
+  t.strictSame(leader.conf.votersOutgoing, [1, 2, 3])
   cluster.tick(1, 20)
-  t.same(leader.conf.votersOutgoing, [])
+  t.strictSame(leader.conf.votersOutgoing, [])
 })
 
 t.test('T3 a transfer to a dead node is given up after T ticks', async t => {

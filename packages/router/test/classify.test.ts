@@ -53,7 +53,7 @@ t.test('Waiter headers are collected by name, without the prefix', async t => {
   const of = (headers: readonly (readonly [string, string])[]) =>
     classifyRequest(headOf({ headers }), isWaiterHost).waiterHeaders
   t.equal(of([['accept', 'x']]), undefined)
-  t.same(
+  t.strictSame(
     [
       ...(of([
         ['X-Waiter-Token', 'a'],
@@ -66,7 +66,7 @@ t.test('Waiter headers are collected by name, without the prefix', async t => {
       ['env-home', '/tmp'],
     ],
   )
-  t.same(
+  t.strictSame(
     [
       ...(of([
         ['x-waiter-token', 'a'],

@@ -53,7 +53,7 @@ t.test('JSON', async t => {
   t.equal(response.status, 503)
   t.equal(headerOf(response, 'content-type'), 'application/json')
   t.equal(headerOf(response, 'x-cid'), 'cid-1')
-  t.same(JSON.parse(String(response.body)), {
+  t.strictSame(JSON.parse(String(response.body)), {
     'waiter-error': {
       cid: 'cid-1',
       details: { waiting: 3, 'error-class': 'waiter.RequestTimeout', 'log-level': 'warn', status: 503 },

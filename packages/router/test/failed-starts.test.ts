@@ -76,7 +76,7 @@ t.test('who manages a service sees what its failed instances wrote; others see w
     t.equal(error.message, 'Deployment error: Invalid startup command')
     for (const details of [error.details, ping.details, app['deployment-error-details']]) {
       t.match(details, { cause: 'The command exited with code 3.', 'exit-code': 3 }, user)
-      t.same(details.stderr, stderr, user)
+      t.strictSame(details.stderr, stderr, user)
     }
   }
   const page = await call({ path: '/', headers: { ...as('bob'), ...APP, accept: 'text/html' } })

@@ -80,7 +80,7 @@ t.test('the answer says what would allow it', async t => {
   const byPattern = await start(t, patterns)
   const { advice, rule } = await detailsOf(byPattern, FORM)
   t.match(advice, /cors-rules of the token/)
-  t.same(rule, RULES[0])
+  t.strictSame(rule, RULES[0])
   t.match(await detailsOf(byPattern, script), { advice: /allowed-origins/, pattern: 'https://login\\.example' })
   t.match(await detailsOf(await start(t, { kind: 'token-parameter' }), script), { rule: RULES[0] })
   t.notOk('advice' in (await detailsOf(await start(t, { kind: 'deny-all' }), FORM)))

@@ -94,7 +94,7 @@ t.test('what is dropped is logged once for each peer, and not for any number of 
     told(fields, '192.0.2.1', { 'x-forwarded-for': '203.0.113.9', 'x-real-ip': '203.0.113.9' })
     told(fields, '192.0.2.2', { authorization: 'Bearer x' })
   }
-  t.same(logged, [{ peer: '192.0.2.1', fields: ['x-forwarded-for', 'x-real-ip'] }])
+  t.strictSame(logged, [{ peer: '192.0.2.1', fields: ['x-forwarded-for', 'x-real-ip'] }])
   for (let peer = 0; peer < 1_000; peer++) told(fields, `10.0.${peer >> 8}.${peer & 255}`, { 'x-forwarded-for': 'x' })
   t.equal(logged.length, 16)
 })
@@ -116,7 +116,7 @@ t.test('a request never gets the lines of the one before it', async t => {
     { head: proxied, hasWithheldFields: true },
   ]
   const requests = changes.flatMap(change => [usual, usual, usual, { ...usual, ...change }, { ...usual, ...change }])
-  t.same(
+  t.strictSame(
     requests.map(request => shared.linesOf(request)),
     requests.map(request => create().linesOf(request)),
   )

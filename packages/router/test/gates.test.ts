@@ -126,7 +126,7 @@ t.test('a login by cookie', async t => {
   const expires = await router.json({ path: '/.well-known/auth/expires-at', headers: { cookie } })
   t.match(expires, { principal: 'alice' })
   t.ok(Math.abs(expires['expires-at'] - Date.now() / 1000 - 60) < 30)
-  t.same(await router.json({ path: '/.well-known/auth/expires-at' }), { 'expires-at': 0, principal: null })
+  t.strictSame(await router.json({ path: '/.well-known/auth/expires-at' }), { 'expires-at': 0, principal: null })
 
   const keepAlive = (query: string, headers: Record<string, string> = {}) =>
     router.call({ path: `/.well-known/auth/keep-alive?${query}`, headers })
@@ -141,7 +141,7 @@ t.test('a login by cookie', async t => {
 
   const openid = await router.call({ path: '/.well-known/oidc/v1/openid-enabled', headers: { host: 'open' } })
   t.equal(openid.status, 501)
-  t.same(JSON.parse(openid.text), { 'client-id': 'open', enabled: false, token: 'open' })
+  t.strictSame(JSON.parse(openid.text), { 'client-id': 'open', enabled: false, token: 'open' })
   t.match(await router.call({ path: '/oidc/v1/callback' }), { status: 501 })
 })
 
@@ -330,7 +330,10 @@ t.test('interstitial: browsers see a page while a service starts', async t => {
   t.ok(router.link.needs.length > 0, 'and it is being started')
   const { state } = await router.json({ path: '/state/interstitial', headers: as('alice') })
   const [id = ''] = router.link.needs
-  t.same(state.interstitial, { 'initialized?': true, 'service-id->interstitial-promise': { [id]: 'not-realized' } })
+  t.strictSame(state.interstitial, {
+    'initialized?': true,
+    'service-id->interstitial-promise': { [id]: 'not-realized' },
+  })
   t.ok(isAdmitted(await get(router, 'app', { ...browser, accept: '*/*' })), 'programs wait')
   const headers = { host: 'app', ...AT_ONCE, ...browser }
   t.equal((await router.call({ method: 'HEAD', path: '/', headers })).status, 303)

@@ -49,7 +49,7 @@ t.test('an error is trailers only: status 200, a gRPC status, the message in one
     const answer = renderRequestError({ status, message: 'no' }, context)
     t.equal(answer.status, 200)
     t.equal(answer.body, undefined)
-    t.same(new Map(answer.headers).get('grpc-status'), code, `status ${status}`)
+    t.strictSame(new Map(answer.headers).get('grpc-status'), code, `status ${status}`)
   }
   const answer = renderRequestError({ status: 503, message: '100 % full\n  try später' }, context)
   const headers = new Map(answer.headers)

@@ -16,7 +16,7 @@ t.test('a host finds its token whatever the capitals, if only one is meant', asy
   const find = (host: string): string | undefined => replica.findNameIgnoringCase(host)
   write('Shop', 1)
   write('plain', 2)
-  t.same([find('shop'), find('plain')], ['Shop', undefined], 'a name without capitals needs none of this')
+  t.strictSame([find('shop'), find('plain')], ['Shop', undefined], 'a name without capitals needs none of this')
   write('SHOP', 3)
   t.equal(find('shop'), undefined, 'two')
   write('SHOP', 4, true)
@@ -112,7 +112,7 @@ t.test('two owners who create one name at the same time', async t => {
     ['WIKI', 'Wiki.'],
   ] as const) {
     const outcomes = await Promise.allSettled([create('alice', names[0]), create('bob', names[1])])
-    t.same(outcomes.map(({ status }) => status).sort(), ['fulfilled', 'rejected'], names.join())
+    t.strictSame(outcomes.map(({ status }) => status).sort(), ['fulfilled', 'rejected'], names.join())
   }
   await t.rejects(
     create('carol', 'sHOP'),
@@ -152,7 +152,7 @@ t.test('a control node that ends while it writes a new token', async t => {
   t.equal(replica.find('one'), undefined)
   const left = []
   for await (const { key } of store.list('')) left.push(key)
-  t.same(left, [], 'nothing is left of a forgotten token')
+  t.strictSame(left, [], 'nothing is left of a forgotten token')
 })
 
 t.test('operators hear of names that have several owners already', async t => {
@@ -173,7 +173,7 @@ t.test('operators hear of names that have several owners already', async t => {
   }
   t.match(await log.records.waitFor(({ level }) => level === 'warn'), { fields: ofShop })
   const { state } = await router.json({ path: '/state/host-names' })
-  t.same(state, { 'collision-count': 1, collisions: [ofShop] })
+  t.strictSame(state, { 'collision-count': 1, collisions: [ofShop] })
 
   await write('blog', 'bob')
   await log.records.waitFor(({ fields }) => fields['host'] === 'blog')

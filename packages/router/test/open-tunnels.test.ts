@@ -20,7 +20,7 @@ t.test('only tunnels to instances that are stopped are closed, also one that beg
   tunnels.delete('c', ended)
   tunnels.closeOn(['a', 'c'])
   tunnels.add('a', late)
-  t.same(
+  t.strictSame(
     [first, second, ended, other, late].map(({ closed }) => closed),
     [1, 1, 0, 0, 1],
   )

@@ -59,8 +59,13 @@ t.test('a need starts a service; leases, summary and definition arrive whole', a
   const host = new FakeHost()
   const agent = attach(t, server.address, host)
   const first = await host.changes.waitFor(() => true)
-  t.same(first, { isFull: true, upserts: [], removals: [], peers: { isFull: true, peers: [], dead: [], awaited: [] } })
-  t.same(agent.leader, { isConnected: true, leaderId: 'leader-3', term: 3 })
+  t.strictSame(first, {
+    isFull: true,
+    upserts: [],
+    removals: [],
+    peers: { isFull: true, peers: [], dead: [], awaited: [] },
+  })
+  t.strictSame(agent.leader, { isConnected: true, leaderId: 'leader-3', term: 3 })
 
   host.rows = [row(2, 5)]
   agent.needService(hello, [{ token: 'hello', version: 'E-1' }])
@@ -88,14 +93,14 @@ t.test('a need starts a service; leases, summary and definition arrive whole', a
       { definition: hello, summary: { outstanding: 2 }, instances: [{ state: 'healthy', healthyAtMs: Number }] },
     ],
   })
-  t.same((await agent.viewServices('no-such-service')).services, [])
+  t.strictSame((await agent.viewServices('no-such-service')).services, [])
   t.match(await agent.listLogs(hello.id, `${hello.id}.1`, ''), [{ name: 'stdout' }])
   await t.rejects(agent.listLogs(hello.id, 'nobody', ''), { code: 'WTR_NO_SUCH_INSTANCE', retryable: false })
 
   host.rows = [row(0, 5)]
   agent.noteLoadChange()
-  t.same(await agent.deleteService(hello.id), { isDeleted: true })
-  t.same(await agent.deleteService(hello.id), { isDeleted: false })
+  t.strictSame(await agent.deleteService(hello.id), { isDeleted: true })
+  t.strictSame(await agent.deleteService(hello.id), { isDeleted: false })
   await host.changes.waitFor(({ removals }) => removals.includes(hello.id))
 })
 
@@ -128,7 +133,7 @@ t.test('after the leader came back, needs and all loads are told anew, needs fir
   const second = await lead(t, { term: 2, port })
   const change = await host.changes.waitFor(({ upserts }) => (upserts[0]?.leases.length ?? 0) > 0)
   t.equal(change.upserts[0]?.definition.id, hello.id)
-  t.same(agent.leader, { isConnected: true, leaderId: 'leader-2', term: 2 })
+  t.strictSame(agent.leader, { isConnected: true, leaderId: 'leader-2', term: 2 })
   t.equal(host.collectedAll.items.filter(all => all).length, 2, 'a full report for each leader')
   t.equal(second.leader.view().services[0]?.summary.outstanding, 4, 'the load of a service that was only needed')
   t.equal(second.scheduler.count('create'), 1)
@@ -211,7 +216,7 @@ t.test('a router that talks nonsense loses its stream, and the leader goes on', 
   const host = new FakeHost()
   attach(t, server.address, host, 'router-2')
   await host.changes.waitForCount(1)
-  t.same(
+  t.strictSame(
     leader.view().routers.map(({ routerId }) => routerId),
     ['router-2'],
   )

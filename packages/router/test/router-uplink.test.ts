@@ -31,7 +31,7 @@ t.test('a slow stream gets the newest report, not a backlog', async t => {
     uplink.report()
   }
   drain()
-  t.same(
+  t.strictSame(
     written.map(({ value }) => value.services[0].total),
     [1, 100],
   )
@@ -44,7 +44,7 @@ t.test('one acknowledgement covers all that happened while the previous one wait
   uplink.acknowledgeReducedUse()
   uplink.acknowledge(3, ['b'])
   drain()
-  t.same(
+  t.strictSame(
     written.map(({ value }) => `${value.version}: ${value.services.map(row => row.serviceId)}`),
     ['1: a', '3: b,c,reduced'],
   )
@@ -84,7 +84,7 @@ t.test('a burst of needs goes in growing batches, and none stays behind', async 
   const { written, drain, uplink } = world()
   for (const need of NEEDS) uplink.need(need)
   drain()
-  t.same(needsIn(written), NEEDS)
+  t.strictSame(needsIn(written), NEEDS)
   t.equal(written[0].$case, 'needed')
   t.ok(written.length < NEEDS.length / 8)
 })
@@ -93,13 +93,13 @@ t.test('needs go before a later report', async t => {
   const { written, uplink } = world()
   for (const need of NEEDS) uplink.need(need)
   uplink.report()
-  t.same([needsIn(written), written.at(-1).$case], [NEEDS, 'report'])
+  t.strictSame([needsIn(written), written.at(-1).$case], [NEEDS, 'report'])
 })
 
 t.test('a leader of an earlier release gets no batch', async t => {
   const { written, uplink } = world({ takesNeedBatches: false })
   for (const need of NEEDS) uplink.need(need)
-  t.same(
+  t.strictSame(
     written,
     NEEDS.map(value => ({ $case: 'needed', value })),
   )

@@ -55,7 +55,7 @@ t.test('a router that was given up and is back hears what we hold of its slots',
   exchange.applyPeers({ isFull: false, peers: [], dead: ['other'] })
   exchange.applyPeers({ isFull: false, peers, dead: [] })
   t.equal(streams.length, 1)
-  t.match(streams[0]?.stream.sent[0], { hello: { borrowerId: 'me', lenderId: 'other', heldGrantIds: [] } })
+  t.strictSame(streams[0]?.stream.sent[0]?.hello, { borrowerId: 'me', lenderId: 'other', heldGrantIds: [] })
   exchange.applyPeers({ isFull: false, peers, dead: [] })
   t.equal(streams.length, 1, 'once')
 })
@@ -87,12 +87,12 @@ t.test('of all that live, who is not listed is dead: it was given up while this 
   for (const borrowerId of ['here', 'awaited', 'gone']) ask(borrowerId)
   const peers = [{ routerId: 'here', address: 'there:1' }]
   exchange.applyPeers({ isFull: true, peers, dead: [] })
-  t.same(ended, [], 'an earlier version does not say who else lives')
+  t.strictSame(ended, [], 'an earlier version does not say who else lives')
   exchange.applyPeers({ isFull: true, peers, dead: [], awaited: ['awaited'] })
-  t.same(ended, ['gone'])
+  t.strictSame(ended, ['gone'])
   ended.length = 0
   ask('gone')
-  t.same(ended, ['gone'], 'it is refused')
+  t.strictSame(ended, ['gone'], 'it is refused')
 })
 
 t.test(
@@ -114,7 +114,7 @@ t.test(
     const before = ended
     for (let time = 0; time < 3; time++) ask('other')
     t.equal(ended, before + 3, 'each time')
-    t.same(told, ['other: refusing slots to an evicted router until the leader lists it again'])
+    t.strictSame(told, ['other: refusing slots to an evicted router until the leader lists it again'])
     exchange.applyPeers({ isFull: false, peers: [{ routerId: 'other', address: 'there:1' }], dead: [] })
     ask('other')
     t.equal(ended, before + 3, 'it is back')

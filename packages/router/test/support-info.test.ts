@@ -38,10 +38,10 @@ t.test('links are filled in with what the error says, and shown for the errors t
     JSON.parse(
       String(renderRequestError({ status: 503, message: 'm', ...(errorClass && { errorClass }) }, context).body),
     )['waiter-error']['support-info']
-  t.same(linksOf(), [
+  t.strictSame(linksOf(), [
     { label: 'Log', link: { type: 'url', value: 'https://logs.example.com/?q=a%20b%26c&service=&keep={other}' } },
   ])
-  t.same(
+  t.strictSame(
     linksOf('waiter.QueueLength').map(({ label }) => label),
     ['Log', 'Queues'],
   )

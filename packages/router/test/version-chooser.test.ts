@@ -98,7 +98,7 @@ function summaryOf(healthy: number, successions: readonly SuccessionState[]): Se
 t.test('without a past the newest version serves, and nobody is asked', async t => {
   const w = world(t, [{}])
   t.equal(w.versionOf(w.choose()), '1')
-  t.same(w.wanted, [])
+  t.strictSame(w.wanted, [])
 })
 
 t.test(
@@ -163,7 +163,7 @@ t.test('after the fallback period, or without one, requests wait for the new ver
     const none = world(t, [{}, 'fallback-period-secs' in headers ? {} : { 'fallback-period-secs': 0 }], headers)
     none.tell(1, 1)
     t.equal(none.versionOf(none.choose()), '2')
-    t.same(none.wanted, [])
+    t.strictSame(none.wanted, [])
   }
   const longer = world(t, [{}, { 'fallback-period-secs': 0 }], { 'fallback-period-secs': '60' })
   longer.tell(1, 1)
@@ -221,11 +221,11 @@ t.test('references are noted once, and again after the service is gone', async t
   w.choose()
   w.choose()
   const [descriptor] = w.descriptors
-  t.same(w.references.collect(false), [{ serviceId: descriptor!.serviceId, sourceTokens: descriptor!.tokens }])
-  t.same(w.references.collect(false), [])
+  t.strictSame(w.references.collect(false), [{ serviceId: descriptor!.serviceId, sourceTokens: descriptor!.tokens }])
+  t.strictSame(w.references.collect(false), [])
   t.equal(w.references.collect(true).length, 1)
   w.table.applyAssignment({ isFull: false, upserts: [], removals: [descriptor!.serviceId] })
-  t.same(w.references.collect(true), [])
+  t.strictSame(w.references.collect(true), [])
   w.choose()
   t.equal(w.references.collect(false).length, 1)
 })
@@ -285,7 +285,7 @@ t.test('a traffic split', async t => {
     t.match(cookie, /^x-waiter-split-[0-9a-f]{8}=\d+; Path=\/; Max-Age=2592000; HttpOnly; SameSite=Lax$/)
     const again = choice.splitter?.pick({ get: () => `other=1; ${cookie?.split(';')[0]}` })
     t.equal(again?.value, first?.value)
-    t.same(again?.answerHeaders, [], 'it is not set again')
+    t.strictSame(again?.answerHeaders, [], 'it is not set again')
   })
 })
 

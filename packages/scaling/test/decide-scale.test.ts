@@ -224,7 +224,7 @@ for (const [sentence, outstanding, concurrencyLevel] of [
       intervalAt: () => 0.1 + prng.next() * 1.5,
     })
     const sizes = new Set(trace.filter(({ at }) => at >= settled).map(({ requested }) => requested))
-    t.same([...sizes], [Math.max(1, Math.ceil(outstanding / concurrencyLevel))])
+    t.strictSame([...sizes], [Math.max(1, Math.ceil(outstanding / concurrencyLevel))])
   })
 }
 

@@ -149,7 +149,7 @@ t.test('D10 the newest failure is shown with its last words', async t => {
   })
   const error = errorOf([facts([], { exitCode: 3 }), last, facts([], { exitCode: 3, stderrTail: 'older' })])
   t.match(error?.newestFailure, { instanceId: last.instanceId, exitCode: 3, message: 'Exited with code 3' })
-  t.same(error?.newestFailure?.stderrLines, lines.slice(10))
+  t.strictSame(error?.newestFailure?.stderrLines, lines.slice(10))
   const long = errorOf([
     facts([], { exitCode: 3 }),
     facts([], { exitCode: 3, endedAtMs: null, startedAtMs: 9e9, stderrTail: 'x'.repeat(5000) }),
@@ -165,8 +165,9 @@ t.test('D10 the error says what the newest failure tells, and what to do', async
     message: 'Unable to connect to run health checks',
     cause: 'The process listens on port 3000, not on $PORT0 (10169).',
     advice: 'Make the service listen on the port in the environment variable PORT0.',
-    newestFailure: { stderrLines: [], stdoutLines: ['started'] },
+    newestFailure: { stdoutLines: ['started'] },
   })
+  t.strictSame(error?.newestFailure?.stderrLines, [])
   const silent = errorOf([facts([]), facts([])])
   t.match(silent, { cause: null, advice: /PORT0/ }, 'nothing is made up')
   const unhealthy = [facts([], { healthCheckStatus: 401, endedAtMs: null })]

@@ -95,11 +95,11 @@ t.test('F1 refused services share what they hold, and others keep their instance
   const w = new World(20, { b: 2 })
   w.add(service(8, { user: 'c', isIdle: true }))
   w.add(service(100))
-  t.same(w.held, [8, 12])
+  t.strictSame(w.held, [8, 12])
   w.add(service(100, { user: 'b' }))
-  t.same(w.held, [8, 4, 8])
+  t.strictSame(w.held, [8, 4, 8])
   w.add(service(1))
-  t.same(w.held, [8, 3, 8, 1])
+  t.strictSame(w.held, [8, 3, 8, 1])
 })
 
 t.test('F2 services are limited only while room is made', async t => {
@@ -107,12 +107,18 @@ t.test('F2 services are limited only while room is made', async t => {
   const flood = w.add(service(100))
   t.equal(w.sharing.shareOf(flood), Number.POSITIVE_INFINITY, 'alone, it may keep asking for more')
   const other = w.add(service(2), STEP_MS)
-  t.same([w.sharing.shareOf(flood), w.sharing.isGettingRoom(flood), w.sharing.isGettingRoom(other)], [8, false, true])
+  t.strictSame(
+    [w.sharing.shareOf(flood), w.sharing.isGettingRoom(flood), w.sharing.isGettingRoom(other)],
+    [8, false, true],
+  )
   w.pass(STEP_MS)
-  t.same([w.held, w.sharing.shareOf(flood), w.sharing.isGettingRoom(other)], [[8, 2], Number.POSITIVE_INFINITY, false])
+  t.strictSame(
+    [w.held, w.sharing.shareOf(flood), w.sharing.isGettingRoom(other)],
+    [[8, 2], Number.POSITIVE_INFINITY, false],
+  )
   other.wanted = 0
   w.pass(STEP_MS)
-  t.same(w.held, [10, 0])
+  t.strictSame(w.held, [10, 0])
 })
 
 t.test('F3 a service competes for a while after its last refusal', async t => {
@@ -120,7 +126,7 @@ t.test('F3 a service competes for a while after its last refusal', async t => {
   const flood = w.add(service(100))
   flood.wanted = 10
   w.add(service(1))
-  t.same(w.held, [9, 1])
+  t.strictSame(w.held, [9, 1])
   flood.wanted = 9
   w.pass(competeMs + STEP_MS)
   t.ok(w.sharing.isEmpty)
@@ -134,8 +140,8 @@ t.test('F4 room that does not help is doubled', async t => {
   const sizes = new Set<number>()
   w.add(large, 0)
   w.pass(3 * placeMs, () => sizes.add(w.held[0]!))
-  t.same([...sizes], [100, 96, 92, 84])
-  t.same(w.held, [96, 1], 'the flood gets the spare room back')
+  t.strictSame([...sizes], [100, 96, 92, 84])
+  t.strictSame(w.held, [96, 1], 'the flood gets the spare room back')
 })
 
 t.test('F5 a service that fits nowhere takes at most its share, and ever more rarely', async t => {
@@ -160,16 +166,16 @@ t.test('F6 the platform gets its time only when the surplus instances have stopp
   const w = new World(10)
   const flood = w.add(service(100, { canStop: false }))
   const other = w.add(service(1), ROUND_MS_MAX - STEP_MS)
-  t.same([w.sharing.shareOf(flood), w.sharing.isGettingRoom(other)], [9, true])
+  t.strictSame([w.sharing.shareOf(flood), w.sharing.isGettingRoom(other)], [9, true])
   w.pass(pauseMs / 2)
-  t.same(
+  t.strictSame(
     [w.sharing.shareOf(flood), w.sharing.isGettingRoom(other)],
     [Number.POSITIVE_INFINITY, false],
     'the round ends',
   )
   flood.canStop = true
   w.pass(pauseMs)
-  t.same(w.held, [9, 1])
+  t.strictSame(w.held, [9, 1])
 })
 
 t.test('F7 under constant demand, every service gets an instance and then nothing stops any more', async t => {
@@ -190,14 +196,14 @@ t.test('F7 under constant demand, every service gets an instance and then nothin
     w.pass(15_000)
     return w.stops === stops && !w.held.includes(0) ? [] : [{ size: w.size, services: w.services }]
   })
-  t.same(failures, [])
+  t.strictSame(failures, [])
 })
 
 t.test('F8 services that lack different resources share, too', async t => {
   const w = new World(9, {}, 20)
   w.add(service(100, { cpus: 2, mem: 4 }))
   w.add(service(1, { cpus: 0.5, mem: 8 }))
-  t.same(w.held, [3, 1])
+  t.strictSame(w.held, [3, 1])
 
   const withoutMemory = new World(10)
   withoutMemory.add(service(100))
@@ -209,10 +215,10 @@ t.test('F9 a service that has given up instances claims none for a minute', asyn
   const w = new World(12)
   const first = w.add(service(100))
   const second = w.add(service(100))
-  t.same(w.held, [6, 6])
+  t.strictSame(w.held, [6, 6])
   second.priority = 0.5
   w.pass(restMs - 10_000)
-  t.same(w.held, [6, 6])
+  t.strictSame(w.held, [6, 6])
   w.pass(10_000)
-  t.same([first.held, second.held], [8, 4])
+  t.strictSame([first.held, second.held], [8, 4])
 })

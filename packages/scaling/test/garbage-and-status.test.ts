@@ -69,18 +69,18 @@ for (const [sentence, verdict, expected] of [
 }
 
 t.test('G5 one millisecond decides', async t => {
-  t.same(idle({}, { nowMs: 30 * MINUTE - 1 }), { kind: 'keep', untilMs: 30 * MINUTE })
+  t.strictSame(idle({}, { nowMs: 30 * MINUTE - 1 }), { kind: 'keep', untilMs: 30 * MINUTE })
   t.equal(idle({}, { nowMs: 30 * MINUTE }).kind, 'collect')
 })
 
 t.test('G6 G7 a service that only fails is given up after grace period and half an hour', async t => {
   const input = { healthy: 0, failedHosts: 1, unchangedSinceMs: 0, gracePeriodSecs: 30, config: DEFAULT_BROKEN_SERVICE }
   const giveUpMs = 30 * MINUTE + 30_000
-  t.same(decideBroken({ ...input, nowMs: giveUpMs - 1 }), { kind: 'keep', untilMs: giveUpMs })
+  t.strictSame(decideBroken({ ...input, nowMs: giveUpMs - 1 }), { kind: 'keep', untilMs: giveUpMs })
   t.equal(decideBroken({ ...input, nowMs: giveUpMs }).kind, 'collect')
-  t.same(decideBroken({ ...input, healthy: 1, nowMs: 1e12 }), FOR_EVER)
-  t.same(decideBroken({ ...input, failedHosts: 0, nowMs: 1e12 }), FOR_EVER)
-  t.same(decideBroken({ ...input, config: { timeoutMins: 30, minHosts: 2 }, nowMs: 1e12 }), FOR_EVER)
+  t.strictSame(decideBroken({ ...input, healthy: 1, nowMs: 1e12 }), FOR_EVER)
+  t.strictSame(decideBroken({ ...input, failedHosts: 0, nowMs: 1e12 }), FOR_EVER)
+  t.strictSame(decideBroken({ ...input, config: { timeoutMins: 30, minHosts: 2 }, nowMs: 1e12 }), FOR_EVER)
 })
 
 t.test('W1 parameters are read from the description; a stale service keeps one instance', async t => {
@@ -94,6 +94,7 @@ t.test('W1 parameters are read from the description; a stale service keeps one i
     'jitter-threshold': 0.5,
     'expired-instance-restart-rate': 0.1,
   } as EffectiveDescription
-  t.same(scaleSpecOf(description, { isStale: false }), { ...SPEC, minInstances: 4 })
-  t.same(scaleSpecOf(description, { isStale: true }), SPEC)
+  const expected = { ...SPEC, price: undefined, wear: undefined, kpa: undefined }
+  t.strictSame(scaleSpecOf(description, { isStale: false }), { ...expected, minInstances: 4 })
+  t.strictSame(scaleSpecOf(description, { isStale: true }), expected)
 })

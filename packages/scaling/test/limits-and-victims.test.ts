@@ -217,7 +217,7 @@ t.test('X1 X2 X3 X4 flagged, failing and old instances are expired; the next one
     instance('young', 5 * minute),
   ]
   const suspects = new Set(['bad'])
-  t.same(decideExpired({ instances, suspects, nowMs: 10 * minute, instanceExpiryMins: 10 }), {
+  t.strictSame(decideExpired({ instances, suspects, nowMs: 10 * minute, instanceExpiryMins: 10 }), {
     expired: [
       { instanceId: 'flagged', reason: 'flagged' },
       { instanceId: 'bad', reason: 'failing' },
@@ -263,6 +263,6 @@ t.test('V7 which busy instances are drained', async t => {
     candidate('b', { inUse: 1 }),
     candidate('c', { inUse: 3, isExpired: true }),
   ]
-  t.same(drain(busy), ['c', 'b'])
-  t.same(drain([...busy, candidate('d', { health: 'starting' })]), [])
+  t.strictSame(drain(busy), ['c', 'b'])
+  t.strictSame(drain([...busy, candidate('d', { health: 'starting' })]), [])
 })

@@ -171,7 +171,7 @@ void t.test('A6 no instance idles through recurring long pauses', async t => {
 
 void t.test('A6 an instance is ready before a recurring pause ends', async t => {
   const { changes } = afterEqualPauses(20, 600).hold(0, 600)
-  t.same(
+  t.strictSame(
     changes.map(({ to }) => to),
     [0, 1],
   )
@@ -289,12 +289,12 @@ void t.test('A15 instances start ahead of a steady rise', async t => {
 
 void t.test('A15 a new leader does not take the load that it finds for a rise', async t => {
   const steady = () => 100
-  t.same(serve(takeOver(100, 100, 20, 1), 60, steady, steady).changes, [])
+  t.strictSame(serve(takeOver(100, 100, 20, 1), 60, steady, steady).changes, [])
 })
 
 void t.test('A15 a fixed number of clients gets no more instances when it sends faster', async t => {
   const [rate, clients] = [(seconds: number) => 30 + 10 * seconds, () => 30]
-  t.same(serve(takeOver(30, 30, 2, 1), 30, rate, clients).changes, [])
+  t.strictSame(serve(takeOver(30, 30, 2, 1), 30, rate, clients).changes, [])
 })
 
 void t.test('A16 spare instances stay for the peaks of a random load, but not for an even load', async t => {

@@ -36,28 +36,32 @@ t.test('C1 limits hold, no room is wasted, and shares do not change once they ar
       Math.min(wanted - shares[at]!, quota - used(user), capacity - used()) === 0 && again[at] === shares[at]
     return claims.every(isRight) ? [] : [{ capacity, quota, claims, shares }]
   })
-  t.same(failures, [])
-  t.same(share(0.3, [claim('a', 9, { size: { cpus: 0.1, memMb: 0.1 } })]), [3], 'fractions add up')
+  t.strictSame(failures, [])
+  t.strictSame(share(0.3, [claim('a', 9, { size: { cpus: 0.1, memMb: 0.1 } })]), [3], 'fractions add up')
 })
 
 t.test('C2 between users', async t => {
-  t.same(share(12, [claim('a', 500), claim('b', 2)]), [10, 2])
-  t.same(share(12, [claim('a', 50), claim('a', 50), claim('b', 50)]), [3, 3, 6])
-  t.same(share(12, [claim('a', 50, { priority: 100 }), claim('b', 50)], { b: { weight: 2 } }), [4, 8])
+  t.strictSame(share(12, [claim('a', 500), claim('b', 2)]), [10, 2])
+  t.strictSame(share(12, [claim('a', 50), claim('a', 50), claim('b', 50)]), [3, 3, 6])
+  t.strictSame(share(12, [claim('a', 50, { priority: 100 }), claim('b', 50)], { b: { weight: 2 } }), [4, 8])
   const [memory, compute] = [{ size: { cpus: 1, memMb: 4 } }, { size: { cpus: 3, memMb: 1 } }]
-  t.same(share(9, [claim('a', 50, memory), claim('b', 50, compute)]), [3, 2], 'two thirds of a different resource each')
+  t.strictSame(
+    share(9, [claim('a', 50, memory), claim('b', 50, compute)]),
+    [3, 2],
+    'two thirds of a different resource each',
+  )
 })
 
 t.test('C3 between the services of a user', async t => {
-  t.same(share(12, [claim('a', 50, { priority: 3 }), claim('a', 50)]), [9, 3])
-  t.same(share(2, [claim('a', 50, { priority: 100 }), claim('a', 50)]), [1, 1])
-  t.same(share(1, [claim('a', 1, { held: 1 }), claim('a', 1, { priority: 2 })]), [0, 1])
+  t.strictSame(share(12, [claim('a', 50, { priority: 3 }), claim('a', 50)]), [9, 3])
+  t.strictSame(share(2, [claim('a', 50, { priority: 100 }), claim('a', 50)]), [1, 1])
+  t.strictSame(share(1, [claim('a', 1, { held: 1 }), claim('a', 1, { priority: 2 })]), [0, 1])
 })
 
 t.test('C4 idle services give way', async t => {
-  t.same(share(4, [claim('a', 4, { isIdle: true, held: 4 }), claim('b', 3)]), [1, 3])
+  t.strictSame(share(4, [claim('a', 4, { isIdle: true, held: 4 }), claim('b', 3)]), [1, 3])
 })
 
 t.test('C5 a tie stops nothing', async t => {
-  t.same(share(3, [claim('a', 9, { held: 1 }), claim('b', 9, { held: 2 })]), [1, 2])
+  t.strictSame(share(3, [claim('a', 9, { held: 1 }), claim('b', 9, { held: 2 })]), [1, 2])
 })

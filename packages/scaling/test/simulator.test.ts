@@ -35,9 +35,9 @@ void t.test('U1 requests wait in the order of their arrival, and starts cost tim
     workloadOf([1, 0, 4, 100], [3]),
     setupOf('waiter', { maxInstances: 1 }, { idleTimeoutSeconds: 60 }),
   )
-  t.same([...run.waits], [2, 4, 4, 2])
+  t.strictSame([...run.waits], [2, 4, 4, 2])
   t.match(run, { instanceSeconds: 11 + 60 + 5, starts: 2, coldStarts: 3, changes: 3 })
-  t.same(summarizeWaits(Float64Array.from({ length: 100 }, (_, index) => Math.max(0, 10 - index))), {
+  t.strictSame(summarizeWaits(Float64Array.from({ length: 100 }, (_, index) => Math.max(0, 10 - index))), {
     mean: 0.55,
     p50: 0,
     p95: 5,

@@ -38,7 +38,7 @@ interface JudgeSetup {
 
 t.test('one failed check takes an instance out of service, one passed check brings it back', async t => {
   for (const failure of [answer(503), answer(404), REFUSED, TIMEOUT])
-    t.same(
+    t.strictSame(
       judgeAll([
         { at: 1, result: answer(200) },
         { at: 11, result: failure },
@@ -55,21 +55,21 @@ t.test(
     const changes = { 'grace-period-secs': 30, 'health-check-max-consecutive-failures': 3 }
     const failAt = (...seconds: readonly number[]): Checked[] => seconds.map(at => ({ at, result: answer(500) }))
     const passAt = (at: number): Checked => ({ at, result: answer(200) })
-    t.same(
+    t.strictSame(
       judgeAll([passAt(1), ...failAt(10, 20, 29, 31, 41, 50, 51)], { changes }).slice(-4),
       ['unhealthy', 'unhealthy', 'unhealthy', 'given up'],
       'checks within the grace period do not count, nor do those between two intervals',
     )
-    t.same(
+    t.strictSame(
       judgeAll([passAt(1), ...failAt(40, 50), passAt(55), ...failAt(60, 70, 80)], { changes }).slice(-3),
       ['unhealthy', 'unhealthy', 'given up'],
       'a passed one begins a new row',
     )
-    t.same(
+    t.strictSame(
       judgeAll([passAt(1), ...failAt(100)], { changes: { ...changes, 'health-check-max-consecutive-failures': 1 } }),
       ['healthy', 'given up'],
     )
-    t.same(
+    t.strictSame(
       judgeAll([passAt(1), ...failAt(100, 1_000, 10_000, 100_000)], {
         changes: { ...changes, 'grace-period-secs': 0 },
       }),
@@ -82,16 +82,16 @@ t.test(
 t.test('a service that needs as long as its grace period comes up', async t => {
   const changes = { 'grace-period-secs': 15 }
   const refusals = [15, 15.3, 15.6, 16, 16.4, 16.8].map(at => ({ at, result: REFUSED }))
-  t.same(judgeAll([...refusals, { at: 17, result: answer(200) }], { changes }).at(-1), 'healthy')
+  t.strictSame(judgeAll([...refusals, { at: 17, result: answer(200) }], { changes }).at(-1), 'healthy')
   const tooLate = [15, 16, 17, 18, 19].map(at => ({ at, result: REFUSED }))
-  t.same(judgeAll(tooLate, { changes }), ['starting', 'starting', 'starting', 'starting', 'given up'])
-  t.same(
+  t.strictSame(judgeAll(tooLate, { changes }), ['starting', 'starting', 'starting', 'starting', 'given up'])
+  t.strictSame(
     judgeAll([{ at: 15, result: TIMEOUT, tookSecs: 5 }], { changes }),
     ['given up'],
     'a long wait in vain counts as several checks',
   )
   const once = { ...changes, 'health-check-max-consecutive-failures': 1 }
-  t.same(
+  t.strictSame(
     judgeAll(
       [
         { at: 14.9, result: REFUSED },
@@ -107,45 +107,53 @@ t.test('a service that needs as long as its grace period comes up', async t => {
 t.test('an application without a status page', async t => {
   const notFound = (at: number): Checked => ({ at, result: answer(404) })
   const steady = [notFound(0.1), notFound(0.6), notFound(1.2), notFound(11)]
-  t.same(judgeAll(steady, { statusPage: 'untried' }), ['starting', 'starting', 'healthy', 'healthy'])
-  t.same(judgeAll(steady, { statusPage: 'missing' }), ['healthy', 'healthy', 'healthy', 'healthy'])
-  t.same(judgeAll(steady), ['starting', 'starting', 'starting', 'starting'], 'only 2xx will do')
-  t.same(
+  t.strictSame(judgeAll(steady, { statusPage: 'untried' }), ['starting', 'starting', 'healthy', 'healthy'])
+  t.strictSame(judgeAll(steady, { statusPage: 'missing' }), ['healthy', 'healthy', 'healthy', 'healthy'])
+  t.strictSame(judgeAll(steady), ['starting', 'starting', 'starting', 'starting'], 'only 2xx will do')
+  t.strictSame(
     judgeAll([notFound(0.1), { at: 0.9, result: answer(503) }, notFound(1.2), notFound(2)], { statusPage: 'untried' }),
     ['starting', 'starting', 'starting', 'starting'],
     'another answer in between begins the second anew',
   )
-  t.same(
+  t.strictSame(
     judgeAll([notFound(0.1), { at: 0.9, result: answer(302) }, { at: 2, result: answer(302) }], {
       statusPage: 'untried',
     }),
     ['starting', 'starting', 'healthy'],
   )
-  t.same(
+  t.strictSame(
     judgeAll([...steady, { at: 21, result: answer(500) }, notFound(22)], { statusPage: 'untried' }).slice(-2),
     ['unhealthy', 'healthy'],
     'it is back at once',
   )
-  t.same(
+  t.strictSame(
     judgeAll([{ at: 1, result: answer(200) }, notFound(11)], { statusPage: 'untried' }),
     ['healthy', 'unhealthy'],
     'one that has answered 2xx has the page',
   )
-  t.same(judgeAll([notFound(11)], { statusPage: 'untried', known: 'healthy' }), ['healthy'], 'adopted while it served')
+  t.strictSame(
+    judgeAll([notFound(11)], { statusPage: 'untried', known: 'healthy' }),
+    ['healthy'],
+    'adopted while it served',
+  )
 })
 
 t.test('a time-out of a busy instance does not count; a refusal and an error do', async t => {
   const changes = { 'grace-period-secs': 1, 'health-check-max-consecutive-failures': 2 }
   const busy = (at: number, result: ProbeResult): Checked => ({ at, result, isBusy: true })
   const up = { at: 1, result: answer(200) }
-  t.same(judgeAll([up, busy(11, TIMEOUT), busy(21, TIMEOUT), busy(31, TIMEOUT)], { changes }), [
+  t.strictSame(judgeAll([up, busy(11, TIMEOUT), busy(21, TIMEOUT), busy(31, TIMEOUT)], { changes }), [
     'healthy',
     'healthy',
     'healthy',
     'healthy',
   ])
-  t.same(judgeAll([up, busy(11, REFUSED), busy(21, answer(500))], { changes }), ['healthy', 'unhealthy', 'given up'])
-  t.same(
+  t.strictSame(judgeAll([up, busy(11, REFUSED), busy(21, answer(500))], { changes }), [
+    'healthy',
+    'unhealthy',
+    'given up',
+  ])
+  t.strictSame(
     judgeAll([up, { at: 11, result: TIMEOUT }, busy(21, TIMEOUT), { at: 31, result: TIMEOUT }], { changes }),
     ['healthy', 'unhealthy', 'unhealthy', 'given up'],
     'nor does it bring an instance back',

@@ -24,13 +24,13 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
 t.test('a whole cluster under faults keeps its promises (simulation/README.md)', async t => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { violation, faults, requests } = await simulate({ seed })
-    t.same(violation, undefined, `seed ${seed}: ${requests} requests, ${faults.join(' ')}`)
+    t.strictSame(violation, undefined, `seed ${seed}: ${requests} requests, ${faults.join(' ')}`)
   }
 })
 
 t.test('it keeps them with the adaptive policy, too', async t => {
   for (let seed = 1; seed <= SEEDS / 2; seed++)
-    t.same((await simulate({ seed, policy: 'adaptive' })).violation, undefined, `seed ${seed}`)
+    t.strictSame((await simulate({ seed, policy: 'adaptive' })).violation, undefined, `seed ${seed}`)
 })
 
 for (const mutant of MUTANTS) {
@@ -45,6 +45,6 @@ for (const mutant of MUTANTS) {
 
 t.test('the same seed does the same again: every event, message and grant', async t => {
   const [once, again] = [await simulate({ seed: 5, hasDigest: true }), await simulate({ seed: 5, hasDigest: true })]
-  t.same(once, again)
+  t.strictSame(once, again)
   t.not((await simulate({ seed: 6, hasDigest: true })).digest, once.digest, 'and another one something else')
 })

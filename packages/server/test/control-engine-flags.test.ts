@@ -12,6 +12,8 @@ t.test('a control process has a bound for its old objects, no higher than Node h
 t.test("the operator's limits are kept", async t => {
   t.notMatch(controlEngineFlags(['--enable-source-maps', '--max-old-space-size=4096']).join(), /old-space/)
   t.notMatch(controlEngineFlags(['--min_semi_space_size=64']).join(), /semi-space/)
-  t.same(controlEngineFlags(['--max-semi-space-size=8 --max_old_space_size=300']), ['--no-allocation-site-pretenuring'])
+  t.strictSame(controlEngineFlags(['--max-semi-space-size=8 --max_old_space_size=300']), [
+    '--no-allocation-site-pretenuring',
+  ])
   t.notMatch(controlEngineFlags(['--allocation_site_pretenuring']).join(), /pretenuring/)
 })

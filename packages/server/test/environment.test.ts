@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -53,7 +54,7 @@ t.test('all mistakes are named at once, and variables of the command line are no
     message: /^environment variable WAITER_PROT: no such key.*\nenvironment variable WAITER_PORT: not a YAML value.*$/,
   })
   const ofCommandLine = { WAITER_URL: 'http://10.0.0.1:9091', WAITER_SSH: 'ssh', WAITER_ADMIN: '1' }
-  t.same(loadSettings(undefined, ofCommandLine), loadSettings(undefined))
+  t.strictSame(loadSettings(undefined, ofCommandLine), loadSettings(undefined))
   t.end()
 })
 
@@ -96,7 +97,7 @@ t.test('mistakes are named with their variable', async t => {
 })
 
 t.test('variables of instances and of Kubernetes are left alone', async t => {
-  t.same(
+  t.strictSame(
     loadSettings(undefined, {
       WAITER_SERVICE_ID: 'waiter-service-1',
       WAITER_PASSWORD: 'x',
@@ -124,7 +125,8 @@ t.test('secrets are hidden, wherever they are', async t => {
       byName: { additionalProperties: { properties: { key: { secret: true } } } },
     },
   }
-  t.same(
+  // tap's strictSame takes a key named `constructor` for the class of the object.
+  deepStrictEqual(
     redactSettings(
       {
         open: 'a',
@@ -148,7 +150,7 @@ t.test('secrets are hidden, wherever they are', async t => {
     },
   )
   const settings = loadSettings(undefined)
-  t.same(Object.keys(redactSettings(settings) as object), Object.keys(settings), 'every key is shown')
+  t.strictSame(Object.keys(redactSettings(settings) as object), Object.keys(settings), 'every key is shown')
 })
 
 t.test('every key is described', async t => {
@@ -160,7 +162,7 @@ t.test('every key is described', async t => {
     }
   }
   visit(SETTINGS_SHAPE, '')
-  t.same(undescribed, [])
+  t.strictSame(undescribed, [])
 })
 
 t.test('files are read as editors save them, or rejected with the position', async t => {

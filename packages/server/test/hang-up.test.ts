@@ -15,6 +15,6 @@ t.test('closing the terminal (SIGHUP to the whole group) stops Waiter and its in
   t.equal((await waiter.request({ headers })).status, 200)
   t.not(waiter.instanceProcesses().length, 0, 'an instance runs')
   t.equal(await waiter.interrupt('SIGHUP'), 0)
-  t.same(waiter.instanceProcesses(), [], 'nothing is left')
+  t.strictSame(waiter.instanceProcesses(), [], 'nothing is left')
   t.notMatch(waiter.log(), 'a child process died')
 })

@@ -10,14 +10,14 @@ t.test('nodes listen only on loopback, unless an address is advertised', async t
   const alone = settingsOf()
   t.match(createHostContext('h', alone), { hostId: 'h', listen: '127.0.0.1', advertise: '127.0.0.1' })
   const ports = planNodePorts(alone)
-  t.same(
+  t.strictSame(
     [ports.isFixed, ports.grpc(0), ports.raft(1), ports.peers(2), ports.gossip(2)],
     [false, 0, 0, 0, 0],
     'any that are free',
   )
   t.match(createHostContext('h', settingsOf('--advertise', '10.0.0.5')), { listen: '10.0.0.5', advertise: '10.0.0.5' })
   t.not(createHostContext('h', alone).startId, createHostContext('h', alone).startId, 'each start has its own name')
-  t.same(['localhost', '127.0.0.2', '::1', '10.0.0.5', '127.evil.example'].map(isLoopback), [
+  t.strictSame(['localhost', '127.0.0.2', '::1', '10.0.0.5', '127.evil.example'].map(isLoopback), [
     true,
     true,
     true,
@@ -29,8 +29,8 @@ t.test('nodes listen only on loopback, unless an address is advertised', async t
 t.test('ports are in one piece, so that a firewall can let them through', async t => {
   const { isFixed, grpc, raft, peers, gossip } = planNodePorts(settingsOf('--advertise', 'a.example.com'))
   t.ok(isFixed)
-  t.same([grpc(0), raft(0), grpc(1), raft(1)], [9190, 9191, 9192, 9193])
-  t.same([peers(0), gossip(0), peers(3), gossip(3)], [9210, 9211, 9216, 9217])
+  t.strictSame([grpc(0), raft(0), grpc(1), raft(1)], [9190, 9191, 9192, 9193])
+  t.strictSame([peers(0), gossip(0), peers(3), gossip(3)], [9210, 9211, 9216, 9217])
   t.equal(planNodePorts(settingsOf('--cluster-port', '7000')).grpc(0), 7000)
   t.equal(planNodePorts(settingsOf('--advertise', 'a.example.com', '--cluster-port', '0')).grpc(0), 0)
 })

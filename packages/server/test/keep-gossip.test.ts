@@ -55,7 +55,7 @@ t.test('if gossip cannot start, the router logs an error and runs without it', a
   // An address for documentation: no machine has it.
   const kept = await keepGossip(messageOf(1, '192.0.2.1'), router.gossip, log as typeof silentLogger)
   t.equal(kept.address(), '')
-  t.same(errors.items, ['cannot start gossip; serving without it and retrying'])
-  t.same([router.members, router.told], [[], ['quit']])
+  t.strictSame(errors.items, ['cannot start gossip; serving without it and retrying'])
+  t.strictSame([router.members, router.told], [[], ['quit']])
   await kept.stop()
 })

@@ -38,13 +38,13 @@ t.test('defaults are those of the original where the key exists', async t => {
       'queue-timeout-ms': 300_000,
       'unsupported-headers': ['x-waiter-maintenance'],
     },
-    'metric-group-mappings': [],
-    'profile-config': {},
     scaling: { 'autoscaler-interval-ms': 1_000, 'quanta-constraints': { cpus: 64, mem: 524_288 } },
     'scheduler-config': { process: { 'port-range': [10_000, 10_999], 'port-grace-period-ms': 120_000 } },
     'service-description-constraints': { cmd: { max: 1200 }, cpus: { max: 32 }, mem: { max: 131_072 } },
     'token-config': { 'history-length': 5, 'limit-per-owner': 1_000 },
   })
+  t.strictSame(settings['metric-group-mappings'], [])
+  t.strictSame(settings['profile-config'], {})
   // Different on purpose, see docs/compatibility.md: reachable from this machine only; one host is evidence enough.
   t.equal(settings.host, '127.0.0.1')
   t.equal(settings['instance-request-properties']['streaming-timeout-ms'], 60_000)
@@ -52,10 +52,10 @@ t.test('defaults are those of the original where the key exists', async t => {
 })
 
 t.test('a file changes what it names, and nothing else', async t => {
-  t.same(load(t, ''), loadSettings(undefined), 'an empty file')
-  t.same(load(t, '# only a comment\n'), loadSettings(undefined), 'a comment')
+  t.strictSame(load(t, ''), loadSettings(undefined), 'an empty file')
+  t.strictSame(load(t, '# only a comment\n'), loadSettings(undefined), 'a comment')
   const commentedOut = 'cluster-config:\n  # name: x\nscaling:\n  quanta-constraints:\n    # cpus: 1\n'
-  t.same(load(t, commentedOut), loadSettings(undefined), 'sections whose keys are all commented out')
+  t.strictSame(load(t, commentedOut), loadSettings(undefined), 'sections whose keys are all commented out')
   const settings = load(t, 'port: 0\nhostname: [a.example.com, b]\nscaling:\n  decision-floor-ms: 50\n')
   t.match(settings, { port: 0, hostname: ['a.example.com', 'b'], scaling: { 'decision-floor-ms': 50 } })
   t.equal(settings.scaling['autoscaler-interval-ms'], 1_000)
@@ -227,11 +227,11 @@ t.test('the settings for services and tokens are derived', async t => {
     ].join('\n'),
   )
   const config = toServicesConfig(settings)
-  t.same(config.waiterHostnames, ['waiter.example.com', 'localhost', '127.0.0.1', '[::1]'])
+  t.strictSame(config.waiterHostnames, ['waiter.example.com', 'localhost', '127.0.0.1', '[::1]'])
   t.equal(config.defaults['min-instances'], 2)
   t.equal(config.defaults['max-instances'], 500, 'other defaults stay')
-  t.same(config.metricGroupMappings, [{ pattern: 'web-.*', group: 'web' }])
-  t.same(config.unsupportedHeaders, ['foo'])
+  t.strictSame(config.metricGroupMappings, [{ pattern: 'web-.*', group: 'web' }])
+  t.strictSame(config.unsupportedHeaders, ['foo'])
   t.equal(config.token.historyLengthMax, 3)
   t.equal(config.token.defaults['queue-timeout-ms'], 7)
   t.equal(oneUserOf(settings), 'carol')
@@ -277,10 +277,9 @@ t.test('an identity provider, by its issuer or by its addresses', async t => {
   t.match(released, { endpoints: { discoveryIssuer: undefined, keysUrl: `${issuer}/keys` }, subjectKeys: ['name'] })
   t.equal(released.openId, undefined, 'there is no login without a configured page')
   const page = `oidc-authorize-uri: "${issuer}/a", oidc-token-uri: "${issuer}/t"`
-  t.match(load(`{ ${keys}, ${page} }`), {
-    endpoints: { authorizeUri: `${issuer}/a`, tokenUri: `${issuer}/t` },
-    openId: {},
-  })
+  const withPage = load(`{ ${keys}, ${page} }`)
+  t.match(withPage.endpoints, { authorizeUri: `${issuer}/a`, tokenUri: `${issuer}/t` })
+  t.ok(withPage.openId, 'a configured page turns the login on')
 })
 
 /** An identity provider with one more key. */

@@ -22,14 +22,14 @@ function logAndExit(path: string): Promise<{ readonly code: number; readonly std
 
 t.test('a process that ends at once writes its last lines', async t => {
   const path = join(t.testdir(), 'logs', 'waiter.log')
-  t.same(await logAndExit(path), { code: 7, stderr: '' })
+  t.strictSame(await logAndExit(path), { code: 7, stderr: '' })
   const lines = readFileSync(path, 'utf8').trim().split('\n')
   const words = lines.map(line => JSON.parse(line).msg)
-  t.same(new Set(words), new Set(['one', 'two', 'three']), 'a write under way may end after the last ones')
+  t.strictSame(new Set(words), new Set(['one', 'two', 'three']), 'a write under way may end after the last ones')
 })
 
 t.test('a full disk costs lines, and does not keep the process from ending', async t => {
-  t.same(await logAndExit('/dev/full'), { code: 7, stderr: '' })
+  t.strictSame(await logAndExit('/dev/full'), { code: 7, stderr: '' })
 })
 
 t.test('secrets do not reach the log', async t => {

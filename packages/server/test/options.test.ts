@@ -46,7 +46,7 @@ t.test('valid command lines are parsed', async t => {
     ['for programs', ['--json'], { isJson: true }],
     ['the last one counts', ['--nodes', '2', '--nodes', '3'], { nodes: 3 }],
   ]
-  for (const [sentence, args, options] of rows) t.same(parseOptions(args), { ...defaults, ...options }, sentence)
+  for (const [sentence, args, options] of rows) t.strictSame(parseOptions(args), { ...defaults, ...options }, sentence)
   t.equal(parseOptions(['--help']), 'help')
   t.equal(parseOptions(['--help', '--nodes', 'x']), 'help', 'help comes before complaints')
 })

@@ -17,6 +17,6 @@ t.test('a flood is cut for the rest of the second, with one warning', async t =>
   forward('dropped')
   nowMs = 1_000
   forward('next')
-  t.same(lines.slice(FORWARDED_LINES_PER_SECOND_MAX - 1), ['x', 'next'])
+  t.strictSame(lines.slice(FORWARDED_LINES_PER_SECOND_MAX - 1), ['x', 'next'])
   t.equal(warnings, 1)
 })

@@ -21,6 +21,6 @@ for (const [story, heapUsed, wanted] of [
       mock.timers.tick(30_000)
       return collections
     })
-    t.same(seen, wanted)
+    t.strictSame(seen, wanted)
   })
 }

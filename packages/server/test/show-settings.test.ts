@@ -7,7 +7,7 @@ import { showSettings } from '../src/config/show-settings.ts'
 t.test('what is in force is shown, also where the configuration says nothing', async t => {
   const settings = loadSettings(undefined)
   const { defaults, token } = createServicesConfig()
-  t.same(showSettings(settings)['service-description-defaults'], defaults)
+  t.strictSame(showSettings(settings)['service-description-defaults'], defaults)
   t.match(showSettings(settings)['token-config'], { 'history-length': 5, 'token-defaults': token.defaults })
   const authenticator = { kind: 'one-user', jwt: 'disabled', 'one-user': { 'run-as-user': userInfo().username } }
   t.match(showSettings(settings)['authenticator-config'], authenticator)

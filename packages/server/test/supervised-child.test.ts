@@ -51,7 +51,7 @@ t.test('a child that dies is started again, under its former address', async t =
     () => (given.length === 2 && child.pid !== first ? child.pid : undefined),
     'a restart',
   )
-  t.same(given, [undefined, 'http://127.0.0.1:1234'])
+  t.strictSame(given, [undefined, 'http://127.0.0.1:1234'])
   await eventually(() => isRunning(second) || undefined, 'the second life')
   await child.stop(1_000)
   t.equal(isRunning(second), false)
@@ -70,7 +70,7 @@ t.test('a child that dies again and again is given more and more time', async t 
     process.kill(pid, 'SIGKILL')
     await eventually(() => deaths().length > death || undefined, 'its death to be noticed')
   }
-  t.same(
+  t.strictSame(
     deaths().map(({ fields }) => fields.delayMs),
     [0, 200, 400],
   )

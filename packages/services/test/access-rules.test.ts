@@ -76,7 +76,7 @@ t.test('K3 whom a token allows', async t => {
     { 'origin-regex': 'https://page\\.example', 'target-path-regex': '/b' },
     { 'origin-regex': '[' },
   ]
-  t.same(judgeCors(policy, request({ rules })), { isAllowed: true, methods: ['GET', 'PUT'] })
+  t.strictSame(judgeCors(policy, request({ rules })), { isAllowed: true, methods: ['GET', 'PUT'] })
   t.match(judgeCors(policy, request({ rules, path: '/b', method: 'DELETE' })), { isAllowed: true })
   for (const changes of [{ method: 'POST' }, { path: '/c' }, { path: '/a' }, { origin: 'https://other.example' }])
     t.match(judgeCors(policy, request({ rules, ...changes })), { isAllowed: false, reason: /cors-rules/ })
@@ -89,7 +89,7 @@ t.test('K4 what an allowed preflight is told', async t => {
   const told = Object.fromEntries(
     preflightHeaders(['GET', 'PUT'], { origin: 'https://p', requestedHeaders: 'x-a, x-b', maxAgeSecs: 7 }),
   )
-  t.same(told, {
+  t.strictSame(told, {
     'access-control-allow-credentials': 'true',
     'access-control-allow-headers': 'x-a, x-b',
     'access-control-allow-methods': 'GET, PUT',
@@ -152,15 +152,21 @@ t.test('K7 the rule that is advised', async t => {
 
 t.test('L1 what a login cookie says', async t => {
   const content = writeAuthCookie({ principal: 'alice@EXAMPLE', proof: 'key 1', webToken: undefined }, NOW, 60)
-  t.same(content, ['alice@EXAMPLE', NOW, { 'expires-at': NOW / 1000 + 60, proof: 'key 1' }])
-  const former = { principal: 'alice@EXAMPLE', createdAtMs: NOW, expiresAtMs: NOW + 60_000, webToken: undefined }
+  t.strictSame(content, ['alice@EXAMPLE', NOW, { 'expires-at': NOW / 1000 + 60, proof: 'key 1' }])
+  const former = {
+    principal: 'alice@EXAMPLE',
+    createdAtMs: NOW,
+    expiresAtMs: NOW + 60_000,
+    webToken: undefined,
+    host: undefined,
+  }
   const known = { ...former, proof: 'key 1' }
-  t.same(readAuthCookie(content, NOW, 60), known)
-  t.same(readAuthCookie(content, NOW + 59_999, 3600), known)
+  t.strictSame(readAuthCookie(content, NOW, 60), known)
+  t.strictSame(readAuthCookie(content, NOW + 59_999, 3600), known)
   const login = writeAuthCookie({ principal: 'alice@EXAMPLE', proof: 'key 1', webToken: 'a.b.c' }, NOW, 60)
-  t.same(readAuthCookie(login, NOW, 60), { ...known, webToken: 'a.b.c' }, 'of a login at an identity provider')
+  t.strictSame(readAuthCookie(login, NOW, 60), { ...known, webToken: 'a.b.c' }, 'of a login at an identity provider')
   const odd = ['alice@EXAMPLE', NOW, { 'expires-at': NOW / 1000 + 60, 'jwt-access-token': 7 }]
-  t.same(readAuthCookie(odd, NOW, 60), { ...former, proof: undefined }, 'of release 0.1.0')
+  t.strictSame(readAuthCookie(odd, NOW, 60), { ...former, proof: undefined }, 'of release 0.1.0')
   t.equal(readAuthCookie(content, NOW + 60_000, 3600), undefined, 'it has run out')
   t.equal(readAuthCookie(content, NOW + 10_000, 10), undefined, 'the age was shortened')
   const rows: unknown[] = [
@@ -305,7 +311,7 @@ t.test('J1 redirects to https', async t => {
     ['PUT', null, 8443, 307, 'https://app.example:8443/a'],
   ]
   for (const [method, query, port, status, location] of rows)
-    t.same(redirectToHttps({ method, host: 'app.example', path: '/a', query, port }), { status, location })
+    t.strictSame(redirectToHttps({ method, host: 'app.example', path: '/a', query, port }), { status, location })
 })
 
 t.test('J2 the bypass of the interstitial', async t => {
@@ -326,9 +332,9 @@ t.test('J2 the bypass of the interstitial', async t => {
     [`a=b&x${bypass}${NOW}`, false, `a=b&x${bypass}${NOW}`],
   ]
   for (const [query, isBypassed, rest] of rows)
-    t.same(readInterstitialQuery(query, NOW), { isBypassed, rest }, `${query}`)
+    t.strictSame(readInterstitialQuery(query, NOW), { isBypassed, rest }, `${query}`)
   for (const query of [null, '', 'a=b', 'a'])
-    t.same(readInterstitialQuery(withBypass(query, NOW), NOW + 9_999), { isBypassed: true, rest: query || null })
+    t.strictSame(readInterstitialQuery(withBypass(query, NOW), NOW + 9_999), { isBypassed: true, rest: query || null })
 })
 
 t.test('J3 who sees the interstitial', async t => {

@@ -35,7 +35,7 @@ t.test('M1 later layers win, maps merge by key', async t => {
   t.equal(effective['concurrency-level'], 9, 'override over profile')
   t.equal(effective['max-queue-length'], 12, 'core over profile')
   t.equal(effective['max-instances'], 500, 'default')
-  t.same(effective.env, { FROM: 'core', P: '1' })
+  t.strictSame(effective.env, { FROM: 'core', P: '1' })
   t.notOk('queue-timeout-ms' in effective, 'token metadata of a profile is no parameter')
 })
 
@@ -76,9 +76,9 @@ t.test('M4 liveness checks copy health checks', async t => {
 t.test('M5 where health checks go', async t => {
   const targetOf = (core: ServiceDescription): unknown =>
     computeHealthCheckTarget(computeEffectiveDescription({ ...complete, ...core }, config))
-  t.same(targetOf({}), { portIndex: 0, proto: 'http', url: '/status', isAuthenticated: false })
+  t.strictSame(targetOf({}), { portIndex: 0, proto: 'http', url: '/status', isAuthenticated: false })
   t.match(targetOf({ 'backend-proto': 'h2c' }), { proto: 'h2c' })
-  t.same(
+  t.strictSame(
     targetOf({
       'backend-proto': 'h2c',
       'health-check-proto': 'http',
@@ -110,7 +110,7 @@ t.test("E1 Waiter's variables win over the user's, and the config token becomes 
     ports: [10_000, 10_001],
     schedulerVariables: { SANDBOX: '/sandbox' },
   })
-  t.same(environment, {
+  t.strictSame(environment, {
     GREETING: 'hi',
     WAITER_CONFIG_X: 'y',
     SANDBOX: '/sandbox',
@@ -149,19 +149,19 @@ t.test('E2 PORT, HOME and PYTHONUNBUFFERED have defaults, which the user may rep
 t.test('O1 overrides', async t => {
   const override = (body: unknown, existing = {}): unknown =>
     validateOverrides({ core: complete, existing, body, config })
-  t.same(override({ 'scale-factor': 0.5 }, { 'min-instances': 2 }), {
+  t.strictSame(override({ 'scale-factor': 0.5 }, { 'min-instances': 2 }), {
     ok: true,
     value: { 'min-instances': 2, 'scale-factor': 0.5 },
   })
-  t.same(override({ cmd: 'x', owner: 'y', 'min-instances': 2 }), {
+  t.strictSame(override({ cmd: 'x', owner: 'y', 'min-instances': 2 }), {
     ok: false,
     error: 'Cannot override the following parameter(s): cmd, owner',
   })
-  t.same(override({ 'scale-factor': 5 }), {
+  t.strictSame(override({ 'scale-factor': 5 }), {
     ok: false,
     error: 'scale-factor must be a number greater than 0 and at most 2.',
   })
-  t.same(override({ 'max-instances': 3 }, { 'min-instances': 4 }), {
+  t.strictSame(override({ 'max-instances': 3 }, { 'min-instances': 4 }), {
     ok: false,
     error: 'min-instances (4) must be less than or equal to max-instances (3)',
   })

@@ -31,9 +31,9 @@ t.test('U2 who is an administrator', async t => {
   for (const [entry, domain, who] of rows) {
     const { mayAdminister, mayManageToken, mayRunAs } = createSimpleEntitlements([entry], domain)
     const story = `${entry} with ${domain}`
-    t.same(principals.filter(mayAdminister), who, story)
+    t.strictSame(principals.filter(mayAdminister), who, story)
     for (const may of [mayManageToken, mayRunAs])
-      t.same(
+      t.strictSame(
         principals.filter(one => may(one, 'somebody')),
         who,
         story,

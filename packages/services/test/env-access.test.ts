@@ -32,9 +32,13 @@ t.test('U3 variables stay with the program that they are for', async t => {
     const env = envOf('bob', headers) ?? {}
     t.notOk(JSON.stringify(env).includes('hunter2'), story)
   }
-  t.same(envOf('bob', { token: 'hers', 'env-mine': 'x' }), { MINE: 'x' })
-  t.same(envOf('alice', { token: 'hers', cmd: 'env' }), secret, 'the owner keeps them')
-  t.same(envOf('bob', { token: 'base,hers' }), { BASE: 'x', ...secret }, 'two tokens of one owner belong together')
+  t.strictSame(envOf('bob', { token: 'hers', 'env-mine': 'x' }), { MINE: 'x' })
+  t.strictSame(envOf('alice', { token: 'hers', cmd: 'env' }), secret, 'the owner keeps them')
+  t.strictSame(
+    envOf('bob', { token: 'base,hers' }),
+    { BASE: 'x', ...secret },
+    'two tokens of one owner belong together',
+  )
 })
 
 t.test('U3 two tokens of one owner belong together only if their writers may read the env', async t => {
@@ -53,8 +57,8 @@ t.test('U3 two tokens of one owner belong together only if their writers may rea
 })
 
 t.test('U4 what the owner permits is no override', async t => {
-  t.same(envOf('bob', { token: 'hers', 'param-colour': 'red' }), { ...secret, COLOUR: 'red' })
-  t.same(envOf('bob', { token: 'hers' }), secret)
+  t.strictSame(envOf('bob', { token: 'hers', 'param-colour': 'red' }), { ...secret, COLOUR: 'red' })
+  t.strictSame(envOf('bob', { token: 'hers' }), secret)
 })
 
 t.test('U5 the env of a token with a run-as-user goes only to processes of that user', async t => {
@@ -85,7 +89,7 @@ t.test('a copy that release 0.2.0 made for another user keeps its env from that 
 t.test('U6 who may read the variables of a token', async t => {
   const token = of('alice', { editor: 'eve', 'run-as-user': 'robot' })
   const readers = ['alice', 'bob', 'eve', 'robot', 'root'].filter(user => mayReadTokenEnv(user, token, entitlements))
-  t.same(readers, ['alice', 'eve', 'robot', 'root'])
+  t.strictSame(readers, ['alice', 'eve', 'robot', 'root'])
   t.notOk(mayReadTokenEnv(undefined, token, entitlements))
 })
 

@@ -135,11 +135,15 @@ t.test('X4 times agree with the runtime', async t => {
 
 t.test('X5 JSON limits', async t => {
   const limits = { charsMax: 20, depthMax: 2, itemsMax: 3 }
-  t.same(parseLimitedJson('{"a":[1]}', limits), { ok: true, value: { a: [1] } })
+  t.strictSame(parseLimitedJson('{"a":[1]}', limits), { ok: true, value: { a: [1] } })
   t.match(parseLimitedJson(' '.repeat(21), limits), { error: 'The JSON is longer than 20 characters.' })
   t.match(parseLimitedJson('[[[1]]]', limits), { error: 'The JSON is nested deeper than 2 levels.' })
   t.match(parseLimitedJson('[1,2,3,4]', limits), { error: 'The JSON has more than 3 keys and items.' })
-  t.same(parseLimitedJson('{\nsecret', limits), { ok: false, error: 'The text is not valid JSON: see line 2.' })
-  t.same(parseLimitedJson('secret', limits), { ok: false, error: 'The text is not valid JSON.' }, 'without its text')
+  t.strictSame(parseLimitedJson('{\nsecret', limits), { ok: false, error: 'The text is not valid JSON: see line 2.' })
+  t.strictSame(
+    parseLimitedJson('secret', limits),
+    { ok: false, error: 'The text is not valid JSON.' },
+    'without its text',
+  )
   t.equal(canonicalJson({ b: [{ z: 1, y: undefined }], a: null }), '{"a":null,"b":[{"z":1}]}')
 })

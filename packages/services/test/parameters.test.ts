@@ -272,14 +272,14 @@ const OTHERS: readonly (readonly [name: string, value: unknown, message: string]
 ]
 
 t.test('P1 every parameter accepts what its row allows', async t => {
-  t.same(Object.keys(valid).sort(), PARAMETERS.map(rule => rule.name).sort(), 'the table is complete')
+  t.strictSame(Object.keys(valid).sort(), PARAMETERS.map(rule => rule.name).sort(), 'the table is complete')
   for (const [name, values] of Object.entries(valid)) {
-    for (const value of values) t.same(problemsOf({ ...complete, [name]: value }), [], `${name}: ${show(value)}`)
+    for (const value of values) t.strictSame(problemsOf({ ...complete, [name]: value }), [], `${name}: ${show(value)}`)
   }
 })
 
 t.test('P1 every parameter refuses everything else, in a sentence that names it', async t => {
-  t.same(Object.keys(invalid).sort(), PARAMETERS.map(rule => rule.name).sort(), 'the table is complete')
+  t.strictSame(Object.keys(invalid).sort(), PARAMETERS.map(rule => rule.name).sort(), 'the table is complete')
   const wrongTypes = [true, {}, [[]], { deep: { deeper: 1 } }]
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of [...values, ...wrongTypes]) {
@@ -302,7 +302,11 @@ t.test('P1 what is wrong with a parameter is said in these words', async t => {
     ...TEXTS.map(name => [name, '', 'a non-empty string.'] as const),
   ].map(([name, value, rest]) => [name, value, `${name} must be ${rest}`] as const)
   const judged = [...rows, ...OTHERS]
-  t.same([...new Set(judged.map(([name]) => name))].sort(), PARAMETERS.map(({ name }) => name).sort(), 'all are there')
+  t.strictSame(
+    [...new Set(judged.map(([name]) => name))].sort(),
+    PARAMETERS.map(({ name }) => name).sort(),
+    'all are there',
+  )
   for (const [name, value, message] of judged) {
     const lines = problemsOf({ ...complete, [name]: value })
     t.ok(lines.includes(message), `${name}: ${message}: ${lines.join(' / ')}`)
@@ -310,7 +314,7 @@ t.test('P1 what is wrong with a parameter is said in these words', async t => {
 })
 
 t.test('O1 these parameters may be overridden, and no others', async t => {
-  t.same(
+  t.strictSame(
     PARAMETERS.filter(({ isOverridable }) => isOverridable).map(({ name }) => name),
     [
       ...['authentication', 'concurrency-level', 'distribution-scheme', 'expired-instance-restart-rate'],
@@ -326,7 +330,7 @@ t.test('O1 these parameters may be overridden, and no others', async t => {
 })
 
 t.test('M1 the defaults of all parameters', async t => {
-  t.same(createServicesConfig().defaults, {
+  t.strictSame(createServicesConfig().defaults, {
     'allowed-params': [],
     authentication: 'standard',
     'backend-proto': 'http',

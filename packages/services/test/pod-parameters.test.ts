@@ -65,8 +65,8 @@ t.test('every way to name a secret needs a grant', async t => {
       },
     },
   })
-  t.same(problems, [])
-  t.same(
+  t.strictSame(problems, [])
+  t.strictSame(
     grants.map(({ kind, name }) => `${kind} ${name}`).sort(),
     [...'abcde'].map(name => `secrets ${name}`),
   )
@@ -102,7 +102,7 @@ t.test('a user who changes what another user’s token runs gets none of its sec
     { gpus: '1' },
   ])
     t.notMatch(JSON.stringify(coreOf('bob', headers)), /private|hunter2/, JSON.stringify(headers))
-  t.same(coreOf('bob', { token: 'hers,his' }).secrets, [{ name: 'his' }], 'he keeps his own')
+  t.strictSame(coreOf('bob', { token: 'hers,his' }).secrets, [{ name: 'his' }], 'he keeps his own')
   t.has(coreOf('bob', {}), credentials, 'the token itself has them')
   t.has(coreOf('alice', { cmd: 'env' }), credentials, 'the owner keeps them')
 })

@@ -148,7 +148,7 @@ t.test('S7 the version that gets the rest of a split is not stale', async t => {
 t.test('S9 what only a deleted token led to is kept for no time', async t => {
   const [one, gone] = versions({ version: '1' }, { version: '1', deleted: true }) as [TokenRecord, TokenRecord]
   const [, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
-  t.same(staleness([ref('app', one)], { app: gone }), { sinceMs: 2_000, keepMs: 0 })
+  t.strictSame(staleness([ref('app', one)], { app: gone }), { sinceMs: 2_000, keepMs: 0 })
   const both = { sources: [...ref('app', one).sources, ...ref('other', one).sources] }
   t.equal(staleness([both], { app: gone, other: two })?.keepMs, 0, 'both names are needed')
   t.equal(staleness([ref('app', one), ref('other', one)], { app: gone, other: two })?.keepMs, KEEP_MS)
@@ -183,9 +183,9 @@ t.test('S8 a stale service stays stale, whatever else is written', async t => {
 })
 
 t.test('references as they are shown', async t => {
-  t.same(renderReference({ sources: [] }), {})
+  t.strictSame(renderReference({ sources: [] }), {})
   const sources = [{ token: 'app', version: 'E-1' }]
-  t.same(renderReference({ sources }), { token: { sources } })
+  t.strictSame(renderReference({ sources }), { token: { sources } })
 })
 
 t.test('B1 a withdrawal holds for one version as one service', async t => {
@@ -209,8 +209,8 @@ t.test('B3 withdrawals go with the versions that they are about', async t => {
   const [one, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
   const about = (record: TokenRecord) => withdrawal({ version: tokenEtag(record) })
   const stored = { withdrawals: [about(two), about(one), withdrawal({ version: 'E-forgotten' })] }
-  t.same(pruneWithdrawals(stored, two), { withdrawals: [about(two), about(one)] })
-  t.same(pruneWithdrawals(stored, one), { withdrawals: [about(one)] })
+  t.strictSame(pruneWithdrawals(stored, two), { withdrawals: [about(two), about(one)] })
+  t.strictSame(pruneWithdrawals(stored, one), { withdrawals: [about(one)] })
   t.equal(pruneWithdrawals(stored, undefined), undefined)
 })
 
@@ -220,7 +220,7 @@ t.test('the history of references is limited for each service and in total', asy
   for (let index = 0; index < 100; index++) history.add(`s${index}`, sets)
   history.add('s0', sets.slice(-1))
   history.add('new', [[]])
-  t.same(history.find('s0'), sets.slice(1))
-  t.same(history.find('s1'), [], 'the least recently updated service is forgotten')
-  t.same([history.take('new'), history.find('new')], [[[]], []])
+  t.strictSame(history.find('s0'), sets.slice(1))
+  t.strictSame(history.find('s1'), [], 'the least recently updated service is forgotten')
+  t.strictSame([history.take('new'), history.find('new')], [[[]], []])
 })

@@ -25,13 +25,13 @@ t.test('R1 header tokens win over the host, and later ones over earlier ones', a
   }
   const descriptor = resolved({ tokens, host: 'app.example.com', with: { 'x-waiter-token': 'one, two' } })
   t.match(descriptor.core, { version: 'two', env: { A: '1', B: '2' }, metadata: { m: '1', n: '2' }, cmd: complete.cmd })
-  t.same(descriptor.tokens, [
+  t.strictSame(descriptor.tokens, [
     { token: 'one', version: tokenEtag(tokens.one) },
     { token: 'two', version: tokenEtag(tokens.two) },
   ])
   t.ok(descriptor.isOnTheFly)
   const blank = resolved({ tokens, host: 'app.example.com', with: { 'x-waiter-token': ' ' } })
-  t.same(
+  t.strictSame(
     blank.tokens.map(one => one.token),
     ['app.example.com'],
     'a blank header does not count',
@@ -50,17 +50,17 @@ t.test('R1 header tokens win over the host, and later ones over earlier ones', a
 t.test('R2 the host names a token', async t => {
   const tokens = { 'app.example.com': app, MixedCase: app }
   const names = (host: string): unknown => resolved({ tokens, host }).tokens.map(one => one.token)
-  t.same(names('app.example.com'), ['app.example.com'])
-  t.same(names('app.example.com:9091'), ['app.example.com'])
-  t.same(names('APP.example.com'), ['app.example.com'], 'host names ignore case')
-  t.same(names('MixedCase'), ['MixedCase'])
+  t.strictSame(names('app.example.com'), ['app.example.com'])
+  t.strictSame(names('app.example.com:9091'), ['app.example.com'])
+  t.strictSame(names('APP.example.com'), ['app.example.com'], 'host names ignore case')
+  t.strictSame(names('MixedCase'), ['MixedCase'])
   for (const host of [undefined, '', 'waiter.example.com', 'WAITER.example.com:80', 'localhost:1']) {
     t.equal(hostToken(host, config), undefined, `${host} is no token`)
   }
   t.equal(hostToken('[::2]:80', config), '[::2]')
   const headers = Object.fromEntries(Object.entries(complete).map(([key, value]) => [`x-waiter-${key}`, `${value}`]))
   const pure = resolved({ tokens, host: 'absent.example.com', with: headers })
-  t.same(pure.tokens, [], 'an unknown host token is an empty template')
+  t.strictSame(pure.tokens, [], 'an unknown host token is an empty template')
   t.match(refused({ tokens, host: 'absent.example.com' }), {
     kind: 'unknown-service',
     details: { token: 'absent.example.com' },
@@ -118,9 +118,9 @@ t.test('R3 headers override as a whole, params go into the environment', async t
   const tokens = { app: record({ ...complete, env: { A: '1' }, 'allowed-params': ['SIZE'] }) }
   const coreOf = (headers: Record<string, string>) =>
     resolved({ tokens, with: { 'x-waiter-token': 'app', ...headers } }).core
-  t.same(coreOf({ 'x-waiter-env-b': '2' }).env, { B: '2' }, "a header's env replaces the token's")
-  t.same(coreOf({ 'x-waiter-param-size': 'XL' }).env, { A: '1', SIZE: 'XL' })
-  t.same(coreOf({ 'x-waiter-env-b': '2', 'x-waiter-param-size': 'XL' }).env, { B: '2', SIZE: 'XL' })
+  t.strictSame(coreOf({ 'x-waiter-env-b': '2' }).env, { B: '2' }, "a header's env replaces the token's")
+  t.strictSame(coreOf({ 'x-waiter-param-size': 'XL' }).env, { A: '1', SIZE: 'XL' })
+  t.strictSame(coreOf({ 'x-waiter-env-b': '2', 'x-waiter-param-size': 'XL' }).env, { B: '2', SIZE: 'XL' })
   t.match(refused({ tokens, with: { 'x-waiter-token': 'app', 'x-waiter-param-color': 'red' } }), {
     status: 400,
     message: 'Some params cannot be configured',
@@ -135,13 +135,13 @@ t.test('R4 parameter headers run as the requester', async t => {
     const { core, runAsUserSource } = resolved({ tokens, with: { 'x-waiter-token': 'app', ...headers } })
     return [core['run-as-user'], core['permitted-user'], runAsUserSource]
   }
-  t.same(usersOf({}), ['alice', '*', 'token'])
-  t.same(usersOf({ 'x-waiter-cpus': '1' }), ['rita', 'rita', 'requester'])
-  t.same(usersOf({ 'x-waiter-env-a': '1' }), ['rita', 'rita', 'requester'])
-  t.same(usersOf({ 'x-waiter-run-as-user': 'bob' }), ['bob', 'rita', 'header'])
-  t.same(usersOf({ 'x-waiter-run-as-user': '*' }), ['rita', 'rita', 'requester'])
-  t.same(usersOf({ 'x-waiter-permitted-user': 'bob' }), ['rita', 'bob', 'requester'])
-  t.same(usersOf({ 'x-waiter-param-size': 'XL' }), ['alice', '*', 'token'], 'a param changes no user')
+  t.strictSame(usersOf({}), ['alice', '*', 'token'])
+  t.strictSame(usersOf({ 'x-waiter-cpus': '1' }), ['rita', 'rita', 'requester'])
+  t.strictSame(usersOf({ 'x-waiter-env-a': '1' }), ['rita', 'rita', 'requester'])
+  t.strictSame(usersOf({ 'x-waiter-run-as-user': 'bob' }), ['bob', 'rita', 'header'])
+  t.strictSame(usersOf({ 'x-waiter-run-as-user': '*' }), ['rita', 'rita', 'requester'])
+  t.strictSame(usersOf({ 'x-waiter-permitted-user': 'bob' }), ['rita', 'bob', 'requester'])
+  t.strictSame(usersOf({ 'x-waiter-param-size': 'XL' }), ['alice', '*', 'token'], 'a param changes no user')
 })
 
 t.test('R5 without a user, an on-the-fly request runs as the requester', async t => {
@@ -219,7 +219,7 @@ t.test('R9 exclusive tokens own their service', async t => {
   const idOf = (token: string): string => resolved({ tokens, with: { 'x-waiter-token': token } }).serviceId
   t.not(idOf('a'), idOf('b'))
   t.equal(idOf('c'), idOf('d'), 'legacy tokens share')
-  t.same(resolved({ tokens, with: { 'x-waiter-token': 'c,a' } }).core.env, { A: '1', WAITER_CONFIG_TOKEN: 'c,a' })
+  t.strictSame(resolved({ tokens, with: { 'x-waiter-token': 'c,a' } }).core.env, { A: '1', WAITER_CONFIG_TOKEN: 'c,a' })
   const promoted = createServicesConfig({
     token: { ...config.token, exclusivePromotionStartTimeMs: 1_700_000_000_000 },
   })
@@ -229,9 +229,9 @@ t.test('R9 exclusive tokens own their service', async t => {
       with: { 'x-waiter-token': 't' },
       config: using,
     }).core.env
-  t.same(envOf(1_700_000_000_001), { WAITER_CONFIG_TOKEN: 't' })
-  t.same(envOf(1_700_000_000_000), undefined)
-  t.same(envOf(1_700_000_000_001, config), undefined, 'promotion is off by default')
+  t.strictSame(envOf(1_700_000_000_001), { WAITER_CONFIG_TOKEN: 't' })
+  t.strictSame(envOf(1_700_000_000_000), undefined)
+  t.strictSame(envOf(1_700_000_000_001, config), undefined, 'promotion is off by default')
 })
 
 t.test('R10 namespaces', async t => {
@@ -254,7 +254,7 @@ t.test('R11 an invalid description tells everything but secrets', async t => {
     with: { 'x-waiter-cmd': 'x', 'x-waiter-cpus': 'many', 'x-waiter-env-password': 'hunter2', 'x-waiter-mem': '-1' },
   })
   t.match(error, { kind: 'invalid-description', status: 400, errorClass: 'waiter.ServiceMisconfigured' })
-  t.same(error.message.split('\n').slice(0, 3), [
+  t.strictSame(error.message.split('\n').slice(0, 3), [
     'Service description using waiter headers/token improperly configured',
     'cpus must be a positive number.',
     'mem must be a positive number.',
@@ -272,14 +272,14 @@ t.test('R12 a raw service id is exactly that service', async t => {
   const findServiceDescription = (wanted: string) => (wanted === id ? core : undefined)
   const descriptor = resolved({ findServiceDescription, with: { 'x-waiter-token': `^SERVICE-ID#${id}` } })
   t.equal(descriptor.serviceId, id, 'also when limits were lowered since')
-  t.same(descriptor.tokens, [])
+  t.strictSame(descriptor.tokens, [])
   t.match(refused({ findServiceDescription, with: { 'x-waiter-token': '^SERVICE-ID#other' } }), { status: 404 })
   const mixed = resolved({
     findServiceDescription,
     tokens: { t: record({ cpus: 1, 'service-mapping': 'exclusive' }) },
     with: { 'x-waiter-token': `^SERVICE-ID#${id},t` },
   })
-  t.same(mixed.core.env, { WAITER_CONFIG_TOKEN: 'a' }, 'it forces legacy mapping')
+  t.strictSame(mixed.core.env, { WAITER_CONFIG_TOKEN: 'a' }, 'it forces legacy mapping')
 })
 
 t.test('R13 several tokens never disable authentication', async t => {
@@ -385,11 +385,15 @@ t.test('A1 who may run a service', async t => {
   const cannotRun = [403, 'Authenticated user cannot run service']
   t.equal(decide('alices', 'alice'), 'may')
   t.equal(decide('alices', root), 'may')
-  t.same(decide('alices', 'rita'), cannotRun)
+  t.strictSame(decide('alices', 'rita'), cannotRun)
   t.equal(decide('shared', 'rita'), 'may', 'preauthorized by a token that names both users')
-  t.same(decide('shared,alices', 'rita'), cannotRun, 'several tokens preauthorize nobody')
+  t.strictSame(decide('shared,alices', 'rita'), cannotRun, 'several tokens preauthorize nobody')
   t.equal(decide('public', undefined), 'may')
-  t.same(decide('limited', 'bob'), [403, "This user isn't allowed to invoke this service"], 'A2 via preauthorization')
+  t.strictSame(
+    decide('limited', 'bob'),
+    [403, "This user isn't allowed to invoke this service"],
+    'A2 via preauthorization',
+  )
   t.equal(decide('limited', 'rita'), 'may')
 })
 

@@ -65,7 +65,7 @@ t.test('M10 writes do not change the policy of a token', async t => {
     'a retry',
   )
   const show = (token: TokenRecord): unknown => renderToken(rewrite(token, 12), { metadata: true })
-  t.same(show(old), show({ ...old, deleted: false }), 'the mark is not shown')
+  t.strictSame(show(old), show({ ...old, deleted: false }), 'the mark is not shown')
   const deleted = { ...old, deleted: true, previous: old }
   for (const times of [1, 12])
     t.equal(choose({ tokens: [rewrite(deleted, times)] }).policy, 'adaptive', 'created again')

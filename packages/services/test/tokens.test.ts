@@ -27,7 +27,7 @@ const entitlements = createSimpleEntitlements([root])
 
 t.test('T1 token names', async t => {
   for (const name of ['ab', 'A1', 'my-token', 'my_token', 'a$b', 'app.example.com', 'constructor']) {
-    t.same(checkTokenName(name, config), { ok: true, value: name }, name)
+    t.strictSame(checkTokenName(name, config), { ok: true, value: name }, name)
   }
   const rows: [string | undefined, number, string][] = [
     [undefined, 400, 'Must provide the token'],
@@ -55,7 +55,7 @@ t.test('T2 where the name comes from', async t => {
   t.equal(chooseTokenName({ ...sources, queryToken: '', headerToken: ' ' }), 'host.example.com')
   t.equal(chooseTokenName({ host: 'waiter.example.com', config }), undefined)
   t.match(chooseTokenNameForRead({ config }), { error: { status: 400, message: "Couldn't find token in request" } })
-  t.same(chooseTokenNameForRead(sources), { ok: true, value: 'query' })
+  t.strictSame(chooseTokenNameForRead(sources), { ok: true, value: 'query' })
   t.match(chooseTokenNameForPost({ token: 'body' }, { ...sources, queryToken: undefined }), { ok: true, value: 'body' })
   t.match(chooseTokenNameForPost({ token: 'body' }, sources), {
     ok: false,
@@ -66,7 +66,7 @@ t.test('T2 where the name comes from', async t => {
 })
 
 t.test('T3 bodies', async t => {
-  t.same(parseTokenBody('{"cpus":1}'), { ok: true, value: { cpus: 1 } })
+  t.strictSame(parseTokenBody('{"cpus":1}'), { ok: true, value: { cpus: 1 } })
   const nested = (depth: number): string => `${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`
   const many = JSON.stringify(Object.fromEntries(Array.from({ length: 2049 }, (_, index) => [`k${index}`, 0])))
   t.ok(parseTokenBody(nested(16)).ok)
@@ -160,7 +160,7 @@ t.test('W1 creating', async t => {
 
 t.test('W16 parameters without effect are named', async t => {
   const { body } = posted({ body: { ...complete, scheduler: 'kubernetes', 'liveness-check-url': '/live' } })
-  t.same(body.warnings, [
+  t.strictSame(body.warnings, [
     'liveness-check-url has no effect. Health checks do its work: see health-check-url.',
     'scheduler has no effect. No platform has this name; use one of: process.',
   ])
@@ -237,7 +237,7 @@ t.test('W4 everything that is wrong comes at once', async t => {
     },
   })
   t.equal(error.status, 400)
-  t.same(
+  t.strictSame(
     error.message.split('\n').map(line => line.split(' ').slice(0, 2).join(' ')),
     ['Validation failed', 'cpus must', 'cors-rules[0].origin-regex is', 'maintenance must', 'stale-timeout-mins must'],
   )
@@ -333,7 +333,7 @@ t.test('W5 conditions are those of HTTP', async t => {
 })
 
 t.test('W14 keys judged alone', async t => {
-  t.same(findTokenKeyProblems({ ...complete, owner: 'alice', 'https-redirect': true }), [])
+  t.strictSame(findTokenKeyProblems({ ...complete, owner: 'alice', 'https-redirect': true }), [])
   for (const [key, nearest] of [
     ['concurrency_level', 'concurrency-level'],
     ['healthCheckUrl', 'health-check-url'],
@@ -344,8 +344,12 @@ t.test('W14 keys judged alone', async t => {
     ['__proto__', undefined],
     ['x'.repeat(5_000), undefined],
   ] as const)
-    t.same(findTokenKeyProblems(Object.fromEntries([[key, 1]])), [{ kind: 'unknown', key, nearest }], key.slice(0, 20))
-  t.same(findTokenKeyProblems({ root: 'x', previous: {} }), [
+    t.strictSame(
+      findTokenKeyProblems(Object.fromEntries([[key, 1]])),
+      [{ kind: 'unknown', key, nearest }],
+      key.slice(0, 20),
+    )
+  t.strictSame(findTokenKeyProblems({ root: 'x', previous: {} }), [
     { kind: 'system', key: 'root' },
     { kind: 'system', key: 'previous' },
   ])
@@ -363,7 +367,7 @@ t.test('W6 full replacement and history', async t => {
   const versions: unknown[] = []
   for (let at: Partial<TokenRecord> | undefined = existing; at !== undefined; at = at.previous)
     versions.push(at.version)
-  t.same(versions, ['v8', 'v7', 'v6', 'v5', 'v4', 'v3'])
+  t.strictSame(versions, ['v8', 'v7', 'v6', 'v5', 'v4', 'v3'])
   const replaced = posted({ existing: owned, body: { cmd: 'only' } }).record
   t.equal(replaced.cpus, undefined)
   t.match(replaced.previous, complete)
@@ -429,7 +433,7 @@ t.test('W9 admin mode', async t => {
   )
   const { previous } = posted({ ...admin, body: hostile }).record
   t.equal(Object.getPrototypeOf(previous!.env), Object.prototype)
-  t.same(Object.keys(previous!.env!), ['A'])
+  t.strictSame(Object.keys(previous!.env!), ['A'])
 })
 
 t.test('W10 the owner must be able to run the token', async t => {
@@ -474,7 +478,7 @@ t.test('W15 a host name belongs to one owner', async t => {
       `The name ${token} is taken: ${rule}, so it is the same as ${other}, which belongs to somebody else. ` +
       'Choose another name.'
     const refusal = postRefused(taken(token, other))
-    t.same(refusal, { status: 403, message, details: { token, 'taken-by': other } })
+    t.strictSame(refusal, { status: 403, message, details: { token, 'taken-by': other } })
   }
   const clash = taken('SHOP', 'shop')
   t.equal(posted({ ...clash, findSameHost: () => [{ token: 'shop', owner: 'alice' }] }).kind, 'created', 'her own')
@@ -626,9 +630,9 @@ t.test('G1 what GET shows', async t => {
     'queue-timeout-ms': 5,
     previous: { cmd: 'old', 'last-update-time': 0, previous: { cmd: 'older' } },
   })
-  t.same(renderToken(token, { metadata: false }), { ...complete, owner: 'alice', 'queue-timeout-ms': 5 })
+  t.strictSame(renderToken(token, { metadata: false }), { ...complete, owner: 'alice', 'queue-timeout-ms': 5 })
   const full = renderToken(token, { metadata: true })
-  t.same(full, {
+  t.strictSame(full, {
     ...complete,
     'queue-timeout-ms': 5,
     owner: 'alice',
@@ -642,7 +646,7 @@ t.test('G1 what GET shows', async t => {
       previous: { cmd: 'older', previous: {} },
     },
   })
-  t.same(Object.keys(full), Object.keys(full).sort())
+  t.strictSame(Object.keys(full), Object.keys(full).sort())
 })
 
 t.test('G2 deleted tokens', async t => {
@@ -689,12 +693,12 @@ t.test('G3 listing and filters', async t => {
     ['a broken pattern is only text', { name: ['('] }, []],
   ]
   for (const [title, query, names] of rows)
-    t.same(
+    t.strictSame(
       listing(query).map(entry => entry.token),
       names,
       title,
     )
-  t.same(listing({ owner: ['bob'] }), [
+  t.strictSame(listing({ owner: ['bob'] }), [
     { maintenance: false, owner: 'bob', 'reference-type->reference-name': {}, token: 'a-token' },
   ])
   t.match(listing({ include: ['metadata', 'cluster', 'deleted'], parameters: ['cmd', 'env.STAGE'] })[2], {
@@ -717,7 +721,7 @@ t.test('G3 listing and filters', async t => {
 
 t.test('G4 service ids in listings', async t => {
   const entries = listing({ include: ['service-id'] })
-  t.same(
+  t.strictSame(
     entries.map(entry => typeof entry['service-id']),
     ['undefined', 'string', 'undefined'],
   )

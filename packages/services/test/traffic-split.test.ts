@@ -18,7 +18,7 @@ t.test('K1 what traffic-split may say', async t => {
     { percent: 12.34, sticky: 'header:x-user-id' },
     { percent: 0.07 },
   ])
-    t.same(posted({ body: { ...complete, 'traffic-split': split } }).record['traffic-split'], split)
+    t.strictSame(posted({ body: { ...complete, 'traffic-split': split } }).record['traffic-split'], split)
   for (const [split, message] of [
     [50, /must be a map with percent/],
     [{ percent: 50, more: 1 }, /must be a map with percent/],

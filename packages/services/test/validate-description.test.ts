@@ -13,7 +13,7 @@ const problemsOf = (input: Record<string, unknown>, changes = {}): string[] => {
 
 t.test('P2 all problems come at once, one a line', async t => {
   const lines = problemsOf({ ...complete, cpus: 'many', mem: -1, ports: 99, 'distribution-scheme': 'best' })
-  t.same(lines, [
+  t.strictSame(lines, [
     'cpus must be a positive number.',
     'distribution-scheme must be one of balanced, simple.',
     'mem must be a positive number.',
@@ -24,15 +24,15 @@ t.test('P2 all problems come at once, one a line', async t => {
 t.test('P3 required parameters must be there', async t => {
   const names = ['cmd', 'cpus', 'mem', 'run-as-user', 'version']
   const lines = problemsOf({})
-  t.same(
+  t.strictSame(
     lines.map(line => line.split(' ')[0]),
     names,
   )
   t.match(lines[0], 'cmd must be a non-empty string. It is required, but missing.')
   t.ok(validateDescription({}, { config, missingRequiredAllowed: true }).ok, 'a token may be partial')
   const { cmd, ...rest } = complete
-  t.same(problemsOf({ ...rest, image: 'nginx' }), [], 'an image has a command of its own')
-  t.same(
+  t.strictSame(problemsOf({ ...rest, image: 'nginx' }), [], 'an image has a command of its own')
+  t.strictSame(
     problemsOf({ ...rest, profile: 'web' }, { profiles: { web: { defaults: { cmd } } } }),
     [],
     'a profile supplies',
@@ -42,7 +42,7 @@ t.test('P3 required parameters must be there', async t => {
 t.test('P4 keys that are no parameters have no effect', async t => {
   const hostile = JSON.parse('{"__proto__":{"cmd":"evil","cpus":99},"constructor":1,"toString":"x","extra":{}}')
   const result = validateDescription({ ...hostile, ...complete }, { config, missingRequiredAllowed: false })
-  t.same(result, { ok: true, value: complete })
+  t.strictSame(result, { ok: true, value: complete })
   t.notOk(validateDescription(hostile, { config, missingRequiredAllowed: false }).ok, 'inherited values do not count')
   t.equal(({} as Record<string, unknown>).cmd, undefined)
   const profile = validateDescription(
@@ -63,10 +63,10 @@ t.test('P5 reserved variables are named', async t => {
 })
 
 t.test('P6 limits of the deployment come in one sentence', async t => {
-  t.same(problemsOf({ ...complete, cmd: 'x'.repeat(1201), cpus: 50 }), [
+  t.strictSame(problemsOf({ ...complete, cmd: 'x'.repeat(1201), cpus: 50 }), [
     'The following fields exceed their allowed limits: cpus is 50 but the max allowed is 32, cmd must be at most 1200 characters',
   ])
-  t.same(problemsOf({ ...complete, cpus: 50 }, { constraints: {} }), [], 'another deployment may allow it')
+  t.strictSame(problemsOf({ ...complete, cpus: 50 }, { constraints: {} }), [], 'another deployment may allow it')
 })
 
 t.test('P7 parameters that contradict each other', async t => {
@@ -117,16 +117,20 @@ t.test('P7 parameters that contradict each other', async t => {
       'Cannot use run-as-requester with a specific namespace',
     ],
   ]
-  for (const [title, input, message] of rows) t.same(problemsOf({ ...complete, ...input }), [message], title)
-  t.same(problemsOf({ ...complete, namespace: 'bob' }, { hasSharedNamespaces: true }), [], 'the scheduler judges it')
+  for (const [title, input, message] of rows) t.strictSame(problemsOf({ ...complete, ...input }), [message], title)
+  t.strictSame(
+    problemsOf({ ...complete, namespace: 'bob' }, { hasSharedNamespaces: true }),
+    [],
+    'the scheduler judges it',
+  )
   const fine = { 'backend-proto': 'h2c', 'health-check-proto': 'http', 'health-check-port-index': 1, ports: 2 }
-  t.same(problemsOf({ ...complete, ...fine }), [], 'a separate health port may speak another protocol')
-  t.same(problemsOf({ ...complete, 'max-instances': 1 }, {}), [], 'a low maximum lowers the default minimum')
+  t.strictSame(problemsOf({ ...complete, ...fine }), [], 'a separate health port may speak another protocol')
+  t.strictSame(problemsOf({ ...complete, 'max-instances': 1 }, {}), [], 'a low maximum lowers the default minimum')
 })
 
 t.test('P8 an unknown profile is answered with the known ones', async t => {
   const profiles = { web: { defaults: {} }, batch: { defaults: {} } }
-  t.same(problemsOf({ ...complete, profile: 'x' }, { profiles }), [
+  t.strictSame(problemsOf({ ...complete, profile: 'x' }, { profiles }), [
     'Unsupported profile: x, supported profile(s) are batch, web',
   ])
 })
@@ -136,9 +140,9 @@ t.test('P9 validation is idempotent and normalises sets and maps', async t => {
   const options = { config, missingRequiredAllowed: false }
   const once = validateDescription(input, options)
   if (!once.ok) throw new Error(once.error.friendlyMessage)
-  t.same(once.value['allowed-params'], ['A', 'B'])
-  t.same(Object.keys(once.value.env!), ['A', 'Z'])
-  t.same(validateDescription({ ...once.value }, options), once)
+  t.strictSame(once.value['allowed-params'], ['A', 'B'])
+  t.strictSame(Object.keys(once.value.env!), ['A', 'Z'])
+  t.strictSame(validateDescription({ ...once.value }, options), once)
 })
 
 t.test('P4 any JSON is judged without an exception', async t => {

@@ -109,13 +109,13 @@ function versionsOf(tokens: Record<string, TokenRecord>, names: string) {
 t.test('F8 the past of one token', async t => {
   const app = history({ version: '1' }, { version: '2', cpus: -1 }, { deleted: true, version: '3' }, { version: '4' })
   const { former } = versionsOf({ app }, 'app')
-  t.same(
+  t.strictSame(
     former.map(one => one.descriptor.core.version),
     ['1'],
     'neither the version that is not valid any more nor the time without a token',
   )
   const next = app.previous?.previous
-  t.same(former[0]?.supersededBy, { token: 'app', version: tokenEtag(next ?? {}), atMs: 2_000 })
+  t.strictSame(former[0]?.supersededBy, { token: 'app', version: tokenEtag(next ?? {}), atMs: 2_000 })
 })
 
 t.test('F8 of several tokens the newest change is taken back first', async t => {
@@ -125,7 +125,7 @@ t.test('F8 of several tokens the newest change is taken back first', async t => 
   }
   const { latest, former } = versionsOf(tokens, 'b,a')
   const what = ({ core }: typeof latest) => `${core.version} ${core.name}`
-  t.same([what(latest), ...former.map(one => what(one.descriptor))], ['a2 b2', 'a1 b2', 'a1 b1'])
+  t.strictSame([what(latest), ...former.map(one => what(one.descriptor))], ['a2 b2', 'a1 b2', 'a1 b1'])
 })
 
 t.test('F8 a long past is walked a bounded number of steps', async t => {

@@ -31,9 +31,9 @@ t.test('H1 waiter headers are taken out, whatever their case; the rest stays as 
     'X-B',
     ' ',
   ])
-  t.same([...split.waiter], [['token', 'a,b']], 'repeated headers are one list')
-  t.same(split.passthrough, ['Host', 'h', 'x-waiter', 'no', 'X-B', ' '])
-  t.same(splitWaiterHeaders(['x-waiter-', 'v']).passthrough, [], 'a bare prefix is not forwarded either')
+  t.strictSame([...split.waiter], [['token', 'a,b']], 'repeated headers are one list')
+  t.strictSame(split.passthrough, ['Host', 'h', 'x-waiter', 'no', 'X-B', ' '])
+  t.strictSame(splitWaiterHeaders(['x-waiter-', 'v']).passthrough, [], 'a bare prefix is not forwarded either')
 })
 
 t.test('H2 text stays text, the rest is JSON', async t => {
@@ -48,7 +48,7 @@ t.test('H2 text stays text, the rest is JSON', async t => {
     'x-waiter-metadata': '{"a":"b"}',
     'x-waiter-ports': '[[[[[[1]]]]]]',
   })
-  t.same(
+  t.strictSame(
     { ...parameters },
     {
       cmd: '123',
@@ -74,11 +74,11 @@ t.test('H3 maps, params and names without meaning', async t => {
     'x-waiter-nonsense': '1',
     'x-waiter-timeout': '1',
   })
-  t.same(JSON.parse(JSON.stringify(parameters)), { env: { A: '1', B: '3' }, metadata: { team: 'Blue' } })
-  t.same(JSON.parse(JSON.stringify(params)), { SIZE: 'XL' })
+  t.strictSame(JSON.parse(JSON.stringify(parameters)), { env: { A: '1', B: '3' }, metadata: { team: 'Blue' } })
+  t.strictSame(JSON.parse(JSON.stringify(params)), { SIZE: 'XL' })
   t.ok(isPresent)
   t.notOk(parametersOf({ 'x-waiter-timeout': '1', 'x-waiter-token': 'a' }).isPresent)
-  t.same({ ...parametersOf({ 'x-waiter-env': 'oops', 'x-waiter-env-b': '3' }).parameters }, { env: 'oops' })
+  t.strictSame({ ...parametersOf({ 'x-waiter-env': 'oops', 'x-waiter-env-b': '3' }).parameters }, { env: 'oops' })
 })
 
 t.test('H4 hostile names touch no prototype', async t => {
@@ -90,8 +90,8 @@ t.test('H4 hostile names touch no prototype', async t => {
     'x-waiter-__proto__': '{"cmd":"x"}',
     'x-waiter-env': '{"__proto__":{"polluted":"x"}}',
   })
-  t.same(Object.keys(parameters).sort(), ['env', 'metadata'])
-  t.same(Object.keys(params), ['__PROTO__'])
+  t.strictSame(Object.keys(parameters).sort(), ['env', 'metadata'])
+  t.strictSame(Object.keys(params), ['__PROTO__'])
   t.ok(Object.hasOwn(parameters.metadata as object, '__proto__'), 'it is an ordinary key, to be refused later')
   t.equal(({} as Record<string, unknown>).polluted, undefined)
 })
@@ -126,7 +126,7 @@ const timeouts = { queueTimeoutMs: 1000, socketTimeoutMs: 2000, streamingTimeout
 t.test('Q1 header over token, capped, and useless values warn', async t => {
   const timeoutsOf = (headers: Record<string, string>) =>
     computeRequestTimeouts({ headers: waiterOf(headers), timeouts })
-  t.same(timeoutsOf({}), {
+  t.strictSame(timeoutsOf({}), {
     ...timeouts,
     eventStreamTimeoutMs: 3_600_000,
     allowedSilenceMs: 0,
@@ -136,7 +136,7 @@ t.test('Q1 header over token, capped, and useless values warn', async t => {
     asyncCheckIntervalMs: 3000,
     warnings: [],
   })
-  t.match(
+  t.strictSame(
     timeoutsOf({
       'x-waiter-queue-timeout': '5',
       'x-waiter-timeout': ' 6 ',
@@ -152,6 +152,9 @@ t.test('Q1 header over token, capped, and useless values warn', async t => {
       totalTimeoutMs: 10,
       asyncRequestTimeoutMs: 8,
       asyncCheckIntervalMs: 9,
+      grpcTimeoutMs: Number.POSITIVE_INFINITY,
+      eventStreamTimeoutMs: 7,
+      allowedSilenceMs: 7,
       warnings: [],
     },
   )
@@ -239,7 +242,8 @@ t.test('Q2 gRPC deadlines', async t => {
   for (const [value, expected] of rows) t.equal(parseGrpcTimeout(value), expected, value)
   const queueOf = (grpcTimeout: string, headers = {}) =>
     computeRequestTimeouts({ headers: waiterOf(headers), timeouts, grpcTimeout })
-  t.match(queueOf('2S'), { queueTimeoutMs: 2100, grpcTimeoutMs: 2000, warnings: [] })
+  t.match(queueOf('2S'), { queueTimeoutMs: 2100, grpcTimeoutMs: 2000 })
+  t.strictSame(queueOf('2S').warnings, [])
   t.match(queueOf('2H'), { queueTimeoutMs: 3_600_000 })
   t.match(queueOf('2S', { 'x-waiter-queue-timeout': '50' }), { queueTimeoutMs: 50, grpcTimeoutMs: 2000 })
   t.match(queueOf('soon'), {

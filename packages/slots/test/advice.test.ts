@@ -171,16 +171,16 @@ t.test('V6 advice is not passed on: suspicions are our own failures only', async
   const router = new Router(3)
   const before = router.machine.suspicionVersion
   router.advise(says('b', 'i0'), says('c', 'i0'))
-  t.same(router.machine.suspicions(), [])
+  t.strictSame(router.machine.suspicions(), [])
   t.equal(router.machine.suspicionVersion, before)
   router.end('i1', 'instance-error')
-  t.same(router.machine.suspicions(), [
+  t.strictSame(router.machine.suspicions(), [
     { instanceId: 'i1', untilMs: 1000 + DEFAULT_EJECTION.baseMs, consecutiveFailures: 1 },
   ])
   t.not(router.machine.suspicionVersion, before)
-  t.same(router.machine.counts().ejectedInstanceIds, ['i1'])
+  t.strictSame(router.machine.counts().ejectedInstanceIds, ['i1'])
   const during = router.machine.suspicionVersion
   router.pass(DEFAULT_EJECTION.baseMs)
-  t.same(router.machine.suspicions(), [])
+  t.strictSame(router.machine.suspicions(), [])
   t.not(router.machine.suspicionVersion, during)
 })

@@ -33,9 +33,13 @@ for (const [story, times, wantMs] of [
 
 t.test('AS1 checks become rarer with age', async t => {
   const monitor = new AsyncMonitor(TIMES, START_MS)
-  t.same(monitor.onCheck(answered(200), START_MS + 150_000), again(153_000))
-  t.same(monitor.onCheck(answered(200), START_MS + 300_000), again(306_000))
-  t.same(monitor.onCheck(answered(200), START_MS + 3_600_000), again(3_660_000), 'at least once within the time-out')
+  t.strictSame(monitor.onCheck(answered(200), START_MS + 150_000), again(153_000))
+  t.strictSame(monitor.onCheck(answered(200), START_MS + 300_000), again(306_000))
+  t.strictSame(
+    monitor.onCheck(answered(200), START_MS + 3_600_000),
+    again(3_660_000),
+    'at least once within the time-out',
+  )
 })
 
 for (const [rule, story, check, ageMs, want] of [
@@ -58,7 +62,7 @@ for (const [rule, story, check, ageMs, want] of [
   ['AS5', 'no answer at the time-out', { kind: 'unanswered' }, 60_000, LOST],
 ] as const)
   t.test(`${rule} ${story}`, async t => {
-    t.same(new AsyncMonitor(TIMES, START_MS).onCheck(check, START_MS + ageMs), want)
+    t.strictSame(new AsyncMonitor(TIMES, START_MS).onCheck(check, START_MS + ageMs), want)
   })
 
 for (const [story, about, method, status, location, want] of [

@@ -43,7 +43,7 @@ for (const [routers, instances, slotsPerInstance] of [
       const world = loaded(options, 5_000, 0.85)
       const waits = world.requests.map(({ arrivedAtMs, startedAtMs }) => startedAtMs - arrivedAtMs)
       const central = waitsOfOneQueue(world.requests, world.slots)
-      t.same(world.violations, [])
+      t.strictSame(world.violations, [])
       t.ok(
         world.requests.every(({ answers }) => answers === 1),
         'each request is served once',
@@ -148,7 +148,7 @@ t.test(
     let lost = 0
     for (let seed = 1; seed <= FAULT_SEEDS; seed++) {
       const world = troubled(seed)
-      if (world.violations.length > 0) t.same(world.violations.slice(0, 3), [], `seed ${seed}`)
+      if (world.violations.length > 0) t.strictSame(world.violations.slice(0, 3), [], `seed ${seed}`)
       for (const request of world.requests) {
         lost += Number(request.isLost)
         if (!request.isLost && (request.answers !== 1 || request.endedAtMs < 0))

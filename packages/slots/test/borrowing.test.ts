@@ -118,14 +118,14 @@ t.test('P5 a free slot is lent at once, is in use at the lender, and comes back 
   borrower.take(lender)
   t.equal(request.slot?.instanceId, 'i')
   t.equal(borrower.machine.slotsInUse, 0)
-  t.same(lender.lender.uses(), [{ routerId: 'borrower', serviceId: SERVICE, instanceId: 'i' }])
+  t.strictSame(lender.lender.uses(), [{ routerId: 'borrower', serviceId: SERVICE, instanceId: 'i' }])
   borrower.release(request.slot, 'success-async')
   borrower.tell(lender)
   t.equal(lender.machine.slotsInUse, 1, 'an asynchronous request keeps it')
   borrower.release(request.slot, 'instance-error')
   borrower.tell(lender)
   t.equal(lender.machine.slotsInUse, 0)
-  t.same(lender.machine.counts().ejectedInstanceIds, ['i'], 'as if it had been our own')
+  t.strictSame(lender.machine.counts().ejectedInstanceIds, ['i'], 'as if it had been our own')
 })
 
 t.test('P3 the one line goes by age, our own first within 20 ms, and by priority before all', async t => {
@@ -242,7 +242,7 @@ t.test('P4 who got a slot elsewhere is withdrawn', async t => {
   borrower.tell(lender)
   t.equal(lender.machine.waitingForeign, 0)
   lender.release(running)
-  t.same(lender.sent, [])
+  t.strictSame(lender.sent, [])
 })
 
 t.test('P6 a need is heard before the lender knows the service', async t => {
@@ -250,7 +250,7 @@ t.test('P6 a need is heard before the lender knows the service', async t => {
   lender.isKnown = false
   borrower.wait(990)
   borrower.tell(lender)
-  t.same(lender.sent, [])
+  t.strictSame(lender.sent, [])
   lender.isKnown = true
   lender.lender.serviceOpened(SERVICE)
   t.equal(lender.sent.length, 1)
@@ -287,7 +287,7 @@ t.test('P8 after a break, what runs stays counted at both, and nothing new begin
   lender.lender.lost('borrower')
   t.equal(borrower.machine.slotsInUse, 1, 'adopted')
   t.equal(lender.machine.slotsInUse, 1)
-  t.same(borrower.machine.inUseByInstance(), new Map([['i', 1]]))
+  t.strictSame(borrower.machine.inUseByInstance(), new Map([['i', 1]]))
   borrower.release(first.slot)
   t.equal(second.slot, undefined, 'though it has waited longest')
   t.equal(borrower.machine.slotsInUse, 0)
@@ -320,7 +320,7 @@ t.test('P8 a dead borrower uses nothing; of a dead lender, what runs is counted 
   t.equal(borrower.machine.slotsInUse, 1)
   borrower.release(request.slot)
   t.equal(borrower.machine.slotsInUse, 0)
-  t.same(borrower.borrower.uses(), [])
+  t.strictSame(borrower.borrower.uses(), [])
 })
 
 t.test('P8 a lender that was given up and lives hears, when it is back, what still runs on its slots', async t => {
@@ -330,7 +330,7 @@ t.test('P8 a lender that was given up and lives hears, when it is back, what sti
   borrower.take(lender)
   borrower.borrower.dead('lender')
   lender.lender.lost('borrower')
-  t.same(borrower.borrower.lenderIds, [], 'nobody need wait for it')
+  t.strictSame(borrower.borrower.lenderIds, [], 'nobody need wait for it')
   borrower.connect(lender)
   t.equal(lender.machine.slotsInUse, 1, 'it lends it to nobody else')
   t.equal(borrower.machine.slotsInUse, 1, 'and both count it')
@@ -440,11 +440,11 @@ t.test('P13 a stream is opened when the service is asked for, not when somebody 
   borrower.isAskedFor = false
   borrower.borrower.setLenders(SERVICE, ['lender', 'other'])
   t.equal(borrower.borrower.collect(open).size, 0)
-  t.same(opened, [], 'nobody here uses that service')
+  t.strictSame(opened, [], 'nobody here uses that service')
   borrower.isAskedFor = true
   borrower.borrower.noteQueue(SERVICE)
   t.equal(borrower.borrower.collect(open).size, 0, 'nothing to say yet')
-  t.same(opened, ['lender', 'other'])
+  t.strictSame(opened, ['lender', 'other'])
 })
 
 t.test('P12 at most so many requests are told, and so many lenders asked, not the same by all', async t => {
@@ -461,7 +461,7 @@ t.test('P12 at most so many requests are told, and so many lenders asked, not th
     t.notOk(lenders.includes(routers[index]!))
   }
   t.ok(new Set(chosen.flat()).size > 2 * LENDERS_MAX)
-  t.same(chooseLenders(['a', 'b', 'c'], 'b'), ['a', 'c'])
+  t.strictSame(chooseLenders(['a', 'b', 'c'], 'b'), ['a', 'c'])
 
   const before = chooseLenders(routers, 'r0')
   const few = routers.filter(id => !before.slice(0, LENDERS_MAX / 2).includes(id))

@@ -35,7 +35,7 @@ for (const [sentence, slots, routers, expected] of [
   ['D8 without routers nothing is dealt', 1, [], {}],
 ] as const) {
   t.test(sentence, async t => {
-    t.same(slotsOf(dealOut([{ instanceId: 'new', slots }], routers)), expected)
+    t.strictSame(slotsOf(dealOut([{ instanceId: 'new', slots }], routers)), expected)
   })
 }
 

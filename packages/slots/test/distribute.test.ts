@@ -40,7 +40,7 @@ for (const [sentence, slots, demands, expected] of [
 ] as const) {
   t.test(sentence, async t => {
     const distribution = distribute({ instances: instances(...slots), routers: routers(demands), turn: 0 })
-    t.same(totals(distribution), expected)
+    t.strictSame(totals(distribution), expected)
   })
 }
 
@@ -54,7 +54,7 @@ t.test('D4 too few slots lie with a few routers, evenly, and never all with one'
     const demands = Object.fromEntries(Array.from({ length: slots + 1 }, (_, index) => [`r${index}`, 1 + index]))
     const distribution = distribute({ instances: instances(slots), routers: routers(demands), turn: 0 })
     const held = Object.values(totals(distribution)).filter(total => total > 0)
-    t.same(
+    t.strictSame(
       held.sort((a, b) => b - a),
       expected,
     )
@@ -65,7 +65,7 @@ t.test('D4 too few slots stay where they are, whatever the turn', async t => {
   const before = distribute({ instances: instances(1, 1), routers: routers({ a: 5, b: 9, c: 1 }), turn: 0 })
   for (let turn = 1; turn < 4; turn++) {
     const claims = routers({ a: 1, b: 2, c: 9 }, Object.fromEntries(before))
-    t.same(distribute({ instances: instances(1, 1), routers: claims, turn }), before)
+    t.strictSame(distribute({ instances: instances(1, 1), routers: claims, turn }), before)
   }
 })
 
@@ -82,13 +82,13 @@ t.test('D4 in a round of turns every router that starves is served', async t => 
     current = Object.fromEntries(distribution)
     t.equal(totals(distribution).d, 0)
   }
-  t.same([...served].sort(), ['a', 'b', 'c', 'e'])
+  t.strictSame([...served].sort(), ['a', 'b', 'c', 'e'])
 })
 
 t.test('D5 demand that changes where slots are free moves nothing', async t => {
   const before = distribute({ instances: instances(8, 8), routers: routers({ a: 4, b: 4 }), turn: 0 })
   const claims = routers({ a: 7, b: 1 }, Object.fromEntries(before))
-  t.same(distribute({ instances: instances(8, 8), routers: claims, turn: 1 }), before)
+  t.strictSame(distribute({ instances: instances(8, 8), routers: claims, turn: 1 }), before)
 })
 
 t.test('D5 a router that runs full gets more, from whoever has more than its due', async t => {
@@ -118,7 +118,7 @@ t.test('D5 scarce slots move to a router that has none, or far too few; not for 
 t.test('D5 a new instance goes to those who lack most; nobody else is touched', async t => {
   const current = { a: new Map([['i0', 2]]), b: new Map([['i1', 2]]) }
   const after = distribute({ instances: instances(2, 2, 2), routers: routers({ a: 3, b: 2 }, current), turn: 0 })
-  t.same(after.get('b'), new Map([['i1', 2]]))
+  t.strictSame(after.get('b'), new Map([['i1', 2]]))
   t.equal(totals(after).a, 4)
 })
 
@@ -139,14 +139,14 @@ t.test('D6 slots in use are given up last', async t => {
     ],
     turn: 0,
   })
-  t.same(
+  t.strictSame(
     after.get('a'),
     new Map([
       ['i0', 2],
       ['i1', 1],
     ]),
   )
-  t.same(after.get('b'), new Map([['i1', 1]]))
+  t.strictSame(after.get('b'), new Map([['i1', 1]]))
 })
 
 t.test('D6 among unused slots, those of the least used instance go first', async t => {
@@ -162,7 +162,7 @@ t.test('D6 among unused slots, those of the least used instance go first', async
     ],
     turn: 0,
   })
-  t.same(after.get('b'), new Map([['i1', 2]]))
+  t.strictSame(after.get('b'), new Map([['i1', 2]]))
 })
 
 t.test('D6 when an instance loses slots, unused ones go first', async t => {
@@ -174,13 +174,13 @@ t.test('D6 when an instance loses slots, unused ones go first', async t => {
     ],
     turn: 0,
   })
-  t.same(totals(after), { a: 1, b: 1 }, 'and then both get what is fair')
+  t.strictSame(totals(after), { a: 1, b: 1 }, 'and then both get what is fair')
 })
 
 t.test('D7 a router is spread over all instances that have room', async t => {
   const distribution = distribute({ instances: instances(4, 4, 4, 4), routers: routers({ a: 0, b: 0 }), turn: 0 })
-  t.same([...distribution.get('a')!.values()], [2, 2, 2, 2])
-  t.same([...distribution.get('b')!.values()], [2, 2, 2, 2])
+  t.strictSame([...distribution.get('a')!.values()], [2, 2, 2, 2])
+  t.strictSame([...distribution.get('b')!.values()], [2, 2, 2, 2])
 })
 
 t.test('D1 D2 D3 D5 whatever is asked, all slots are dealt once and the promises hold', async t => {

@@ -98,14 +98,14 @@ t.test('Q8 requests without a token are a flow as well, and several tokens toget
   for (let count = 0; count < 4; count++) line.wait(flowOf([]))
   for (let count = 0; count < 4; count++) line.wait(FLOOD)
   const flows = Array.from({ length: 8 }, () => line.next()?.flow)
-  t.same(flows, [0, FLOOD, 0, FLOOD, 0, FLOOD, 0, FLOOD])
+  t.strictSame(flows, [0, FLOOD, 0, FLOOD, 0, FLOOD, 0, FLOOD])
 })
 
 t.test('Q8 priorities come before turns', async t => {
   const line = new Line()
   for (let count = 0; count < 3; count++) line.wait(FLOOD, 1)
   line.wait(LIGHT)
-  t.same(
+  t.strictSame(
     Array.from({ length: 4 }, () => line.next()?.flow),
     [FLOOD, FLOOD, FLOOD, LIGHT],
   )
@@ -126,7 +126,7 @@ t.test(
     t.match(line.wait(FLOOD).failure, { kind: 'queue-full', maxQueueLength: 4 })
     const light = [line.wait(LIGHT), line.wait(LIGHT)]
     t.ok(light.every(({ failure }) => failure === undefined))
-    t.same(
+    t.strictSame(
       flood.map(({ failure }) => failure?.kind),
       [undefined, undefined, 'queue-full', 'queue-full'],
     )

@@ -81,7 +81,7 @@ t.test('D1 a large crowd has all slots, and none twice, whatever changes', async
       if (idsOf(routers.flatMap(id => ledger.assignmentOf(id).instances)) !== idsOf(instances)) wrong.push([seed, turn])
     }
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 t.test('D5 following demand gives the same shares as a full distribution', async t => {
@@ -108,7 +108,7 @@ t.test('D5 following demand gives the same shares as a full distribution', async
     if (render(followDemand(holders, 1)) !== render(distribute({ instances, routers, turn: 1 }).values()))
       wrong.push(seed)
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 t.test('L16 the first slot goes to the router that needs it, even before its report', async t => {
@@ -118,6 +118,6 @@ t.test('L16 the first slot goes to the router that needs it, even before its rep
     ledger.expectDemand(asking)
     ledger.setInstances(instancesOf(1))
     ledger.rebalance(1)
-    t.same(ledger.holderIds, [asking])
+    t.strictSame(ledger.holderIds, [asking])
   }
 })

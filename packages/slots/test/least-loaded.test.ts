@@ -87,7 +87,7 @@ t.test('B8 the fastest is not filled to the brim while others are empty', async 
   for (const slot of [1, 2, 3].map(() => machine.reserve(0)!))
     machine.release(slot, 'success', 0, slot.instanceId === 'fast' ? 5 : 20)
   const first = Array.from({ length: 8 }, () => machine.reserve(0)!.instanceId)
-  t.same(first, ['fast', 'fast', 'fast', 'b', 'fast', 'c', 'fast', 'b'])
+  t.strictSame(first, ['fast', 'fast', 'fast', 'b', 'fast', 'c', 'fast', 'b'])
   while (machine.slotsAvailable > 3) machine.reserve(0)
   t.ok(
     machine.instanceStates().every(({ inUse }) => inUse >= 13),

@@ -30,6 +30,6 @@ t.test('L15 when the ledger needs no turns, turns move no slot', async t => {
       if (Array.from({ length: 25 }, takeTurn).some(sent => sent > 0)) moved.push(seed)
     }
   }
-  t.same(moved, [])
+  t.strictSame(moved, [])
   t.ok(rests > 600, `it came to rest ${rests} times`)
 })

@@ -70,13 +70,13 @@ t.test('A2 a retired instance takes no more requests and tells when the last one
   machine.update(instances({ a: 2, b: 2 }), 0)
   const first = machine.reserve(0)!
   const second = machine.reserve(0)!
-  t.same(machine.update([], 0), ['b'], 'b is idle, a is not')
-  t.same(machine.update([], 0), [], 'and is named once')
+  t.strictSame(machine.update([], 0), ['b'], 'b is idle, a is not')
+  t.strictSame(machine.update([], 0), [], 'and is named once')
   t.equal(machine.reserve(0), undefined)
-  t.same(machine.inUseByInstance(), new Map([['a', 2]]))
+  t.strictSame(machine.inUseByInstance(), new Map([['a', 2]]))
   t.equal(machine.release(first, 'success', 0), false)
   t.equal(machine.release(second, 'success', 0), true)
-  t.same(machine.instanceStates(), [])
+  t.strictSame(machine.instanceStates(), [])
 })
 
 t.test('A2 an instance that comes back is granted again, and still ejected', async t => {
@@ -85,7 +85,7 @@ t.test('A2 an instance that comes back is granted again, and still ejected', asy
   machine.eject('a', 5000, 0)
   machine.update(instances({ b: 1 }), 0)
   machine.update(instances({ a: 1, b: 1 }), 0)
-  t.same(machine.counts().ejectedInstanceIds, ['a'])
+  t.strictSame(machine.counts().ejectedInstanceIds, ['a'])
   machine.expire(5000)
   t.equal(machine.reserve(5000)?.instanceId, 'a')
 })
@@ -102,9 +102,9 @@ t.test('A4 a new instance serves requests at once, wherever they were queued bef
   machine.enqueue(new Recorder('first', log), 100, 0)
   machine.enqueue(new Recorder('second', log), 100, 0)
   machine.update(instances({ a: 1 }), 0)
-  t.same(log, ['first got a'])
+  t.strictSame(log, ['first got a'])
   machine.update(instances({ a: 1, b: 1 }), 0)
-  t.same(log, ['first got a', 'second got b'])
+  t.strictSame(log, ['first got a', 'second got b'])
 })
 
 t.test('R1 grants of one instance hand out one object', async t => {
@@ -131,7 +131,7 @@ t.test('R2 nobody overtakes the queue, not even from within a callback', async t
   machine.enqueue(new Pushy('pushy', log), 100)
   machine.enqueue(new Recorder('next', log), 100)
   machine.release(slot, 'success', 0)
-  t.same(log, ['pushy got a', 'reserve from within: undefined', 'next got a'])
+  t.strictSame(log, ['pushy got a', 'reserve from within: undefined', 'next got a'])
 })
 
 t.test('R3 a released slot goes to the head of the queue before release returns', async t => {
@@ -141,7 +141,7 @@ t.test('R3 a released slot goes to the head of the queue before release returns'
   const log: string[] = []
   machine.enqueue(new Recorder('head', log), 100)
   machine.release(slot, 'success', 0)
-  t.same(log, ['head got a'])
+  t.strictSame(log, ['head got a'])
 })
 
 t.test('R4 an asynchronous request keeps its slot until it is released again', async t => {
@@ -177,7 +177,7 @@ t.test('R7 for how long an instance has answered nothing', async t => {
   const log: string[] = []
   machine.enqueue(new Recorder('next', log), 1e9)
   machine.release(waiting[0]!, 'instance-busy', 40_000)
-  t.same(log, ['next got a'])
+  t.strictSame(log, ['next got a'])
   t.equal(silentMs(41_000), 1_000, 'that it has too much to do is an answer')
 })
 
@@ -254,7 +254,7 @@ t.test('B3 random gives every instance its part, and only free ones', async t =>
     Object.values(counts).every(count => Math.abs(count - 1000) < 120),
     JSON.stringify(counts),
   )
-  t.same(new Set(Array.from({ length: 4 }, () => machine.reserve(0)!.instanceId)).size, 4)
+  t.strictSame(new Set(Array.from({ length: 4 }, () => machine.reserve(0)!.instanceId)).size, 4)
 })
 
 for (const loadBalancing of LOAD_BALANCING) {
@@ -264,7 +264,7 @@ for (const loadBalancing of LOAD_BALANCING) {
     const picked = Array.from({ length: 3 }, () => machine.reserve(0)!.instanceId)
     t.equal(picked[0], 'fresh')
     if (loadBalancing === 'random') return
-    t.same(picked, ['fresh', 'mid', 'old'])
+    t.strictSame(picked, ['fresh', 'mid', 'old'])
   })
 }
 
@@ -304,8 +304,8 @@ t.test('A5 without a leader, what was taken away while in use serves on', async 
   machine.release(on('gone'), 'success', 0)
   machine.enqueue(new Recorder('first', log), 1e9)
   machine.keepInUse()
-  t.same(log, [], 'all of it is in use')
-  t.same(
+  t.strictSame(log, [], 'all of it is in use')
+  t.strictSame(
     machine.instanceStates().map(({ instanceId, slots, isRetired }) => ({ instanceId, slots, isRetired })),
     [
       { instanceId: 'gone', slots: 1, isRetired: false },
@@ -315,7 +315,7 @@ t.test('A5 without a leader, what was taken away while in use serves on', async 
     'but not what was given back before',
   )
   machine.release(on('gone'), 'success', 0)
-  t.same(log, ['first got gone'])
+  t.strictSame(log, ['first got gone'])
   machine.update(instances({ kept: 1 }), 0)
   machine.enqueue(new Recorder('second', log), 1e9)
   machine.release(on('shrunk'), 'success', 0)
@@ -344,7 +344,7 @@ t.test('Q1 bigger priorities first, then first come, first served', async t => {
     machine.enqueue(new Recorder(name, log), 100, priority)
   }
   machine.update(instances({ x: 6 }), 0)
-  t.same(
+  t.strictSame(
     log,
     ['b', 'd', 'f', 'a', 'c', 'e'].map(name => `${name} got x`),
   )
@@ -361,7 +361,7 @@ t.test('Q2 who cancels is not answered, and who was answered cannot cancel', asy
   t.equal(machine.cancel(a), false)
   machine.update(instances({ x: 5 }), 0)
   machine.expire(1000)
-  t.same(log, ['b got x'])
+  t.strictSame(log, ['b got x'])
   t.equal(machine.cancel(b), false)
   t.equal(b.isWaiting, false)
 })
@@ -374,17 +374,17 @@ t.test('Q2 a request that moves to another service is forgotten by the first', a
   first.cancel(request)
   second.enqueue(request, 500)
   first.expire(200)
-  t.same(log, [])
+  t.strictSame(log, [])
   t.throws(() => first.enqueue(request, 100), AssertionFailed, 'it cannot wait in two places')
   second.expire(500)
-  t.same(log, ['w queue-timeout'])
+  t.strictSame(log, ['w queue-timeout'])
 })
 
 t.test('Q3 a full queue refuses and says how long it is', async t => {
   const machine = machineOf({ maxQueueLength: 1 })
   const log: string[] = []
   t.equal(machine.enqueue(new Recorder('a', log), 100), undefined)
-  t.same(machine.enqueue(new Recorder('b', log), 100), { kind: 'queue-full', maxQueueLength: 1 })
+  t.strictSame(machine.enqueue(new Recorder('b', log), 100), { kind: 'queue-full', maxQueueLength: 1 })
   machine.configure({ maxQueueLength: 2 })
   t.equal(machine.enqueue(new Recorder('c', log), 100), undefined)
   t.equal(machine.waiting, 2)
@@ -418,7 +418,7 @@ t.test('Q4 deadlines are kept, whatever their order; a slot in time wins, one th
   t.equal(machine.expire(100), 200)
   machine.update(instances({ x: 1 }), 250)
   t.equal(machine.expire(250), Number.POSITIVE_INFINITY)
-  t.same(log, ['fast queue-timeout', 'slow got x', 'mid queue-timeout'])
+  t.strictSame(log, ['fast queue-timeout', 'slow got x', 'mid queue-timeout'])
 })
 
 t.test('Q4 what nobody waits for any more is not begun, though `expire` is late', async t => {
@@ -429,11 +429,11 @@ t.test('Q4 what nobody waits for any more is not begun, though `expire` is late'
   machine.enqueue(new Recorder('late', log), 100)
   machine.enqueue(new Recorder('next', log), 101)
   machine.release(running, 'success', 100)
-  t.same(log, ['late queue-timeout', 'next got x'])
+  t.strictSame(log, ['late queue-timeout', 'next got x'])
   machine.enqueue(new Recorder('borrowing', log), 200)
   machine.enqueue(new Recorder('last', log), 201)
   t.equal((machine.takeNextRequest(200) as Recorder).name, 'last')
-  t.same(log.slice(2), ['borrowing queue-timeout'])
+  t.strictSame(log.slice(2), ['borrowing queue-timeout'])
 })
 
 t.test('Q4 a request that waits again from its own time-out is not failed twice', async t => {
@@ -447,9 +447,9 @@ t.test('Q4 a request that waits again from its own time-out is not failed twice'
   }
   machine.enqueue(new Stubborn('s', log), 100)
   t.equal(machine.expire(100), 50, 'late already, so the next call is due')
-  t.same(log, ['s queue-timeout'])
+  t.strictSame(log, ['s queue-timeout'])
   machine.expire(100)
-  t.same(log, ['s queue-timeout', 's queue-timeout'])
+  t.strictSame(log, ['s queue-timeout', 's queue-timeout'])
   t.equal(machine.wakeAtMs, Number.POSITIVE_INFINITY)
 })
 
@@ -467,7 +467,7 @@ t.test('Q4 a request that got another deadline from a neighbour is not failed by
   machine.enqueue(new Helper('first', log), 100)
   machine.enqueue(second, 100)
   t.equal(machine.expire(100), 900)
-  t.same(log, ['first queue-timeout'])
+  t.strictSame(log, ['first queue-timeout'])
 })
 
 t.test('Q4 deadlines stay in order after most requests have left', async t => {
@@ -486,7 +486,7 @@ t.test('Q4 deadlines stay in order after most requests have left', async t => {
     wakeAtMs = machine.expire(wakeAtMs)
   const deadlines = log.map(line => Number(line.split(' ')[0]))
   t.equal(deadlines.length, 100)
-  t.same(
+  t.strictSame(
     deadlines,
     [...deadlines].sort((a, b) => a - b),
   )
@@ -539,7 +539,7 @@ t.test('Q7 the head of the queue can be taken away, for a borrowed slot', async 
   machine.enqueue(new Recorder('next', log), 100)
   t.equal(machine.takeNextRequest(), head)
   machine.update(instances({ x: 2 }), 0)
-  t.same(log, ['next got x'])
+  t.strictSame(log, ['next got x'])
   t.equal(machine.takeNextRequest(), undefined)
 })
 
@@ -563,9 +563,10 @@ t.test('E2 a request that ends well clears failures; one that was not sent does 
   const [one, two, three] = [machine.reserve(0)!, machine.reserve(0)!, machine.reserve(0)!]
   machine.release(one, 'instance-error', 0)
   machine.release(two, 'unused', 0)
-  t.same(machine.counts().ejectedInstanceIds, ['a'])
+  t.strictSame(machine.counts().ejectedInstanceIds, ['a'])
   machine.release(three, 'client-error', 0)
-  t.match(machine.counts(), { ejectedInstanceIds: [], slotsAvailable: 6 })
+  t.strictSame(machine.counts().ejectedInstanceIds, [])
+  t.equal(machine.counts().slotsAvailable, 6)
   t.equal(machine.instanceStates()[0]?.consecutiveFailures, 0)
 })
 
@@ -596,10 +597,10 @@ t.test('E4 a refused connection takes even the last instance away, for a short w
   const log: string[] = []
   machine.enqueue(new Recorder('w', log), 10_000)
   machine.release(two, 'success', 50)
-  t.same(log, [], 'an older request that ended well does not prove that it listens')
+  t.strictSame(log, [], 'an older request that ended well does not prove that it listens')
   t.equal(machine.expire(99), 100)
   machine.expire(100)
-  t.same(log, ['w got a'])
+  t.strictSame(log, ['w got a'])
 })
 
 t.test('E4 refused connections back off, and a replacement is used at once', async t => {
@@ -616,7 +617,7 @@ t.test('E4 refused connections back off, and a replacement is used at once', asy
   const log: string[] = []
   machine.enqueue(new Recorder('w', log), nowMs + 60_000)
   machine.update(instances({ a: 1, b: 1 }), nowMs)
-  t.same(log, ['w got b'])
+  t.strictSame(log, ['w got b'])
 })
 
 t.test('E5 one incident with many requests is one ejection', async t => {
@@ -632,11 +633,11 @@ t.test('E6 five failures in a row make a suspect, one success clears it', async 
   machine.update(instances({ a: 6 }), 0)
   const slots = Array.from({ length: 6 }, () => machine.reserve(0)!)
   for (const slot of slots.slice(0, 4)) machine.release(slot, 'instance-error', 0)
-  t.same(machine.suspectInstances(), [])
+  t.strictSame(machine.suspectInstances(), [])
   machine.release(slots[4]!, 'instance-error', 0)
-  t.same(machine.suspectInstances(), ['a'])
+  t.strictSame(machine.suspectInstances(), ['a'])
   machine.release(slots[5]!, 'success', 0)
-  t.same(machine.suspectInstances(), [])
+  t.strictSame(machine.suspectInstances(), [])
 })
 
 t.test('E7 an ejection is never shortened, and unknown instances are told', async t => {
@@ -664,8 +665,8 @@ t.test('F1 F2 a deployment error answers everybody at once, until an instance co
   machine.enqueue(new Recorder('early', log), 100)
   const failure = { code: 'bad-startup-command', message: 'Invalid startup command' }
   machine.fail(failure)
-  t.same(log, ['early service-failure'])
-  t.same(machine.enqueue(new Recorder('late', log), 100), { kind: 'service-failure', failure })
+  t.strictSame(log, ['early service-failure'])
+  t.strictSame(machine.enqueue(new Recorder('late', log), 100), { kind: 'service-failure', failure })
   machine.update([], 0)
   t.equal(machine.enqueue(new Recorder('later', log), 100)?.kind, 'service-failure')
   machine.clearFailure()

@@ -30,17 +30,17 @@ function ledgerOf(routers: readonly string[], slotsById: Readonly<Record<string,
 
 t.test('L2 a slot changes hands only after the old holder acknowledged and drained', async t => {
   const ledger = ledgerOf(['r1'], { a: 1 })
-  t.same(brief(ledger.rebalance(0)), ['r1 v1: a=1'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v1: a=1'])
   ledger.ack('r1', 1, NONE)
   ledger.routerJoined('r2')
   ledger.setDemand('r2', 1)
-  t.same(brief(ledger.rebalance(0)), ['r2 v2:', 'r1 v3:'])
-  t.same(ledger.rebalance(0), [])
+  t.strictSame(brief(ledger.rebalance(0)), ['r2 v2:', 'r1 v3:'])
+  t.strictSame(ledger.rebalance(0), [])
   ledger.ack('r1', 3, new Map([['a', 1]]))
-  t.same(ledger.rebalance(0), [], 'r1 still has a request there')
+  t.strictSame(ledger.rebalance(0), [], 'r1 still has a request there')
   t.equal(ledger.inUse('a'), 1)
   ledger.ack('r1', 3, NONE)
-  t.same(brief(ledger.rebalance(0)), ['r2 v4: a=1'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r2 v4: a=1'])
   t.equal(ledger.heldSlots('a'), 1)
 })
 
@@ -51,7 +51,7 @@ t.test('L2 an acknowledgement of an older version does not count', async t => {
   ledger.setDemand('r2', 1)
   ledger.rebalance(0)
   ledger.ack('r1', 1, NONE)
-  t.same(ledger.rebalance(0), [])
+  t.strictSame(ledger.rebalance(0), [])
   t.equal(ledger.heldSlots('a'), 1)
 })
 
@@ -80,11 +80,11 @@ t.test('L5 a new leader leaves everybody what they have and waits for the missin
   ledger.routerJoined('r1', { slotsByInstance: new Map([['a', 2]]), inUseByInstance: new Map([['a', 1]]) })
   t.equal(expected.settle('r1'), false)
   ledger.setDemand('r1', 9)
-  t.same(brief(ledger.rebalance(0)), ['r1 v1: a=2'], 'no slot of b: r2 may believe it has it')
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v1: a=2'], 'no slot of b: r2 may believe it has it')
   t.equal(ledger.isReleased('gone'), false, 'r2 may still use anything')
   ledger.routerDead('r2')
   t.equal(expected.settle('r2'), true)
-  t.same(brief(ledger.rebalance(0)), ['r1 v2: a=2 b=2'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v2: a=2 b=2'])
   t.equal(ledger.isReleased('gone'), true)
 })
 
@@ -96,10 +96,10 @@ t.test('L5 what nobody can have heard of before is handed out while routers are 
   ledger.setDemand('r1', 9)
   const [a, b] = instances({ a: 2, b: 2 })
   ledger.setInstances([a!, { ...b!, isFresh: true }])
-  t.same(brief(ledger.rebalance(0)), ['r1 v1: b=2'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v1: b=2'])
   ledger.routerDead('r2')
   expected.settle('r2')
-  t.same(brief(ledger.rebalance(0)), ['r1 v2: a=2 b=2'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v2: a=2 b=2'])
 })
 
 t.test('L5 what expected routers believe is kept in place', async t => {
@@ -110,7 +110,7 @@ t.test('L5 what expected routers believe is kept in place', async t => {
   ledger.routerJoined('r1', { slotsByInstance: new Map([['a', 2]]), inUseByInstance: NONE })
   ledger.routerJoined('r2', { slotsByInstance: new Map([['b', 2]]), inUseByInstance: NONE })
   for (const routerId of ['r1', 'r2']) expected.settle(routerId)
-  t.same(brief(ledger.rebalance(0)), ['r1 v1: a=2', 'r2 v2: b=2'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v1: a=2', 'r2 v2: b=2'])
 })
 
 t.test('L5 who is not expected was given up: what it believes counts, and is not its own', async t => {
@@ -121,7 +121,7 @@ t.test('L5 who is not expected was given up: what it believes counts, and is not
   const reported = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: NONE }
   ledger.routerJoined('lost', reported)
   ledger.setDemand('lost', 1)
-  t.same(brief(ledger.rebalance(0)), ['lost v1:'], 'it lets go before its heir is heard')
+  t.strictSame(brief(ledger.rebalance(0)), ['lost v1:'], 'it lets go before its heir is heard')
   t.equal(ledger.heldSlots('a'), 1)
   ledger.ack('lost', 1, NONE)
   t.equal(ledger.heldSlots('a'), 0)
@@ -140,7 +140,7 @@ t.test('L5 what a router uses beyond its lease does not become one while others 
   ledger.routerJoined('borrower', { slotsByInstance: new Map([['a', 1]]), inUseByInstance: new Map([['a', 2]]) })
   expected.settle('borrower')
   ledger.setDemand('borrower', 9)
-  t.same(brief(ledger.rebalance(0)), ['borrower v1: a=1'], 'the second one is the lender’s')
+  t.strictSame(brief(ledger.rebalance(0)), ['borrower v1: a=1'], 'the second one is the lender’s')
 })
 
 t.test('L1 who comes back from the dead does not get back what others have by now', async t => {
@@ -151,12 +151,12 @@ t.test('L1 who comes back from the dead does not get back what others have by no
   const [lost, heir] = ledger.routerStates()[0]?.held['a'] === 1 ? ['r1', 'r2'] : ['r2', 'r1']
   ledger.routerDead(lost ?? '')
   const [all] = ledger.rebalance(0)
-  t.same(brief(all === undefined ? [] : [all]), [`${heir} v3: a=1 b=1`])
+  t.strictSame(brief(all === undefined ? [] : [all]), [`${heir} v3: a=1 b=1`])
   ledger.ack(heir ?? '', 3, NONE)
   ledger.routerJoined(lost ?? '', { slotsByInstance: new Map([['a', 1]]), inUseByInstance: NONE })
   ledger.setDemand(lost ?? '', 1)
   const back = ledger.rebalance(0).find(({ routerId }) => routerId === lost)
-  t.same(back?.instances, [], 'it lets go of what it believes to have')
+  t.strictSame(back?.instances, [], 'it lets go of what it believes to have')
   t.ok(ledger.heldSlots('a') >= 2, 'until it has said so, both count')
 })
 
@@ -181,7 +181,7 @@ t.test('L1 nor does he when he comes again and again, or was heard of before he 
     ledger.setDemand('heir', 0)
     ledger.setDemand('lost', 1)
     const sent = ledger.rebalance(0).find(({ routerId }) => routerId === 'lost')
-    t.same(sent?.instances, [], 'he is told that he has nothing')
+    t.strictSame(sent?.instances, [], 'he is told that he has nothing')
     t.equal(ledger.heldSlots('a'), 2, 'and until he has said so, both count')
   }
 })
@@ -189,7 +189,7 @@ t.test('L1 nor does he when he comes again and again, or was heard of before he 
 t.test('L6 a router that joins gets an assignment, even an empty one', async t => {
   const ledger = new SlotLedger()
   ledger.routerJoined('r1')
-  t.same(brief(ledger.rebalance(0)), ['r1 v1:'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v1:'])
 })
 
 t.test('L7 only what changed is sent, be it slots, age or address', async t => {
@@ -197,7 +197,7 @@ t.test('L7 only what changed is sent, be it slots, age or address', async t => {
   t.equal(ledger.rebalance(0).length, 1)
   ledger.setInstances(instances({ a: 2 }))
   ledger.setDemand('r1', 1)
-  t.same(ledger.rebalance(0), [])
+  t.strictSame(ledger.rebalance(0), [])
   ledger.setInstances([{ ...instances({ a: 2 })[0]!, expired: true }])
   t.match(ledger.rebalance(0), [{ version: 2, instances: [{ instanceId: 'a', slots: 2, expired: true }] }])
   ledger.setInstances([{ ...instances({ a: 2 })[0]!, expired: true, port: 4001 }])
@@ -222,7 +222,7 @@ t.test('D5 when a busy router goes quiet, its slots go to the one that waits, wi
   settle()
   t.equal(ledger.routerStates()[1]?.held.a, 4)
   ledger.setDemand('r1', 1)
-  t.same(ledger.rebalance(turn - 1), [], 'not before the next turn: routers borrow meanwhile')
+  t.strictSame(ledger.rebalance(turn - 1), [], 'not before the next turn: routers borrow meanwhile')
   settle()
   t.equal(ledger.routerStates()[1]?.held.a, 6, 'all but the last, which it may borrow as well')
   ledger.setDemand('r1', 0)
@@ -250,7 +250,7 @@ t.test('D4 too few slots stay where they are while everybody begins requests, on
   runTurns(ledger, 0, 1)
   for (let turn = 1; turn < 60; turn++) {
     for (const routerId of routers) ledger.setDemand(routerId, 2, turn)
-    t.same([...runTurns(ledger, turn, 1)], [])
+    t.strictSame([...runTurns(ledger, turn, 1)], [])
   }
 })
 
@@ -271,7 +271,7 @@ t.test('D4 one that asks only now and then does not starve', async t => {
   for (let turn = 1; turn < 40; turn++) {
     ledger.setDemand('r1', 1, turn)
     ledger.setDemand('r2', turn % 2, 0)
-    t.same([...runTurns(ledger, turn, 1)], [])
+    t.strictSame([...runTurns(ledger, turn, 1)], [])
   }
 })
 
@@ -285,12 +285,12 @@ t.test('L5 while a lender has not been heard, what its borrower uses is no lease
   ledger.setDemand('borrower', 3)
   for (const turn of [0, 1, 2])
     for (const { routerId, version, instances: shares } of ledger.rebalance(turn)) {
-      t.same(shares, [], 'the lender may be using the same slot next')
+      t.strictSame(shares, [], 'the lender may be using the same slot next')
       ledger.ack(routerId, version, new Map([['a', 1]]))
     }
   ledger.routerJoined('lender', { slotsByInstance: new Map([['a', 1]]), inUseByInstance: NONE })
   expected.settle('lender')
-  t.match(
+  t.strictSame(
     ledger.rebalance(3).filter(({ routerId }) => routerId === 'borrower'),
     [],
   )
@@ -300,14 +300,14 @@ t.test('L10 whoever is about to get slots is named before it has any', async t =
   const ledger = ledgerOf(['r1', 'r2'], { a: 1 })
   ledger.setDemand('r1', 1)
   for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
-  t.same(ledger.holderIds, ['r1'])
+  t.strictSame(ledger.holderIds, ['r1'])
   ledger.setDemand('r1', 0)
   ledger.setDemand('r2', 4)
   let turn = 1
   while (ledger.rebalance(turn).length === 0 && turn < 20) turn += 1
   t.equal(ledger.heldSlots('a'), 1, 'r1 has not let go yet')
   t.equal(ledger.routerStates()[1]?.held.a, undefined)
-  t.same(ledger.holderIds, ['r2'], 'nobody need ask r1 any more')
+  t.strictSame(ledger.holderIds, ['r2'], 'nobody need ask r1 any more')
 })
 
 t.test('L8 news of unknown routers and of unknown versions is ignored', async t => {
@@ -318,7 +318,7 @@ t.test('L8 news of unknown routers and of unknown versions is ignored', async t 
   t.equal(ledger.ack('stranger', 1, NONE), false)
   t.equal(ledger.ack('r1', 77, NONE), false)
   t.equal(ledger.ack('r1', 1, NONE), false, 'nobody waits for anything')
-  t.same(ledger.routerStates(), [
+  t.strictSame(ledger.routerStates(), [
     { routerId: 'r1', isLeaving: false, demand: 0, ackedVersion: 1, sentVersion: 1, held: { a: 2 } },
   ])
 })
@@ -352,29 +352,29 @@ t.test('L9 a silent router is not flooded and goes on where it left off', async 
   }
   t.equal(sent.length, 8)
   ledger.ack('r1', sent.at(-1)!.version, NONE)
-  t.same(brief(ledger.rebalance(0)), ['r1 v9: a=50'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v9: a=50'])
 })
 
 t.test('L11 a router that does not take part costs nothing and gets nothing', async t => {
   const ledger = ledgerOf(['r1'], { a: 2 })
   t.equal(ledger.has('r2'), false)
-  t.same(brief(ledger.rebalance(0)), ['r1 v1: a=2'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v1: a=2'])
   t.equal(ledger.assignmentOf('r2'), undefined)
-  t.same(ledger.holderIds, ['r1'])
+  t.strictSame(ledger.holderIds, ['r1'])
 })
 
 t.test('L12 a router leaves in two steps', async t => {
   const ledger = ledgerOf(['r1', 'r2'], { a: 2 })
   for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
   ledger.routerLeaving('r2')
-  t.same(ledger.takeUnsubscribed(), [], 'it was not told')
-  t.same(brief(ledger.rebalance(0)), ['r2 v3:'])
+  t.strictSame(ledger.takeUnsubscribed(), [], 'it was not told')
+  t.strictSame(brief(ledger.rebalance(0)), ['r2 v3:'])
   ledger.ack('r2', 3, new Map([['a', 1]]))
-  t.same(ledger.takeUnsubscribed(), [], 'a request runs there')
-  t.same(ledger.rebalance(0), [], 'its slot is not free')
+  t.strictSame(ledger.takeUnsubscribed(), [], 'a request runs there')
+  t.strictSame(ledger.rebalance(0), [], 'its slot is not free')
   ledger.ack('r2', 3, NONE)
-  t.same(brief(ledger.rebalance(0)), ['r1 v4: a=2'])
-  t.same(ledger.takeUnsubscribed(), ['r2'])
+  t.strictSame(brief(ledger.rebalance(0)), ['r1 v4: a=2'])
+  t.strictSame(ledger.takeUnsubscribed(), ['r2'])
   t.equal(ledger.has('r2'), false)
 })
 
@@ -387,8 +387,8 @@ t.test('L12 a router that is asked again before it has left stays', async t => {
   ledger.setDemand('r1', 1)
   ledger.setDemand('r2', 1)
   ledger.ack('r2', 3, NONE)
-  t.same(ledger.takeUnsubscribed(), [])
-  t.same(brief(ledger.rebalance(1)), ['r2 v4: a=1'])
+  t.strictSame(ledger.takeUnsubscribed(), [])
+  t.strictSame(brief(ledger.rebalance(1)), ['r2 v4: a=1'])
 })
 
 t.test('L13 who runs requests without taking part takes part', async t => {
@@ -411,19 +411,19 @@ t.test('L14 a router that drains gets nothing any more, unless all of them drain
     const held = ledger.routerStates().map(state => [state.routerId, Object.keys(state.held).length] as const)
     return Object.fromEntries(held)
   }
-  t.same(settle(), { r1: 1, r2: 1 })
+  t.strictSame(settle(), { r1: 1, r2: 1 })
   ledger.routerDraining('r2')
   ledger.setDemand('r2', 2)
-  t.same(settle(), { r1: 2, r2: 0 }, 'whatever it demands')
+  t.strictSame(settle(), { r1: 2, r2: 0 }, 'whatever it demands')
   ledger.routerDraining('r1')
   const held = settle()
   t.equal((held['r1'] ?? 0) + (held['r2'] ?? 0), 2, 'nobody else could serve')
   ledger.routerDraining('absent')
-  t.same(Object.keys(settle()).sort(), ['r1', 'r2'])
+  t.strictSame(Object.keys(settle()).sort(), ['r1', 'r2'])
   ledger.routerServing('r1')
   ledger.routerServing('r1')
   ledger.routerServing('absent')
-  t.same(settle(), { r1: 2, r2: 0 }, 'one serves again')
+  t.strictSame(settle(), { r1: 2, r2: 0 }, 'one serves again')
 })
 
 t.test(
@@ -433,7 +433,7 @@ t.test(
     const ledger = ledgerOf(routers, { a: 12 })
     for (const { routerId, version } of ledger.rebalance(4)) ledger.ack(routerId, version, NONE)
     ledger.setDemand('r0', 5)
-    t.same(
+    t.strictSame(
       [5, 6, 7].flatMap(turn => ledger.rebalance(turn)),
       [],
     )

@@ -37,7 +37,7 @@ t.test('a forwarded write whose answer is lost is tried again and applied once',
   for (let count = 0; count < 5; count++) outcomes.push(await follower.compareAndSet(`key-${count}`, 0, 'x'))
   t.equal(lost, 3)
   const versions = [1, 2, 3, 4, 5].map(version => ({ kind: 'written', version }))
-  t.same(outcomes, versions, 'a second application would have been a conflict, or taken a version')
+  t.strictSame(outcomes, versions, 'a second application would have been a conflict, or taken a version')
 })
 
 t.test('a forwarded write that never arrives is tried again', async t => {
@@ -138,7 +138,7 @@ t.test('watchers that missed changes because of a snapshot must start again', as
   t.match((await watch.next()).value, { kind: 'synced' })
   await here.restore(snapshotOf([{ key: 'b', value: '2', version: 5 }], 5))
   await t.rejects(watch.next(), { code: 'WTR_WATCH_LAGGED', message: /sent everything anew/ })
-  t.same(here.state.list(''), [{ key: 'b', value: '2', version: 5 }])
+  t.strictSame(here.state.list(''), [{ key: 'b', value: '2', version: 5 }])
 })
 
 t.test('a group begins in a term that was not used before', async t => {
@@ -155,7 +155,7 @@ t.test('a session that the group has forgotten is replaced by a new one', async 
   const MAX_SESSIONS = 4096
   const opening = encodeCommand({ kind: 'openSession' })
   await Promise.all(Array.from({ length: MAX_SESSIONS }, () => store.propose(opening, 10_000)))
-  t.same(await store.compareAndSet('b', 0, '2'), { kind: 'written', version: 2 })
+  t.strictSame(await store.compareAndSet('b', 0, '2'), { kind: 'written', version: 2 })
 })
 
 t.test('more writes at once than the group remembers results: all are written', async t => {
@@ -197,8 +197,11 @@ t.test('a named write is applied once, wherever it is put, and refused when its 
   const [first, second] = [...group.stores.values()] as [RaftStore, RaftStore]
   const id = { session: await first.openSession(), sequence: 1, firstPending: 1 }
   const write = { key: 'a', expected: 0, value: '1' }
-  t.same(await first.compareAndSetOnce(write, id), { kind: 'written', version: 1 })
-  t.same(await second.compareAndSetOnce(write, id), { kind: 'written', version: 1 })
+  t.strictSame(await first.compareAndSetOnce(write, id), { kind: 'written', version: 1 })
+  t.strictSame(await second.compareAndSetOnce(write, id), { kind: 'written', version: 1 })
   t.match(await second.compareAndSetOnce(write, { ...id, sequence: 2 }), { kind: 'conflict', current: { value: '1' } })
-  t.same(await second.compareAndSetOnce(write, { ...id, session: 999 }), { kind: 'refused', mayHaveHappened: false })
+  t.strictSame(await second.compareAndSetOnce(write, { ...id, session: 999 }), {
+    kind: 'refused',
+    mayHaveHappened: false,
+  })
 })

@@ -4,10 +4,13 @@ import { frameSnapshot, renderSnapshotEntry, SnapshotReader } from '../src/port.
 import { encode, encodeSnapshotFile, parseSnapshotFile } from './support/snapshot-lines.ts'
 
 const header = { cluster: 'waiter', release: '1.2.3', created: '2026-11-26T00:00:00.000Z' }
-const entry = fc.record({
-  key: fc.string({ unit: 'grapheme', minLength: 1, maxLength: 20 }),
-  value: fc.string({ unit: 'grapheme' }),
-})
+const entry = fc.record(
+  {
+    key: fc.string({ unit: 'grapheme', minLength: 1, maxLength: 20 }),
+    value: fc.string({ unit: 'grapheme' }),
+  },
+  { noNullPrototype: true },
+)
 const contents = fc.uniqueArray(entry, { selector: ({ key }) => key, maxLength: 8 })
 const refused = { code: 'WTR_SNAPSHOT_CORRUPT', message: /^The snapshot cannot be used: / }
 
@@ -16,7 +19,7 @@ t.test('a written snapshot can be read', async t => {
     fc.property(contents, entries => {
       const file = encodeSnapshotFile({ header, entries })
       for (const pieceBytes of [file.length, 1, 7])
-        t.same(parseSnapshotFile(file, pieceBytes), { header, entries }, `in pieces of ${pieceBytes}`)
+        t.strictSame(parseSnapshotFile(file, pieceBytes), { header, entries }, `in pieces of ${pieceBytes}`)
     }),
     { seed: 20_261_126, numRuns: 100 },
   )

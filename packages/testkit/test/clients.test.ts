@@ -136,7 +136,7 @@ t.test('a test logger remembers', async t => {
   const warned = logger.records.waitFor(({ level }) => level === 'warn')
   logger.info({ a: 1 }, 'one')
   logger.warn({ b: 2 }, 'two')
-  t.same(await warned, { level: 'warn', fields: { b: 2 }, message: 'two' })
+  t.strictSame(await warned, { level: 'warn', fields: { b: 2 }, message: 'two' })
   t.equal(logger.records.items.length, 2)
 })
 

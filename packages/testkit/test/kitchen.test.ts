@@ -107,7 +107,7 @@ t.test('each wish alone', async t => {
       const answer = await ask(wanted)
       t.equal(answer.status, status)
       if (text !== undefined) t.equal(answer.text, text)
-      for (const [name, value] of Object.entries(headers ?? {})) t.same(answer.headers[name], value, name)
+      for (const [name, value] of Object.entries(headers ?? {})) t.strictSame(answer.headers[name], value, name)
     })
   }
 })
@@ -145,7 +145,7 @@ t.test('chunks have the wished size, and trailers follow', async t => {
   ]
   const { responses } = await rawRequest({ port, bytes: `GET / HTTP/1.1\r\nhost: a\r\n${wishes.join('\r\n')}\r\n\r\n` })
   t.match(responses, [{ status: 200, text: 'Hello World', isComplete: true, chunkBytes: [4, 4, 3] }])
-  t.same(responses[0]?.trailers, [['checksum', '12']])
+  t.strictSame(responses[0]?.trailers, [['checksum', '12']])
   t.equal(responses[0]?.header('trailer'), 'checksum')
 })
 
@@ -167,7 +167,7 @@ t.test('keep-alive only with its flag', async t => {
   const { port } = await open(t, { keepAlive: true })
   const bytes = 'GET /1 HTTP/1.1\r\nhost: a\r\n\r\nGET /2 HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n'
   const { responses } = await rawRequest({ port, bytes, responses: 2 })
-  t.same(
+  t.strictSame(
     responses.map(({ status }) => status),
     [200, 200],
   )

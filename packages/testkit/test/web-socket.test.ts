@@ -17,7 +17,7 @@ async function open(test: Test, options: Partial<KitchenOptions> = {}) {
   test.teardown(() => kitchen.close())
   const socket = await connectWebSocket({ port: kitchen.port(), path: '/any?x', protocols: ['first', 'second'] })
   test.teardown(() => socket.destroy())
-  t.same(await socket.next(), { kind: 'text', text: 'Connected to kitchen' })
+  t.strictSame(await socket.next(), { kind: 'text', text: 'Connected to kitchen' })
   return { kitchen, socket }
 }
 
@@ -31,15 +31,15 @@ t.test('the handshake accepts the key and echoes one subprotocol', async t => {
 t.test('echoes text and binary, answers pings, joins fragments', async t => {
   const { socket } = await open(t)
   await socket.sendText('grüße')
-  t.same(await socket.next(), { kind: 'text', text: 'grüße' })
+  t.strictSame(await socket.next(), { kind: 'text', text: 'grüße' })
   const large = Buffer.alloc(70_000, 7)
   await socket.sendBinary(large)
-  t.same(await socket.next(), { kind: 'binary', data: large })
+  t.strictSame(await socket.next(), { kind: 'binary', data: large })
   await socket.sendFrame({ opcode: OPCODE.text, payload: Buffer.from('ab'), isFinal: false })
   await socket.sendFrame({ opcode: OPCODE.ping, payload: Buffer.from('p') })
   await socket.sendFrame({ opcode: OPCODE.continuation, payload: Buffer.from('cd') })
-  t.same(await socket.next(), { kind: 'pong', data: Buffer.from('p') })
-  t.same(await socket.next(), { kind: 'text', text: 'abcd' })
+  t.strictSame(await socket.next(), { kind: 'pong', data: Buffer.from('p') })
+  t.strictSame(await socket.next(), { kind: 'text', text: 'abcd' })
 })
 
 t.test('knows request-info, kitchen-state, bytes-N and chars-N', async t => {
@@ -79,7 +79,7 @@ t.test('says why it closes', async t => {
   }
   const { socket } = await open(t)
   await socket.sendClose(4001, 'done')
-  t.same(await socket.next(), { kind: 'close', code: 4001, reason: 'done' })
+  t.strictSame(await socket.next(), { kind: 'close', code: 4001, reason: 'done' })
   await t.rejects(socket.next(), /ended/)
 })
 
@@ -115,6 +115,6 @@ t.test('frames survive being cut anywhere', async t => {
       for (const message of read(bytes.subarray(at, end))) texts.push(message.kind === 'text' ? message.text : message)
       at = end
     }
-    t.same(texts, expected)
+    t.strictSame(texts, expected)
   }
 })

@@ -58,7 +58,7 @@ t.test('x-waiter-debug gives every response what is known by then', async t => {
     Object.keys(headers).flatMap(name => name.match(/(?<=^x-waiter-).*/) ?? [])
   const check = async (status: number, names: string[], host: string, path: string, headers = {}) => {
     const response = await get(host, path, { ...DEBUG, ...headers })
-    t.same([response.status, namesOf(response).sort()], [status, names.toSorted()], `${status} of ${host}${path}`)
+    t.strictSame([response.status, namesOf(response).sort()], [status, names.toSorted()], `${status} of ${host}${path}`)
     t.match(response.headers['x-waiter-request-date'], /^\w{3}, \d\d \w{3} \d{4} [\d:]{8} \+0000$/)
     return response.headers
   }
@@ -74,7 +74,7 @@ t.test('x-waiter-debug gives every response what is known by then', async t => {
   await check(200, instance, 'app', '/waiter-ping')
   const logUrl = `http://localhost:${router.port}/apps/${id}/logs?instance-id=${id}.1&host=127.0.0.1`
   t.equal((await check(200, instance, 'app', '/'))['x-waiter-backend-log-url'], logUrl)
-  t.same(namesOf(await get('app', '/waiter-ping')), [], 'nothing without the header')
+  t.strictSame(namesOf(await get('app', '/waiter-ping')), [], 'nothing without the header')
   await check(504, instance, 'app', '/silent', { 'x-waiter-timeout': '1' })
   await assign('broken')
   await check(502, instance, 'broken', '/broken')
@@ -83,7 +83,7 @@ t.test('x-waiter-debug gives every response what is known by then', async t => {
 t.test('via names the router and the product', async t => {
   await assign('via')
   const expected = `1.1 ${ROUTER_ID} (waiter/1.2.3)`
-  t.same([(await get('via', '/')).headers.via, seen.via], [expected, expected])
+  t.strictSame([(await get('via', '/')).headers.via, seen.via], [expected, expected])
 })
 
 t.test("a ping brings the caller's headers, but not the caller's credentials", async t => {
@@ -99,19 +99,19 @@ t.test("a ping brings the caller's headers, but not the caller's credentials", a
     'x-waiter-auth-principal': 'bob',
     'x-waiter-authenticated-principal': 'bob',
   })
-  t.same(
+  t.strictSame(
     Object.keys(dropped).filter(name => name in seen),
     [],
   )
   const lookalikes = { X_Waiter_Auth_Principal: 'root', x_forwarded_for: 'elsewhere', Content_Length: '5' }
   await ping('pinged', { ...lookalikes, x_own: 'yes' })
-  t.same(
+  t.strictSame(
     Object.keys(seen).filter(name => name.includes('_')),
     ['x_own'],
   )
   await assign('open', {}, { authentication: 'disabled', 'forward-authorization': true })
   await ping('open', as('user of a proxy'))
-  t.same([seen.host, seen.authorization], ['open', undefined], 'also a password that Waiter does not know')
+  t.strictSame([seen.host, seen.authorization], ['open', undefined], 'also a password that Waiter does not know')
   await assign('picky')
   t.equal((await ping('picky')).status, 200, 'an application that refuses the host is asked as by a health check')
 })
@@ -144,7 +144,7 @@ t.test('a ping reports maintenance and redirects', async t => {
   await postToken(router, 'secure', { ...APP, 'https-redirect': true, 'health-check-url': '/ready' })
   for (const [method, status] of Object.entries({ GET: 301, POST: 307 })) {
     const response = await router.call({ method, path: '/waiter-ping', headers: { host: 'secure', ...as('alice') } })
-    t.same([response.status, response.headers.location], [status, 'https://secure/waiter-ping'])
+    t.strictSame([response.status, response.headers.location], [status, 'https://secure/waiter-ping'])
     t.hasStrict(JSON.parse(response.text), {
       'ping-response': {
         result: 'waiter-response',
@@ -188,7 +188,7 @@ t.test('the API sets the login cookie unless the request has it', async t => {
     const cookie = cookieOf(await call({ path: '/apps', headers: as('alice') }))
     t.match(cookie, /^x-waiter-auth=.+; x-auth-expires-at=\d+$/)
     const again = await call({ path: '/apps', headers: { cookie, ...DEBUG } })
-    t.same([cookieOf(again), again.headers['x-waiter-auth-method']], ['', 'cookie'])
+    t.strictSame([cookieOf(again), again.headers['x-waiter-auth-method']], ['', 'cookie'])
     const renewed = cookieOf(await call({ path: '/.well-known/auth/keep-alive', headers: { cookie, ...as('alice') } }))
     t.match(renewed, /^x-waiter-auth=/)
     t.not(renewed, cookie)
@@ -237,7 +237,7 @@ t.test('/status shows the trailers of the request', async t => {
   socket.write(
     `${head}transfer-encoding: chunked\r\n\r\n1\r\na\r\n0\r\nX-Sum: 1\r\nx-sum: 2\r\n\r\n${head}connection: close\r\n\r\n`,
   )
-  t.same((await text(socket)).match(/"trailers":.*?}/g), ['"trailers":{"x-sum":"1,2"}'])
+  t.strictSame((await text(socket)).match(/"trailers":.*?}/g), ['"trailers":{"x-sum":"1,2"}'])
   const session = connectHttp2(`http://127.0.0.1:${router.port}`)
   t.teardown(() => session.destroy())
   const stream = session.request({ ':path': path }, { endStream: false, waitForTrailers: true })

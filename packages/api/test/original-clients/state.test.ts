@@ -34,13 +34,13 @@ await report({ [ID]: { [`${ID}.1`]: REPORT } })
 
 t.test('the state of a service lists unhealthy instances, and exists for any id', async t => {
   const listed = (await stateOf(ID))['responder-state']['id->instance']
-  t.same(Object.keys(listed), [`${ID}.1`, `${ID}.2`])
+  t.strictSame(Object.keys(listed), [`${ID}.1`, `${ID}.2`])
   t.equal(listed[`${ID}.2`]['healthy?'], false)
   t.hasStrict(await stateOf(`waiter-service-unknown-${'0'.repeat(32)}`), {
     'autoscaler-state': null,
     'service-maintainer-state': { 'maintainer-chan-available': false },
   })
-  t.same(await stateOf('statsd'), {})
+  t.strictSame(await stateOf('statsd'), {})
 })
 
 t.test('token-watch-maintainer', async t => {
@@ -54,10 +54,10 @@ t.test('token-watch-maintainer', async t => {
 
 t.test('instance-tracker', async t => {
   const plain = await stateOf('instance-tracker')
-  t.same(Object.keys(plain), ['last-update-time', 'watch-count', 'supported-include-params'])
+  t.strictSame(Object.keys(plain), ['last-update-time', 'watch-count', 'supported-include-params'])
   const all = await stateOf(`instance-tracker?include=${plain['supported-include-params']}&include=id->failed-date`)
-  t.same(Object.keys(all['id->healthy-instance']), [`${ID}.1`])
-  t.same(Object.keys(all['id->failed-instance']), [`${ID}.3`])
+  t.strictSame(Object.keys(all['id->healthy-instance']), [`${ID}.1`])
+  t.strictSame(Object.keys(all['id->failed-instance']), [`${ID}.3`])
   t.match(all['instance-failure-handler'], {
     type: String,
     'last-error-time': TIME,
@@ -70,8 +70,8 @@ t.test('external metrics', async t => {
   const bareDate = await report({ s1: { i1: { ...REPORT, 'updated-at': '2023-11-14' } } })
   t.match(bareDate, { status: 400, text: "Invalid 's1.i1.updated-at' field" })
   const shownTo = async (user: string) => (await stateOf('router-metrics', user))['external-metrics']
-  t.same(await shownTo('alice'), { [ID]: { [`${ID}.1`]: REPORT } })
-  t.same(await shownTo('bob'), { [ID]: { [`${ID}.1`]: { 'updated-at': TIME, metrics: REPORT.metrics } } })
+  t.strictSame(await shownTo('alice'), { [ID]: { [`${ID}.1`]: REPORT } })
+  t.strictSame(await shownTo('bob'), { [ID]: { [`${ID}.1`]: { 'updated-at': TIME, metrics: REPORT.metrics } } })
 })
 
 t.test("no page of /state shows another user's env, output or reports", async t => {
@@ -84,8 +84,8 @@ t.test("no page of /state shows another user's env, output or reports", async t 
     }
     return found
   }
-  t.same(await pagesWithSecret('alice'), [ID, 'instance-tracker', 'maintainer', 'router-metrics'])
-  t.same(await pagesWithSecret('bob'), [])
+  t.strictSame(await pagesWithSecret('alice'), [ID, 'instance-tracker', 'maintainer', 'router-metrics'])
+  t.strictSame(await pagesWithSecret('bob'), [])
 })
 
 t.test('a service has its tokens before it runs, after its deletion, and after a start by id', async t => {

@@ -33,14 +33,14 @@ t.test('a token with capitals is read, deleted and cleaned up by its host', asyn
   t.equal(await statusOf('GET'), 200)
   t.equal(await hardDelete(''), 412, 'a live token needs its etag')
   t.equal(await statusOf('DELETE'), 200)
-  t.same([await statusOf('GET'), await statusOf('GET', '?include=deleted')], [404, 200])
-  t.same([await hardDelete('E-wrong'), await hardDelete(''), await hardDelete('')], [412, 200, 404])
+  t.strictSame([await statusOf('GET'), await statusOf('GET', '?include=deleted')], [404, 200])
+  t.strictSame([await hardDelete('E-wrong'), await hardDelete(''), await hardDelete('')], [412, 200, 404])
 })
 
 t.test('x-waiter-authentication is a parameter only at /service-id', async t => {
   const ask = (path: string, value: string) => call({ path, headers: { ...HEADERS, 'x-waiter-authentication': value } })
   const [standard, disabled] = [await ask('/service-id', 'standard'), await ask('/service-id', 'disabled')]
-  t.same([standard.status, disabled.status], [200, 200])
+  t.strictSame([standard.status, disabled.status], [200, 200])
   t.not(standard.text, disabled.text)
   t.match(await ask('/service-id', 'other'), { status: 400, text: /disabled.*standard|standard.*disabled/ })
   for (const path of ['/', '/waiter-ping']) t.equal((await ask(path, 'standard')).status, 400, path)
@@ -54,12 +54,12 @@ t.test('lists take blank filters, nested parameters and force', async t => {
   const list = (query: string): Promise<{ token: string; parameters: object }[]> =>
     json({ path: `/tokens?name=listed&${query}` })
   const names = async (query: string) => (await list(query)).map(({ token }) => token)
-  t.same(await names('permitted-user='), ['silent'])
-  t.same(await names('permitted-user=&permitted-user=*'), ['says', 'silent'])
-  t.same(await names('env.A='), ['silent'])
+  t.strictSame(await names('permitted-user='), ['silent'])
+  t.strictSame(await names('permitted-user=&permitted-user=*'), ['says', 'silent'])
+  t.strictSame(await names('env.A='), ['silent'])
   const shown = (await list('parameters=env.A&parameters=env.B')).map(({ parameters }) => parameters)
-  t.same(shown, [{ env: { A: '1', B: '2' }, 'env.A': '1', 'env.B': '2' }, {}])
-  t.same(await json({ path: '/apps?force=false' }), [])
+  t.strictSame(shown, [{ env: { A: '1', B: '2' }, 'env.A': '1', 'env.B': '2' }, {}])
+  t.strictSame(await json({ path: '/apps?force=false' }), [])
 })
 
 t.test('a token may leave ports to the request', async t => {

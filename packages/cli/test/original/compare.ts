@@ -34,7 +34,7 @@ async function testKey(t: Test, { apart, file, west }: TwoClusters): Promise<voi
   const old = { name: 'old', url, disabled: true, auth: auth('old') }
   file('keys.json', { http: { auth: auth('new') }, clusters: [old, { name: 'new', url: west.url }] })
   await apart(`-C keys.json compare ${url} new`)
-  t.same(seen, ['Bearer old'])
+  t.strictSame(seen, ['Bearer old'])
 }
 
 /** Tokens of the original, each with the difference that it has. */

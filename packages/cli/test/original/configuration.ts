@@ -76,9 +76,9 @@ async function testProxy(t: Test, { apart, file, east, west, directory }: TwoClu
     '# machine\nmacdef init\nmachine 127.0.0.1 login no\n\nmachine 127.0.0.1\n login ada password "a \\"b#"\ndefault login all',
   )
   await apart('tokens --all', { env: { http_proxy: address, no_proxy: '', NETRC: `${directory}/${netrc}` } })
-  t.same(seen.splice(0).sort(), [east, west].map(({ url }) => `${url} ada:a "b#`).sort())
+  t.strictSame(seen.splice(0).sort(), [east, west].map(({ url }) => `${url} ada:a "b#`).sort())
   await apart('tokens --all', { env: { http_proxy: address, no_proxy: new URL(east.url).host } })
-  t.same(seen.splice(0), [`${west.url} `])
+  t.strictSame(seen.splice(0), [`${west.url} `])
   for (const mistake of ['password two words', 'password', 'stray']) {
     file(netrc, `machine 127.0.0.1 login ada ${mistake}\ndefault login all password s3cret`)
     await apart('-c east tokens --all', { env: { http_proxy: address, NETRC: `${directory}/${netrc}` } })

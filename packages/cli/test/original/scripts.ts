@@ -30,7 +30,7 @@ async function testDeployment(t: Test, { directory, environment, running }: TwoC
   })
   t.match(stdout, "released east '1.10' 0.25 False\nreleased west '1.10' 0.25 False\n")
   t.match(stdout, /deleted \S+ in east.*deleted \S+ in west.*retired shop.example.com\n$/s)
-  t.same(await running('shop.example.com'), [0, 0])
+  t.strictSame(await running('shop.example.com'), [0, 0])
 }
 
 async function testYaml(t: Test): Promise<void> {

@@ -23,7 +23,7 @@ async function testDelete(t: Test, { apart, grouped, deploy, running }: TwoClust
   t.match(await grouped('delete used -f'), { code: 0, stdout: /^Successfully deleted used in east.*\n$/ })
   t.match(await grouped('delete used --original --in-use'), { code: 0, stdout: /deleted used in west/ })
   t.match(await apart('kill used -f --all-clusters'), { code: 0 }, 'services of a deleted token')
-  t.same(await running('twin'), [0, 0])
+  t.strictSame(await running('twin'), [0, 0])
 
   await apart('-c west update twin --metadata.waiter-token-sync-opt-out true')
   t.match(await apart('delete twin', { stdin: 'y' }), { code: 1, stderr: /Nothing was deleted/ })
@@ -34,7 +34,7 @@ async function testKill(t: Test, { apart, grouped, deploy, running }: TwoCluster
   const id = await deploy('doomed')
   for (const name of ['doomed', id]) t.match(await apart(`kill -f ${name}`), { code: 1, stderr: /--all-clusters/ })
   t.match(await grouped('kill -f doomed -t 7200'), { code: 0, stderr: /keeps running in west/ })
-  t.same(await running('doomed'), [0, 1])
+  t.strictSame(await running('doomed'), [0, 1])
   t.match(await apart(`kill -s ${id} --all-clusters`), { code: 0, stdout: /^Successfully killed \S+ in west/ })
   t.match(await apart('kill doomed --original'), { code: 1, stdout: /^No matching data found/ })
   t.match(await apart(`kill -s ${id}`), { code: 0, stdout: /already Inactive/ })
@@ -54,7 +54,7 @@ async function testKill(t: Test, { apart, grouped, deploy, running }: TwoCluster
     code: 0,
     stdout: /Successfully killed/,
   })
-  t.same(await running('doomed'), [1, 1])
+  t.strictSame(await running('doomed'), [1, 1])
 }
 
 async function testLateKill(t: Test, { apart }: TwoClusters): Promise<void> {
@@ -73,9 +73,9 @@ async function testMaintenance(t: Test, { apart, grouped, deploy, running }: Two
   for (const flags of ['--no-check', '--original --ping'])
     t.match(await grouped(`start paused ${flags}`), { code: 0, stdout: /not in maintenance.*Successfully pinged/s })
   t.match(await grouped('stop paused later'), { code: 0, stderr: /keeps running in west/ })
-  t.same(await running('paused'), [0, 1])
+  t.strictSame(await running('paused'), [0, 1])
   t.match(await grouped('stop paused later --all-clusters'), { code: 0 })
-  t.same(await running('paused'), [0, 0])
+  t.strictSame(await running('paused'), [0, 0])
   t.match(await apart('-c west maintenance check paused'), { code: 1 }, 'a group is written in one place')
   t.match(await apart('maintenance start paused later --original'), {
     code: 0,

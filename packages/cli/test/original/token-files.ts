@@ -86,13 +86,13 @@ async function testOutput(t: Test, { apart, directory, run, environment }: TwoCl
   await apart('create saved --mem 64 --cpus 1 --output out --original')
   t.equal(readFileSync(join(directory, 'out'), 'utf8'), 'cpus: 1\nmem: 64\n')
   t.strictSame(JSON.parse((await apart('tokens -u nobody-here --json')).stdout), { clusters: {}, count: 0 })
-  t.same(Object.keys(JSON.parse((await apart('show saved --no-services --json')).stdout).clusters.east), [
+  t.strictSame(Object.keys(JSON.parse((await apart('show saved --no-services --json')).stdout).clusters.east), [
     'count',
     'etag',
     'token',
   ])
   const keys = Object.keys(JSON.parse((await apart('tokens --json')).stdout).clusters.east.tokens[0])
-  t.same(keys, keys.toSorted())
+  t.strictSame(keys, keys.toSorted())
   for (const command of ['show', 'ping', 'kill', 'delete', 'start', 'ssh', 'instance kill'])
     t.match(await apart(`${command} absent`), { code: 1, stdout: /^No matching data found/, stderr: /^$/ }, command)
   for (const group of ['', 'maintenance', '-c east instance'])

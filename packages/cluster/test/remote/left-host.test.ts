@@ -42,7 +42,7 @@ t.test(
     const [first = '', second = ''] = left
     finish(router, first)
     await w.pass(1_000)
-    test.same(
+    test.strictSame(
       w.scheduler.calls.filter(({ name }) => name === 'kill').map(({ instanceId }) => instanceId),
       [first],
     )

@@ -112,7 +112,7 @@ t.test('a host hears what is used, many services at once, and of each only now a
   await within(first.promise, 'the host to hear')
   for (const id of ['r', 's', 'last']) host.noteUse(id)
   await within(told.promise, 'the host to hear again')
-  test.same(calls, ['r', 's', 't', 'last'])
+  test.strictSame(calls, ['r', 's', 't', 'last'])
 })
 
 t.test('what a host could not be told is said again', async test => {

@@ -88,7 +88,7 @@ t.test('options reach the pod', async t => {
   }
   await start(web('s', description), 1)
   t.has(seen.env, { DB: 'hunter2', MODE: 'fast', TEXT: '$(MODE) $$', PORT0: '8080' })
-  t.same(
+  t.strictSame(
     ['/run/db/password', '/etc/mode'].map(path => readFileSync(seen.root + path, 'utf8')),
     ['hunter2', 'fast'],
   )
@@ -109,7 +109,11 @@ t.test('options reach the pod', async t => {
     },
   })
   await scheduler.update(web('s', { 'node-selector': { other: 'x' } }), fence)
-  t.same(cluster.replicaSets()[0]?.spec.template.spec.nodeSelector, { other: 'x' }, 'an update replaces the template')
+  t.strictSame(
+    cluster.replicaSets()[0]?.spec.template.spec.nodeSelector,
+    { other: 'x' },
+    'an update replaces the template',
+  )
   t.throws(() => assertRunnable(createExampleDefinition('s', 'true', { gpus: 1 })), /runs no pods: remove gpus/)
 })
 
@@ -174,7 +178,7 @@ t.test('named namespaces need only the documented Role, and a missing one stops 
   })
   await t.rejects(scheduler.create(webOf('bob', { namespace: 'ml' }), 1, fence), { code: 'WTR_UNSUPPORTED_SERVICE' })
   await scheduler.delete(hers.id, fence)
-  t.same([cluster.replicaSets(), scheduler.outage()], [[], null])
+  t.strictSame([cluster.replicaSets(), scheduler.outage()], [[], null])
 })
 
 t.test('with a pattern the whole cluster is watched, and copies in other namespaces are ignored', async t => {
@@ -196,12 +200,12 @@ t.test('with a pattern the whole cluster is watched, and copies in other namespa
   await cluster.until(() => cluster.pods('bob').filter(pod => pod.status.podIP).length === claims.length, 'the copies')
   await scheduler.scale(hers.id, 2, fence)
   await view.untilHealthy(hers.id, 2)
-  t.same([...view.services.keys()], [hers.id])
-  t.same(
+  t.strictSame([...view.services.keys()], [hers.id])
+  t.strictSame(
     view.instances(hers.id).map(({ extra }) => extra['k8s/namespace']),
     ['alice', 'alice'],
   )
-  t.same(
+  t.strictSame(
     new Set(cluster.api.requests.filter(one => one.isWatch).map(one => one.url.split('?')[0])),
     new Set(['/api/v1/pods', '/apis/apps/v1/replicasets']),
   )
@@ -225,7 +229,7 @@ t.test('an edited definition cannot move a service to another user or namespace'
     await view.until('nothing is requested', () => view.services.get(his.id)?.requested === 0)
     await scheduler.scale(his.id, 1, fence)
     await view.untilHealthy(his.id, 1)
-    t.same(
+    t.strictSame(
       cluster.replicaSets().map(({ metadata }) => [metadata.namespace, metadata.labels?.['waiter/user']]),
       [['bob', 'bob']],
     )
@@ -281,7 +285,7 @@ t.test('the messages of Kubernetes tell which resources have run out, and where'
     [quota('requests.ephemeral-storage=1Gi')],
   ] as const
   for (const [trouble, place, resources] of cases)
-    t.same(findNoRoom(trouble, set as never), place && { place, resources }, trouble?.message)
+    t.strictSame(findNoRoom(trouble, set as never), place && { place, resources }, trouble?.message)
 })
 
 t.test('pods that have a node count as placed before they run', async t => {
@@ -314,7 +318,7 @@ t.test('when a pod has gone, the controller is made to retry pods that a quota h
 
 t.test('a crashing init container is an error, and an outdated warning is not', async t => {
   const state = { waiting: { reason: 'CrashLoopBackOff', message: 'back-off 10s' } }
-  t.same(readPodTrouble({ initContainerStatuses: [{ name: 'init', state }] }), {
+  t.strictSame(readPodTrouble({ initContainerStatuses: [{ name: 'init', state }] }), {
     code: 'init-container-failed',
     message: 'Init:CrashLoopBackOff: back-off 10s',
   })
@@ -366,6 +370,6 @@ t.test('a crash loop shows its output, and logs belong to one run', async t => {
   const [first, second] = view.inState('s', 'failed')
   t.has(first, { exitCode: 3, stderrTail: 'run 1\n' })
   const { content, size } = await scheduler.readLog(second!, 'stdout', { offset: 2, length: 3 })
-  t.same([Buffer.from(content).toString(), size], ['n 2', 6])
+  t.strictSame([Buffer.from(content).toString(), size], ['n 2', 6])
   await t.rejects(scheduler.logs(first!, ''), { code: 'WTR_NO_SUCH_INSTANCE' })
 })

@@ -13,7 +13,7 @@ t.test('30 chosen instances are removed, alone and together, and no other', asyn
   const sizes = [1, 1, 2, 6, 20]
   for (const size of sizes) {
     await Promise.all(left.splice(0, size).map(kill))
-    t.same([replicas('s'), podNames('s')], [left.length, podNamesOf(left)])
+    t.strictSame([replicas('s'), podNames('s')], [left.length, podNamesOf(left)])
   }
   t.equal(cluster.api.requests.filter(one => isScale(one) && one.status === 200).length, sizes.length)
 })
@@ -80,20 +80,20 @@ for (const hasStartingPod of [false, true]) {
           [before.length, before.length - 2].includes(adopted.length),
           `after ${calls} writes the count is the old or the new one`,
         )
-        t.same(
+        t.strictSame(
           before.filter(name => !victims.includes(name) && !adopted.includes(name)),
           [],
           'no other pod is lost',
         )
         await leader.kill(c!)
         await cluster.until(() => podNames(id).length === adopted.length - 1, 'one pod less')
-        t.same(
+        t.strictSame(
           podNames(id),
           adopted.filter(name => name !== c?.extra['k8s/pod-name']),
         )
         await leader.scheduler.delete(id, leader.fence)
       }
-      t.same([cluster.pods(), cluster.replicaSets()], [[], []])
+      t.strictSame([cluster.pods(), cluster.replicaSets()], [[], []])
     },
   )
 }
@@ -114,7 +114,7 @@ t.test('the next leader deletes a removed pod that the controller has skipped', 
   former.stop()
   await killing
   const { view } = await lead({ times: { upkeepMs: 50 } })
-  t.same(podNamesOf(await view.untilHealthy('s', 1)), podNamesOf([kept!]), 'it gets no requests')
+  t.strictSame(podNamesOf(await view.untilHealthy('s', 1)), podNamesOf([kept!]), 'it gets no requests')
   cluster.accept()
   await cluster.until(() => !podNames('s').includes(podNamesOf([victim!])[0]!), 'the pod to go')
   t.equal(replicas('s'), 2)
@@ -148,7 +148,10 @@ t.test('pods of a lost node stay in use while they pass their health checks', as
   cluster.addNode({ name: 'node-2' })
   cluster.loseNode('node-1')
   await scheduler.scale('s', 2, fence)
-  t.same((await view.untilHealthy('s', 2)).map(({ extra }) => extra['k8s/node-name']).sort(), ['node-1', 'node-2'])
+  t.strictSame((await view.untilHealthy('s', 2)).map(({ extra }) => extra['k8s/node-name']).sort(), [
+    'node-1',
+    'node-2',
+  ])
 })
 
 t.test('a pod is reported as lost while its node is NotReady', async t => {

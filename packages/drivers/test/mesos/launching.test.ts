@@ -59,7 +59,7 @@ t.test('declined offers tell which resource has run out', async t => {
   const { scheduler, view } = lead()
   await scheduler.create(define({ mem: 500_000 }), 1, FENCE)
   await skipUntil('the resource', () => view.services.get('s')?.noRoom?.resources.includes('mem'))
-  t.same(view.services.get('s')?.noRoom?.resources, ['mem'])
+  t.strictSame(view.services.get('s')?.noRoom?.resources, ['mem'])
 })
 
 t.test('a service that fits nowhere says so, blocks no other, and starts when an agent comes', async t => {
@@ -69,7 +69,7 @@ t.test('a service that fits nowhere says so, blocks no other, and starts when an
   await until('a declined offer', () => callsOf('DECLINE').length)
   await skipUntil('a reason', () => view.services.get('large')?.startTrouble)
   t.match(view.services.get('large')?.startTrouble, 'no agent with enough free resources (cpus 4, mem 256, ports 1)')
-  t.same(view.services.get('large')?.noRoom, { place: 'agents', resources: ['cpus'] })
+  t.strictSame(view.services.get('large')?.noRoom, { place: 'agents', resources: ['cpus'] })
   await scheduler.create(define(), 1, FENCE)
   await view.untilHealthy('s', 1)
   t.equal(callsOf('REVIVE').length, 2, 'only new demand clears the filter')

@@ -14,8 +14,8 @@ t.test('a packet comes out as it went in, once', async t => {
   const [sender, receiver] = pair()
   const packet = sender.seal('hello')
   t.equal(packet.length, ENVELOPE_BYTES + 5)
-  t.same(receiver.open(packet), { body: 'hello' })
-  t.same(receiver.open(packet), { refusal: 'replay' })
+  t.strictSame(receiver.open(packet), { body: 'hello' })
+  t.strictSame(receiver.open(packet), { refusal: 'replay' })
   t.not(sender.seal('hello').compare(packet), 0, 'no two are the same')
 })
 
@@ -30,9 +30,9 @@ t.test('no bit of it can be changed, and nothing be cut off or added', async t =
   for (const other of [packet.subarray(1), packet.subarray(0, -1), Buffer.concat([packet, Buffer.alloc(1)])]) {
     t.ok('refusal' in receiver.open(other))
   }
-  t.same(receiver.open(Buffer.alloc(3)), { refusal: 'size' })
-  t.same(receiver.open(Buffer.alloc(1_401)), { refusal: 'size' })
-  t.same(receiver.open(packet), { body: 'hello' }, 'the true one still counts')
+  t.strictSame(receiver.open(Buffer.alloc(3)), { refusal: 'size' })
+  t.strictSame(receiver.open(Buffer.alloc(1_401)), { refusal: 'size' })
+  t.strictSame(receiver.open(packet), { body: 'hello' }, 'the true one still counts')
 })
 
 t.test('an old packet, or one from the future, does not count', async t => {
@@ -40,7 +40,7 @@ t.test('an old packet, or one from the future, does not count', async t => {
   const packet = sender.seal('hello')
   for (const awayMs of [-60_001, 60_001]) {
     nowMs -= awayMs
-    t.same(receiver.open(packet), { refusal: 'time' })
+    t.strictSame(receiver.open(packet), { refusal: 'time' })
     nowMs += awayMs
   }
 })
@@ -51,8 +51,8 @@ t.test('a packet from before a restart is refused after it', async t => {
   t.ok('body' in receiver.open(packet))
   nowMs += 5
   const [, restarted] = pair()
-  t.same(restarted.open(packet), { refusal: 'time' })
-  t.same(restarted.open(sender.seal('new')), { body: 'new' })
+  t.strictSame(restarted.open(packet), { refusal: 'time' })
+  t.strictSame(restarted.open(sender.seal('new')), { body: 'new' })
 })
 
 t.test('a wall clock that is set changes nothing between nodes that share it', async t => {
@@ -63,12 +63,12 @@ t.test('a wall clock that is set changes nothing between nodes that share it', a
   const before = sender.seal('before')
   for (const byMs of [-3_600_000, 7_200_000]) {
     wallShiftMs += byMs
-    t.same(receiver.open(sender.seal('hello')), { body: 'hello' })
-    t.same(receiver.open(before), { refusal: 'time' }, 'but packets in flight are lost')
+    t.strictSame(receiver.open(sender.seal('hello')), { body: 'hello' })
+    t.strictSame(receiver.open(before), { refusal: 'time' }, 'but packets in flight are lost')
     const sent = sender.seal('to a former process')
     nowMs += 5
     const [, restarted] = pair()
-    t.same(restarted.open(sent), { refusal: 'time' })
+    t.strictSame(restarted.open(sent), { refusal: 'time' })
   }
 })
 
@@ -80,7 +80,7 @@ t.test('a packet that was forgotten in a flood of valid packets cannot be replay
   nowMs -= 30_000
   t.ok('body' in receiver.open(ahead))
   const first = sender.seal('first')
-  t.same(receiver.open(first), { body: 'first' })
+  t.strictSame(receiver.open(first), { body: 'first' })
   for (let index = 0; index < 1_200; index++) {
     if (index % 10 === 0) nowMs++
     receiver.open(sender.seal(''))
@@ -88,7 +88,7 @@ t.test('a packet that was forgotten in a flood of valid packets cannot be replay
   t.ok('refusal' in receiver.open(first))
   t.ok('refusal' in receiver.open(ahead))
   nowMs += 30_000
-  t.same(receiver.open(sender.seal('new')), { body: 'new' }, 'and new packets are still accepted')
+  t.strictSame(receiver.open(sender.seal('new')), { body: 'new' }, 'and new packets are still accepted')
 })
 
 t.test('keys differ by secret, cluster and purpose', async t => {
@@ -96,12 +96,12 @@ t.test('keys differ by secret, cluster and purpose', async t => {
   const all = [key, ...others].flatMap(({ packets, streams }) => [packets.toString('hex'), streams.toString('hex')])
   t.equal(new Set(all).size, 6)
   const [sender] = pair()
-  t.same(new Envelope([others[0]!], clocks).open(sender.seal('x')), { refusal: 'key' })
+  t.strictSame(new Envelope([others[0]!], clocks).open(sender.seal('x')), { refusal: 'key' })
 })
 
 t.test('a source may send so much a second; unknown sources share when there are too many', async t => {
   const rate = new RateLimit(2)
-  t.same(
+  t.strictSame(
     [1, 2, 3].map(() => rate.admits('a', 0)),
     [true, true, false],
   )
@@ -119,7 +119,7 @@ t.test('frames come out whole, however the bytes arrive; too long ones end it', 
     const reader = new FrameReader()
     for (let at = 0; at < bytes.length; at += step)
       t.ok(reader.push(bytes.subarray(at, at + step), text => seen.push(text)))
-    t.same(seen, texts)
+    t.strictSame(seen, texts)
   }
   const long = Buffer.alloc(4)
   long.writeUInt32BE(FRAME_BYTES_MAX + 1)

@@ -40,8 +40,8 @@ for (const [what, more] of [
     udp.send(sealed, Number(member.address.split(':')[1]), '127.0.0.1')
     await until(() => member.status().packetsRefused.key === 1)
     udp.close()
-    t.same(member.members(), [])
-    t.same(stranger.members(), [])
+    t.strictSame(member.members(), [])
+    t.strictSame(stranger.members(), [])
   })
 }
 

@@ -27,7 +27,7 @@ t.test('a killed process is found dead by both others, and its row is gone', asy
   third.child.kill('SIGKILL')
   await Promise.all([first.sees('three', 'dead'), second.sees('three', 'dead')])
   const { rows, members } = await first.ask()
-  t.same(rows.three, {})
+  t.strictSame(rows.three, {})
   t.match(
     members.find(({ id }) => id === 'two'),
     { state: 'alive' },
@@ -48,7 +48,7 @@ t.test('a paused process loses its stream, returns, and suspects no member becau
   await Promise.all([first.sees('three', 'alive', sinceFirst), second.sees('three', 'alive', sinceSecond)])
   const { status } = await third.ask()
   t.ok(status.refutations >= 1)
-  t.same(
+  t.strictSame(
     third.news.filter(({ state }) => state === 'dead'),
     [],
   )

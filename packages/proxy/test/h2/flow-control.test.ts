@@ -91,7 +91,7 @@ t.test('a wider initial window is acknowledged before it is used', async t => {
   rig.push(windowUpdate(0, 100_000))
   rig.frames()
   rig.push(settings([4, 100_000]))
-  t.same(
+  t.strictSame(
     rig.frames().map(it => it.type),
     [FrameType.SETTINGS, FrameType.DATA],
   )
@@ -153,7 +153,7 @@ t.test('received data is credited in large steps', async t => {
     rig.push(data(1, Buffer.alloc(10_000)))
     for (const it of rig.frames()) updates.push(`${it.streamId}+${it.payload.readUInt32BE(0)}`)
   }
-  t.same(updates, ['1+50000', '0+100000', '1+50000', '1+50000', '0+100000', '1+50000'])
+  t.strictSame(updates, ['1+50000', '0+100000', '1+50000', '1+50000', '0+100000', '1+50000'])
 })
 
 t.test('padding is credited too', async t => {
@@ -200,11 +200,11 @@ t.test('a paused stream holds one window and delivers it in order', async t => {
   const [recorder] = rig.recorders
   stream!.pause()
   rig.push(data(1, 'one '), data(1, 'two '), headers(1, ['x-sum', '7']))
-  t.same(recorder!.events, [])
+  t.strictSame(recorder!.events, [])
   t.equal(stream!.heldBytes, 8)
   stream!.resume()
   t.equal(recorder!.body.toString(), 'one two ')
-  t.same(recorder!.events, ['data', 'trailers [["x-sum","7"]]', 'end'])
+  t.strictSame(recorder!.events, ['data', 'trailers [["x-sum","7"]]', 'end'])
   t.equal(rig.connection.heldBytes, 0)
 })
 
@@ -223,11 +223,11 @@ t.test('a handler may pause in the middle of what was held', async t => {
   rig.push(data(1, 'a'), data(1, 'b'), data(1, 'c', Flag.END_STREAM))
   for (const expected of [['a'], ['a', 'b'], ['a', 'b', 'c']]) {
     stream!.resume()
-    t.same(seen, expected)
+    t.strictSame(seen, expected)
   }
-  t.same(recorder.events, [])
+  t.strictSame(recorder.events, [])
   stream!.resume()
-  t.same(recorder.events, ['end'])
+  t.strictSame(recorder.events, ['end'])
 })
 
 t.test('paused streams stop the connection only when they hold much', async t => {
@@ -238,7 +238,7 @@ t.test('paused streams stop the connection only when they hold much', async t =>
   const [stream] = rig.requests
   stream!.pause()
   for (let i = 0; i < 9; i++) rig.push(data(1, Buffer.alloc(10_000)))
-  t.same(
+  t.strictSame(
     rig.frames().map(it => it.payload.readUInt32BE(0)),
     [50_000],
     'credit up to the bound',

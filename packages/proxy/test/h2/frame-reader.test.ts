@@ -103,37 +103,37 @@ t.test('byte by byte, behind a preface', async t => {
     Array.from({ length: bytes.length }, (_, index) => index),
     true,
   )
-  t.same(collector.frames, ['4 0 0 ', '0 0 1 616263', '6 0 0 0000000000000000'])
-  t.same(collector.faults, [])
+  t.strictSame(collector.frames, ['4 0 0 ', '0 0 1 616263', '6 0 0 0000000000000000'])
+  t.strictSame(collector.faults, [])
 })
 
 t.test('a preface with one wrong octet is refused at that octet', async t => {
   for (let at = 0; at < PREFACE.length; at++) {
     const bytes = Buffer.from(PREFACE)
     bytes[at]! ^= 1
-    t.same(read(bytes.subarray(0, at + 1), [], true).faults, ['connection 1 0 no HTTP/2 connection preface'])
+    t.strictSame(read(bytes.subarray(0, at + 1), [], true).faults, ['connection 1 0 no HTTP/2 connection preface'])
   }
 })
 
 t.test('the reserved bit of a stream id is ignored', async t => {
   const bytes = frame(FrameType.DATA, 0, 0, Buffer.from('x'))
   bytes.writeUInt32BE(0x80000007, 5)
-  t.same(read(bytes, []).frames, ['0 0 7 78'])
+  t.strictSame(read(bytes, []).frames, ['0 0 7 78'])
 })
 
 t.test('nothing is read behind a connection fault or a refusal', async t => {
   const bad = read(Buffer.concat([frame(6, 0, 0, Buffer.alloc(7)), frame(4, 0, 0)]), [])
-  t.same(bad.faults, ['connection 6 0 PING is not 8 octets long'])
-  t.same(bad.frames, [])
-  t.same(read(Buffer.concat([frame(0xee, 0, 0), frame(4, 0, 0)]), []).frames, [])
+  t.strictSame(bad.faults, ['connection 6 0 PING is not 8 octets long'])
+  t.strictSame(bad.frames, [])
+  t.strictSame(read(Buffer.concat([frame(0xee, 0, 0), frame(4, 0, 0)]), []).frames, [])
 })
 
 t.test('a frame with a stream fault is skipped in any segmentation', async t => {
   const bytes = Buffer.concat([frame(FrameType.PRIORITY, 0, 3, Buffer.alloc(9)), frame(4, 0, 0)])
   for (let cut = 0; cut <= bytes.length; cut++) {
     const collector = read(bytes, [cut])
-    t.same(collector.faults, ['stream 6 3 PRIORITY is not 5 octets long'])
-    t.same(collector.frames, ['4 0 0 '])
+    t.strictSame(collector.faults, ['stream 6 3 PRIORITY is not 5 octets long'])
+    t.strictSame(collector.frames, ['4 0 0 '])
   }
 })
 

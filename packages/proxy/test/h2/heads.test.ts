@@ -71,7 +71,7 @@ for (const [title, fields] of MALFORMED) {
     const rig = readyRig('server')
     rig.push(headers(1, fields), headers(3, GET))
     const resets = rig.frames().filter(it => it.type === FrameType.RST_STREAM)
-    t.same(
+    t.strictSame(
       resets.map(it => [it.streamId, it.payload.readUInt32BE(0)]),
       [[1, 1]],
     )
@@ -92,7 +92,7 @@ t.test('requests that are answered by the engine', async t => {
     rig.push(headers(1, fields))
     const [answer] = rig.frames()
     const decoded = newDecoder().decode(answer!.payload, 0, answer!.payload.length)!
-    t.same(
+    t.strictSame(
       pairsOf(decoded),
       [
         [':status', status],
@@ -116,18 +116,18 @@ t.test('one value larger than the list limit is refused, not cut', async t => {
     pieces.push(frame(at === 0 ? FrameType.HEADERS : FrameType.CONTINUATION, flags, 1, bytes.subarray(at, at + 16_384)))
   }
   rig.push(...pieces)
-  t.same(rig.refusals, ['431 header fields of more than 65536 bytes, 32 for each one included'])
+  t.strictSame(rig.refusals, ['431 header fields of more than 65536 bytes, 32 for each one included'])
 })
 
 t.test('an answer of the engine ends an upload', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, [':method', 'POST', ...S, ':path', `/${'x'.repeat(8192)}`, ...A], 0))
-  t.same(
+  t.strictSame(
     rig.frames().map(it => it.type),
     [FrameType.HEADERS, FrameType.RST_STREAM],
   )
   rig.push(frame(FrameType.DATA, 0, 1, Buffer.alloc(100)))
-  t.same(rig.frames(), [], 'frames in flight are ignored')
+  t.strictSame(rig.frames(), [], 'frames in flight are ignored')
 })
 
 function headOf(...fields: string[]): Http2RequestHead {
@@ -168,7 +168,7 @@ t.test('a head provides the values that an exchange needs', async t => {
   t.equal(head.expectsContinue, true)
   const seen: string[] = []
   head.forEach((name, value) => void seen.push(`${name}=${value}`))
-  t.same(seen, ['host=A.Example:81', 'cookie=a=1', 'cookie=b=2', 'x-y=1', 'x-y=2', 'expect=100-Continue'])
+  t.strictSame(seen, ['host=A.Example:81', 'cookie=a=1', 'cookie=b=2', 'x-y=1', 'x-y=2', 'expect=100-Continue'])
 })
 
 t.test('sloppy client input is repaired as in HTTP/1.1', async t => {
@@ -178,7 +178,7 @@ t.test('sloppy client input is repaired as in HTTP/1.1', async t => {
   rig.push(headers(1, odd), headers(3, odd))
   for (const { request } of rig.requests) {
     t.equal(request?.target, '/%C3%A4?q=%E9')
-    t.same(pairsOf(request?.fields ?? []).slice(4), [
+    t.strictSame(pairsOf(request?.fields ?? []).slice(4), [
       ['x-a', 'b'],
       ['x-blank', ''],
     ])
@@ -197,7 +197,7 @@ t.test('expectations', async t => {
   for (const [values, expectsContinue, kept] of rows) {
     const head = headOf(...M, ...S, ...P, ...A, ...values.flatMap(value => ['expect', value]))
     t.equal(head.expectsContinue, expectsContinue)
-    t.same(
+    t.strictSame(
       head.fields.filter(({ name }) => name === 'expect').map(({ value }) => value),
       kept,
     )
@@ -241,7 +241,7 @@ t.test('fields that break a rule cannot be sent', async t => {
   ]) {
     t.throws(() => stream!.sendHead([new HeaderField(':status', '200'), bad], true), { code: 'WTR_BAD_HEADER' })
   }
-  t.same(rig.frames(), [], 'nothing was sent')
+  t.strictSame(rig.frames(), [], 'nothing was sent')
   stream!.sendHead(fieldsOf(':status', '200'), true)
   t.equal(rig.frames().length, 1, 'and the stream is still good')
 })

@@ -72,7 +72,7 @@ t.test('RFC 7541 appendix C.2: single representations', async t => {
   ] as const
   for (const [name, encoded, field, value, tableBytes] of rows) {
     const decoder = newDecoder()
-    t.same(decodeHex(decoder, encoded), [[field, value]], name)
+    t.strictSame(decodeHex(decoder, encoded), [[field, value]], name)
     t.equal(decoder.tableBytes, tableBytes, `${name}: table`)
   }
   const never = newDecoder().decode(hex('100870617373776f726406736563726574'), 0, 17)
@@ -179,7 +179,7 @@ t.test('RFC 7541 appendix C.3 to C.6: sequences', async t => {
   for (const [name, tableBytes, lists, sizes, encoded] of rows) {
     const decoder = newDecoder({ tableBytes })
     for (const [index, list] of lists.entries()) {
-      t.same(decodeHex(decoder, encoded[index]!), list, `${name}, ${index + 1}`)
+      t.strictSame(decodeHex(decoder, encoded[index]!), list, `${name}, ${index + 1}`)
       t.equal(decoder.tableBytes, sizes[index], `${name}, ${index + 1}: table`)
     }
   }
@@ -267,7 +267,7 @@ t.test('a bomb is decoded to its end but not collected', async t => {
   const references = Buffer.alloc(16_000, 0xbe)
   t.equal(decoder.decode(references, 0, references.length)?.length, 3, 'of 48 MB of fields in 16 kB')
   t.match(decoder.excess, /more than 10000 bytes/)
-  t.same(decodeHex(decoder, '82'), [[':method', 'GET']], 'the table is intact')
+  t.strictSame(decodeHex(decoder, '82'), [[':method', 'GET']], 'the table is intact')
   t.equal(decoder.excess, '')
 })
 
@@ -284,13 +284,13 @@ t.test('all cookies count as one field, and become one when there are many', asy
     return pairsOf(decoder.decode(block, 0, block.length) ?? []) as [string, string][]
   }
   const few = ['x-a', '1', 'cookie', 'a=1', 'cookie', 'b=2']
-  t.same(decode(few), [
+  t.strictSame(decode(few), [
     ['x-a', '1'],
     ['cookie', 'a=1'],
     ['cookie', 'b=2'],
   ])
   const many = Array.from({ length: 150 }, (_, i) => `c${i}=v`)
-  t.same(decode(['x-a', '1', ...many.flatMap(value => ['cookie', value]), 'x-b', '2', 'x-c', '3']), [
+  t.strictSame(decode(['x-a', '1', ...many.flatMap(value => ['cookie', value]), 'x-b', '2', 'x-c', '3']), [
     ['x-a', '1'],
     ['cookie', many.join('; ')],
     ['x-b', '2'],

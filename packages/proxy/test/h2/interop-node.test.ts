@@ -84,7 +84,7 @@ t.test('node client: the tables of both sides stay equal over many requests', as
       if (answer.headers[`echo-${name}`] !== value) wrong.push(`round ${round}: ${name}`)
     }
   }
-  t.same(wrong, [], `${fields} fields came back`)
+  t.strictSame(wrong, [], `${fields} fields came back`)
   t.ok(fields > 1_000)
 })
 
@@ -254,7 +254,7 @@ t.test('node server: many fields, over many requests', async t => {
       if (echoed.get(`echo-${headers[i]}`) !== headers[i + 1]) wrong.push(`round ${round}: ${headers[i]}`)
     }
   }
-  t.same(wrong, [], 'every field came back')
+  t.strictSame(wrong, [], 'every field came back')
 })
 
 t.test('node server: 5 MiB up and down with trailers, and 100 streams at once', async t => {
@@ -262,7 +262,7 @@ t.test('node server: 5 MiB up and down with trailers, and 100 streams at once', 
   const body = pattern(5 * MIB, 3)
   const large = await client.exchange({ method: 'POST', path: '/', body, trailers: ['x-sum', '7'] })
   t.ok(large.body.equals(body))
-  t.same(large.events.slice(-2), ['trailers [["x-sum","7"]]', 'end'])
+  t.strictSame(large.events.slice(-2), ['trailers [["x-sum","7"]]', 'end'])
   const many = await Promise.all(
     Array.from({ length: 100 }, (_, index) =>
       client.exchange({ method: 'POST', path: '/', body: pattern(index * 900, index) }),
@@ -285,7 +285,7 @@ t.test('node server: reset, early answer and goaway', async t => {
   const cut = await client.exchange({ method: 'GET', path: '/cut' })
   t.match(cut.lastReset, { cause: 'peer', code: ErrorCode.ENHANCE_YOUR_CALM })
   const bye = await client.exchange({ method: 'GET', path: '/bye' })
-  t.same(bye.events, ['head 204', 'end'])
+  t.strictSame(bye.events, ['head 204', 'end'])
   t.equal((await client.closed).code, ErrorCode.NO_ERROR)
   t.equal(client.connection.canRequest, false)
 })

@@ -22,14 +22,14 @@ const goaway = (lastStreamId: number, code: number): Buffer => frame(FrameType.G
 t.test('a request and its response, frame by frame', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0), data(1, 'ab'), data(1, 'c', Flag.END_STREAM))
-  t.same(rig.recorders[0]!.events, ['data', 'end'])
+  t.strictSame(rig.recorders[0]!.events, ['data', 'end'])
   const [stream] = rig.requests
   stream!.sendInterim(fieldsOf(':status', '103', 'link', '</a>'))
   stream!.sendHead(fieldsOf(':status', '200', 'x-a', 'b'), false)
   stream!.sendData(Buffer.from('xyz'), 0, 3)
   stream!.sendTrailers(fieldsOf('grpc-status', '0'))
   const frames = rig.frames()
-  t.same(
+  t.strictSame(
     frames.map(it => [it.type, it.flags, it.streamId]),
     [
       [FrameType.HEADERS, Flag.END_HEADERS, 1],
@@ -40,7 +40,7 @@ t.test('a request and its response, frame by frame', async t => {
   )
   const decoder = newDecoder()
   const heads = frames.filter(it => it.type === FrameType.HEADERS)
-  t.same(
+  t.strictSame(
     heads.map(it => pairsOf(decoder.decode(it.payload, 0, it.payload.length)!)),
     [
       [
@@ -62,7 +62,7 @@ t.test('a client receives interim, head, data, trailers and end', async t => {
   const recorder = new Recorder()
   rig.connection.request(fieldsOf(...GET), true, recorder)
   rig.push(headers(1, [':status', '100'], 0), headers(1, [':status', '200'], 0), data(1, 'x'), headers(1, ['a', 'b']))
-  t.same(recorder.events, ['interim 100', 'head 200', 'data', 'trailers [["a","b"]]', 'end'])
+  t.strictSame(recorder.events, ['interim 100', 'head 200', 'data', 'trailers [["a","b"]]', 'end'])
   t.equal(rig.connection.streamCount, 0)
 })
 
@@ -94,7 +94,7 @@ t.test('a client knows which responses have no body', async t => {
     const recorder = new Recorder()
     rig.connection.request(fieldsOf(':method', method, ...GET.slice(2)), true, recorder)
     rig.push(headers(1, [':status', status, 'content-length', '5']))
-    t.same(recorder.events, [`head ${status}`, 'end'], `${method} ${status}`)
+    t.strictSame(recorder.events, [`head ${status}`, 'end'], `${method} ${status}`)
   }
 })
 
@@ -103,11 +103,11 @@ t.test('a head longer than a frame is continued', async t => {
   rig.push(headers(1, GET))
   rig.requests[0]!.sendHead(fieldsOf(':status', '200', 'x-a', 'v'.repeat(40_000)), true)
   const frames = rig.frames()
-  t.same(
+  t.strictSame(
     frames.map(it => it.type),
     [FrameType.HEADERS, FrameType.CONTINUATION, FrameType.CONTINUATION],
   )
-  t.same(
+  t.strictSame(
     frames.map(it => it.flags),
     [Flag.END_STREAM, 0, Flag.END_HEADERS],
   )
@@ -122,7 +122,7 @@ t.test('a peer that takes large frames gets a long head in one', async t => {
   rig.requests[0]!.sendHead(fieldsOf(':status', '200', 'x-a', 'v'.repeat(90_000)), true)
   const [head, ...rest] = rig.frames()
   t.ok(head!.payload.length > 90_000)
-  t.same(rest, [])
+  t.strictSame(rest, [])
 })
 
 t.test('an answer before the request has ended stops the upload without an error', async t => {
@@ -130,24 +130,24 @@ t.test('an answer before the request has ended stops the upload without an error
   rig.push(headers(1, POST, 0), data(1, 'begin'))
   rig.requests[0]!.sendHead(fieldsOf(':status', '413'), true)
   const frames = rig.frames()
-  t.same(
+  t.strictSame(
     frames.map(it => it.type),
     [FrameType.HEADERS, FrameType.RST_STREAM],
   )
   t.equal(frames[1]!.payload.readUInt32BE(0), ErrorCode.NO_ERROR)
   rig.push(data(1, 'more'), data(1, 'end', Flag.END_STREAM))
-  t.same(rig.frames(), [], 'frames in flight are ignored')
+  t.strictSame(rig.frames(), [], 'frames in flight are ignored')
 })
 
 t.test('resets reach the handler once, and only from the other side', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0), headers(3, POST, 0), frame(FrameType.RST_STREAM, 0, 1, uint32(ErrorCode.CANCEL)))
-  t.same(rig.recorders[0]!.events, ['reset peer 8'])
+  t.strictSame(rig.recorders[0]!.events, ['reset peer 8'])
   rig.requests[1]!.reset(ErrorCode.INTERNAL_ERROR)
   rig.requests[1]!.reset(ErrorCode.INTERNAL_ERROR)
-  t.same(rig.recorders[1]!.events, [])
+  t.strictSame(rig.recorders[1]!.events, [])
   const resets = rig.frames().filter(it => it.type === FrameType.RST_STREAM)
-  t.same(
+  t.strictSame(
     resets.map(it => [it.streamId, it.payload.readUInt32BE(0)]),
     [[3, ErrorCode.INTERNAL_ERROR]],
   )
@@ -161,7 +161,7 @@ t.test('a refused request may be sent again', async t => {
     frame(FrameType.RST_STREAM, 0, 1, uint32(ErrorCode.REFUSED_STREAM)),
     frame(FrameType.RST_STREAM, 0, 3, uint32(ErrorCode.CANCEL)),
   )
-  t.same(
+  t.strictSame(
     recorders.map(it => it.lastReset?.isUnprocessed),
     [true, false],
   )
@@ -175,7 +175,7 @@ t.test('a server drains in two steps and loses no request', async t => {
   const [first, ping, ...rest] = rig.frames()
   t.equal(first!.payload.readUInt32BE(0), 2 ** 31 - 1, 'announced')
   t.equal(ping!.type, FrameType.PING)
-  t.same(rest, [])
+  t.strictSame(rest, [])
   rig.push(headers(3, GET))
   t.equal(rig.requests.length, 2, 'a request in flight is served')
   rig.push(frame(FrameType.PING, Flag.ACK, 0, ping!.payload))
@@ -186,7 +186,7 @@ t.test('a server drains in two steps and loses no request', async t => {
   t.equal(rig.requests.length, 2, 'later ones do not')
   t.equal(rig.connection.isOver, false)
   for (const stream of rig.requests) stream.sendHead(fieldsOf(':status', '204'), true)
-  t.same(rig.ends, [{ by: 'us', code: ErrorCode.NO_ERROR, detail: 'drained' }])
+  t.strictSame(rig.ends, [{ by: 'us', code: ErrorCode.NO_ERROR, detail: 'drained' }])
   t.equal(rig.frames().length, 2, 'both answers left before FIN')
   t.equal(rig.io.hasEnded, true)
 })
@@ -206,10 +206,10 @@ t.test('GOAWAY from a server', async t => {
   rig.push(goaway(1, ErrorCode.NO_ERROR))
   t.equal(recorders[1]!.lastReset?.isUnprocessed, true, 'a request it did not see may go elsewhere')
   t.equal(rig.connection.canRequest, false)
-  t.same(recorders[0]!.events, [], 'the other one goes on')
+  t.strictSame(recorders[0]!.events, [], 'the other one goes on')
   rig.push(headers(1, [':status', '204']))
-  t.same(recorders[0]!.events, ['head 204', 'end'])
-  t.same(rig.ends, [{ by: 'peer', code: ErrorCode.NO_ERROR, detail: 'drained' }])
+  t.strictSame(recorders[0]!.events, ['head 204', 'end'])
+  t.strictSame(rig.ends, [{ by: 'peer', code: ErrorCode.NO_ERROR, detail: 'drained' }])
 })
 
 t.test('a client drains: no new requests, and it closes behind the last', async t => {
@@ -232,7 +232,7 @@ t.test('a connection that is cut says nothing and tells every stream', async t =
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0))
   rig.connection.destroy('worker stops')
-  t.same(rig.frames(), [])
+  t.strictSame(rig.frames(), [])
   t.equal(rig.io.isDestroyed, true)
   t.match(rig.recorders[0]!.lastReset, { cause: 'connection', detail: 'worker stops' })
   t.match(rig.ends, [{ by: 'us', detail: 'worker stops' }])
@@ -259,7 +259,7 @@ t.test('a connection error is explained and reported to every stream once', asyn
   const last = rig.frames().at(-1)!
   t.equal(last.payload.readUInt32BE(0), 3)
   t.equal(last.payload.toString('latin1', 8), 'PING is not 8 octets long')
-  for (const recorder of rig.recorders) t.same(recorder.events, ['reset connection 6'])
+  for (const recorder of rig.recorders) t.strictSame(recorder.events, ['reset connection 6'])
   rig.push(headers(5, GET))
   t.equal(rig.requests.length, 2, 'nothing more is read')
 })
@@ -275,7 +275,7 @@ t.test('calls on a closed stream are ignored', async t => {
   stream!.sendTrailers(fieldsOf('a', 'b'))
   stream!.end()
   stream!.reset(ErrorCode.CANCEL)
-  t.same(rig.frames(), [])
+  t.strictSame(rig.frames(), [])
 })
 
 t.test('pings are answered with their payload', async t => {
@@ -310,5 +310,5 @@ t.test('a callback that throws does not silence the other connections', async t 
   scheduler.add({ flush: () => void flushed.push('other') })
   t.throws(() => runs.shift()!(), { message: 'boom' })
   runs.shift()!()
-  t.same(flushed, ['other'])
+  t.strictSame(flushed, ['other'])
 })

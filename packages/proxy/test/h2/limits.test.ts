@@ -83,14 +83,14 @@ t.test('the same at a decent pace is no flood', async t => {
 
 t.test('a bucket allows its burst and then its rate', async t => {
   const bucket = new TokenBucket(3, 10)
-  t.same(
+  t.strictSame(
     [1, 2, 3, 4].map(() => bucket.take(1000)),
     [true, true, true, false],
   )
   t.equal(bucket.take(1050), false)
   t.equal(bucket.take(1100), true)
   t.equal(bucket.take(1100), false)
-  t.same(
+  t.strictSame(
     [1, 2, 3, 4].map(() => bucket.take(90_000)),
     [true, true, true, false],
     'never more than the burst',
@@ -117,7 +117,7 @@ t.test('streams beyond the limit are refused, and their blocks still decoded', a
   )
   rig.push(headers(1, GET), headers(3, GET), indexed)
   const resets = rig.frames().filter(it => it.type === FrameType.RST_STREAM)
-  t.same(
+  t.strictSame(
     resets.map(it => [it.streamId, it.payload.readUInt32BE(0)]),
     [[5, ErrorCode.REFUSED_STREAM]],
   )
@@ -170,7 +170,7 @@ t.test('a client obeys the limit of the server', async t => {
   const rig = readyRig('client')
   rig.push(settings([3, 2]))
   const ask = (): boolean => rig.connection.request(fieldsOf(...GET), true, new Recorder()) !== null
-  t.same([ask(), ask(), ask()], [true, true, false])
+  t.strictSame([ask(), ask(), ask()], [true, true, false])
   t.equal(rig.connection.canRequest, false)
   rig.push(headers(1, [':status', '204']))
   t.equal(ask(), true, 'a stream that ended makes room')
@@ -246,7 +246,7 @@ t.test('a stream whose window stays shut is cut, the others go on', async t => {
     rig.turn()
   }
   t.match(rig.recorders[0]!.events.at(-1), /^reset stalled/)
-  t.same(
+  t.strictSame(
     rig.recorders[1]!.events.filter(it => it.startsWith('reset')),
     [],
     'slow is not stalled',

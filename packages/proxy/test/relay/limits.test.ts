@@ -74,7 +74,7 @@ t.test(
     t.match(text, /cancelled/)
     await pairing.when(() => pairing.outcomes.length === pairing.exchanges.length)
     t.ok(pairing.exchanges.length < 500, 'it ended long before the thousandth')
-    t.same(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['client-gone']))
+    t.strictSame(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['client-gone']))
     t.equal(pairing.proxy.stats().activeExchanges, 0)
   },
 )
@@ -115,7 +115,7 @@ t.test('a head that is too large gets an answer that names the limit; HEAD only 
   t.equal(answer.status, 431)
   t.match(String(answer.body), /^431: more than 104 header fields/)
   const head = await pairing.ask({ method: 'HEAD', headers })
-  t.same([head.status, head.body.length, head.error], [431, 0, null])
+  t.strictSame([head.status, head.body.length, head.error], [431, 0, null])
   t.equal(pairing.exchanges.length, 0)
 })
 
@@ -159,7 +159,7 @@ t.test('more streams than allowed are refused, the others served', async t => {
   const answers = Array.from({ length: 256 }, () => pairing.ask())
   await pairing.when(() => pairing.exchanges.length === 256)
   gate.resolve()
-  t.same(new Set((await Promise.all(answers)).map(({ status }) => status)), new Set([200]))
+  t.strictSame(new Set((await Promise.all(answers)).map(({ status }) => status)), new Set([200]))
 })
 
 t.test('the preface in any pieces; slow, it is given up; nearly it, it is HTTP/1.1 and refused', async t => {

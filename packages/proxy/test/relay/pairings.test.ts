@@ -49,7 +49,7 @@ each('a request without a body', async (t, pairing) => {
   t.equal(answer.headers['content-length'], '5')
   t.equal(answer.headers['x-answer'], 'yes')
   t.equal(answer.headers['x-extra-response'], '1')
-  t.same(answer.headers['set-cookie'], ['a=1'], 'our cookies cannot be forged')
+  t.strictSame(answer.headers['set-cookie'], ['a=1'], 'our cookies cannot be forged')
   t.notOk(answer.headers.connection === 'close')
   t.equal(seenUrl, '/some/path?with=query')
   t.equal(seen.host ?? seen[':authority'], 'service.example')
@@ -74,9 +74,9 @@ each('a response is dated once, and an odd status passes', async (t, pairing) =>
     response.end()
   }
   const dated = await pairing.ask({ path: '/dated' })
-  t.same([dated.status, dated.headers.date], [status, DATE])
+  t.strictSame([dated.status, dated.headers.date], [status, DATE])
   const undated = await pairing.ask()
-  t.same([undated.status, Number.isNaN(Date.parse(String(undated.headers.date)))], [status, false])
+  t.strictSame([undated.status, Number.isNaN(Date.parse(String(undated.headers.date)))], [status, false])
 })
 
 each('a withheld field is told of, and goes on only if the owner puts it back', async (t, pairing) => {
@@ -110,7 +110,7 @@ each('a body is forwarded whole after a look at its first octet', async (t, pair
     t.equal(octets.pop(), body[0])
   }
   t.equal((await pairing.ask({ method: 'GET' })).status, 200)
-  t.same(octets, [undefined], 'nothing to see')
+  t.strictSame(octets, [undefined], 'nothing to see')
 })
 
 each('a field of the request gets another value, if it came over HTTP/2', async (t, pairing) => {
@@ -188,7 +188,8 @@ t.test('h1 to h2c: trailers behind a body with a length, for a client that asks 
   const others = [{}, { te: 'trailersome' }, { te: 'gzip' }]
   for (const headers of others) {
     const answer = await pairing.ask({ headers: headers as Record<string, string> })
-    t.match(answer, { headers: { 'content-length': '5' }, trailers: {}, error: null })
+    t.match(answer, { headers: { 'content-length': '5' }, error: null })
+    t.strictSame(Object.keys(answer.trailers), [])
     t.equal(answer.headers['transfer-encoding'], undefined)
     t.equal(String(answer.body), 'hello')
   }
@@ -218,8 +219,12 @@ each('trailers pass where the protocols carry them', async (t, pairing) => {
   const answer = await pairing.ask({ method: 'POST', body: Buffer.from('1'), isStreamed: true, trailers })
   t.equal(String(answer.body), 'body')
   t.equal(answer.trailers['x-checked'], 'right')
-  t.same(seen, [pairing.backend === 'h2c' ? '42' : undefined, undefined], 'to HTTP/1.1 none, and never what is dropped')
-  if (pairing.client === 'h2' || pairing.backend === 'h2c') t.same(told, ['right'])
+  t.strictSame(
+    seen,
+    [pairing.backend === 'h2c' ? '42' : undefined, undefined],
+    'to HTTP/1.1 none, and never what is dropped',
+  )
+  if (pairing.client === 'h2' || pairing.backend === 'h2c') t.strictSame(told, ['right'])
 })
 
 each('HEAD, 204 and 304 have no body', async (t, pairing) => {
@@ -238,7 +243,7 @@ each('HEAD, 204 and 304 have no body', async (t, pairing) => {
   t.equal(notModified.headers.etag, '"x"')
   t.equal((await pairing.ask({ path: '/empty' })).body.length, 0)
   await pairing.outcome(3)
-  t.same(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['completed']))
+  t.strictSame(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['completed']))
 })
 
 each('interim responses pass', async (t, pairing) => {
@@ -247,7 +252,7 @@ each('interim responses pass', async (t, pairing) => {
     response.end('done')
   }
   const answer = await pairing.ask()
-  t.same(answer.interims, [103])
+  t.strictSame(answer.interims, [103])
   t.equal(String(answer.body), 'done')
 })
 
@@ -463,7 +468,7 @@ each('answers of our own: short, long, streamed, read first', async (t, pairing)
     } else exchange.respond({ status: 404, headers: [['content-type', 'text/plain']], body: 'no' })
   }
   const short = await pairing.ask()
-  t.same([short.status, String(short.body), short.headers['content-type']], [404, 'no', 'text/plain'])
+  t.strictSame([short.status, String(short.body), short.headers['content-type']], [404, 'no', 'text/plain'])
   t.ok(short.headers.date)
   t.ok((await pairing.ask({ path: '/long' })).body.equals(long))
   t.equal(String((await pairing.ask({ path: '/stream' })).body), 'one two')

@@ -24,7 +24,7 @@ for (const client of ['h1', 'h2'] as const) {
       }
       t.equal((await pairing.ask()).status, 200)
       t.equal(pairing.proxy.stats().upstreamConnectsTotal, 1)
-      t.same(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['completed']))
+      t.strictSame(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['completed']))
     })
   }
 

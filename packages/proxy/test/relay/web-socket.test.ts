@@ -80,7 +80,7 @@ t.test('HTTP/2 to HTTP/1.1: an extended CONNECT becomes an upgrade; bytes go bot
   stream.end()
   await once(stream, 'close')
   t.match(await pairing.outcome(), { kind: 'completed', status: 101, tunnelEnd: 'client' })
-  t.same(pairing.statuses, [101])
+  t.strictSame(pairing.statuses, [101])
   t.equal(pairing.proxy.stats().activeExchanges, 0)
 })
 
@@ -148,7 +148,7 @@ t.test('draining closes WebSockets of HTTP/2 clients with 1001, and takes the ot
   pairing.proxy.drain()
   t.equal((await said)[0].toString('latin1'), '\x88\x0c\x03\xe9Going away')
   const frame = await atBackend.promise
-  t.same([frame[0], frame[1]! & 0x80], [0x88, 0x80], 'a close frame, masked')
+  t.strictSame([frame[0], frame[1]! & 0x80], [0x88, 0x80], 'a close frame, masked')
   stream.end(Buffer.from('88820000000003e9', 'hex'))
   await closed
   t.match(await pairing.outcome(), { kind: 'completed', status: 101, tunnelEnd: 'drain' })

@@ -9,10 +9,10 @@ const other = await makeCertificate({ names: ['c.example'] })
 
 t.test('a certificate reports its names and its expiry', async t => {
   const certificate = loadCertificate(pem)
-  t.same(certificate.names, ['a.example', '*.b.example'])
+  t.strictSame(certificate.names, ['a.example', '*.b.example'])
   t.ok(certificate.validFromMs <= Date.now() && certificate.validToMs > Date.now() + 24 * 3_600_000)
   t.match(certificate.fingerprint, /^[0-9A-F]{2}(:[0-9A-F]{2}){31}$/)
-  t.same(loadCertificate({ ...pem, names: ['x.example'] }).names, ['x.example'], 'or for what it is told to')
+  t.strictSame(loadCertificate({ ...pem, names: ['x.example'] }).names, ['x.example'], 'or for what it is told to')
 })
 
 t.test('nothing that prints it shows the key', async t => {
@@ -51,7 +51,7 @@ t.test('session tickets: one key per period, the same wherever the secret is kno
   const secret = Buffer.alloc(32, 7)
   const key = deriveTicketKeys(secret, 1)
   t.equal(key.length, 48)
-  t.same(deriveTicketKeys(secret, TICKET_ROTATION_MS - 1), key)
-  t.notSame(deriveTicketKeys(secret, TICKET_ROTATION_MS), key)
-  t.notSame(deriveTicketKeys(Buffer.alloc(32, 8), 1), key)
+  t.strictSame(deriveTicketKeys(secret, TICKET_ROTATION_MS - 1), key)
+  t.strictNotSame(deriveTicketKeys(secret, TICKET_ROTATION_MS), key)
+  t.strictNotSame(deriveTicketKeys(Buffer.alloc(32, 8), 1), key)
 })

@@ -94,7 +94,7 @@ t.test('over TLS as well', async t => {
   t.ok(await echo(backend, client, randomBytes(1024 * 1024)))
   const closes = [closeOf(client), closeOf(backend)]
   harness.proxy.drain()
-  t.same(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
+  t.strictSame(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
 })
 
 t.test('pings are answered by the other end', async t => {
@@ -159,7 +159,7 @@ t.test('draining closes both sides with 1001, after the current frame', async t 
   const closes = [closeOf(client), closeOf(backend)]
   backend.send(randomBytes(8 * 1024 * 1024))
   const closing = harness.proxy.close(10_000)
-  t.same(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
+  t.strictSame(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
   t.ok(messages.length === 0 || messages[0] === 8 * 1024 * 1024, 'a message is whole, or it is not there')
   t.match(await outcome, { kind: 'completed', status: 101, tunnelEnd: 'drain' })
   await closing
@@ -220,7 +220,7 @@ t.test('both sides get the reason when an idle tunnel is closed', async t => {
   const { harness, client, backend, outcome } = await join(t)
   const closes = [closeOf(client), closeOf(backend)]
   harness.clock.advance(61_000)
-  t.same(await Promise.all(closes), ['1011 Idle timeout', '1011 Idle timeout'])
+  t.strictSame(await Promise.all(closes), ['1011 Idle timeout', '1011 Idle timeout'])
   t.match(await outcome, { tunnelEnd: 'idle' })
 })
 
@@ -232,7 +232,7 @@ t.test('and when they have been there for too long, however busy', async t => {
     harness.clock.advance(50_000)
   }
   harness.clock.advance(1_000)
-  t.same(await Promise.all(closes), ['1001 Maximum age reached', '1001 Maximum age reached'])
+  t.strictSame(await Promise.all(closes), ['1001 Maximum age reached', '1001 Maximum age reached'])
   t.match(await outcome, { tunnelEnd: 'age' })
 })
 
@@ -242,5 +242,5 @@ t.test('sides that are already closing get no second close frame', async t => {
   client.close(4_002, 'mine')
   await closes[1]
   harness.proxy.drain()
-  t.same(await Promise.all(closes), ['4002 mine', '4002 mine'])
+  t.strictSame(await Promise.all(closes), ['4002 mine', '4002 mine'])
 })

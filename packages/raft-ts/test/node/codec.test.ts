@@ -88,7 +88,8 @@ const message: fc.Arbitrary<Message> = fc.oneof(
 t.test('messages of every type come out as they went in', async t => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), messages => {
-      t.same(decodeMessages(encodeMessages(messages)), messages)
+      // fast-check makes some records without a prototype. Their clones are plain objects.
+      t.strictSame(decodeMessages(encodeMessages(messages)), structuredClone(messages))
     }),
     { seed: SEED, numRuns: 300 },
   )

@@ -48,7 +48,7 @@ t.test('D11 of several processes that start at the same instant exactly one gets
   t.teardown(() => rmSync(directory, { recursive: true }))
   const holders = [1, 2, 3, 4].map(() => hold(directory))
   const answers = await Promise.all(holders.map(({ said }) => said))
-  t.same(answers.map(answer => answer.split(' ')[0]).sort(), [
+  t.strictSame(answers.map(answer => answer.split(' ')[0]).sort(), [
     'RAFT_LOG_IN_USE',
     'RAFT_LOG_IN_USE',
     'RAFT_LOG_IN_USE',

@@ -67,7 +67,9 @@ const ledgersWith = (lines: readonly LedgerLine[]): Evidence => ({
 })
 
 t.test('a run that went well is accepted', async t => {
-  t.match(judge(good), { violations: [], entries: 4, terms: 2, acknowledged: 3, lost: 0, keys: 2, longestHistory: 4 })
+  const verdict = judge(good)
+  t.strictSame(verdict.violations, [])
+  t.match(verdict, { entries: 4, terms: 2, acknowledged: 3, lost: 0, keys: 2, longestHistory: 4 })
 })
 
 const [, , secondLine] = applied()
@@ -130,7 +132,7 @@ for (const [story, evidence, violation] of [
 
 t.test('an unanswered operation is explained only by the writes that took effect', async t => {
   const unknown = told(2, { returnMs: undefined, action: { kind: 'unknown', command: second } })
-  t.same(judge(unknown).violations, [])
+  t.strictSame(judge(unknown).violations, [])
   const never = told(2, { returnMs: undefined, action: { kind: 'unknown', command: write(9, 'k', 'nine') } })
   t.match(judge(never).violations.join(), /the history of k/, 'a read of version 2 cannot come from it')
 })

@@ -24,7 +24,7 @@ t.test('a proposal resolves with its result, and every node applies it', async t
   const committed = await cluster.node(1).propose(put('a', '1'))
   t.match(committed, { index: 3, term: 2, result: { kind: 'written', version: 1 } })
   await cluster.until('all are equal', () => cluster.isEqual)
-  t.same(
+  t.strictSame(
     [1, 2, 3].map(id => cluster.member(id).machine.get('a')?.value),
     ['1', '1', '1'],
   )
@@ -258,7 +258,7 @@ t.test('a whole group restarts from its disks with all it had', async t => {
   await cluster.until('one leads', () => cluster.leader !== undefined)
   await cluster.until('all are equal', () => cluster.isEqual)
   for (const { machine } of cluster.running)
-    t.same(
+    t.strictSame(
       machine.map.list('').map(({ key }) => key),
       ['a', 'b', 'c'],
     )
@@ -342,7 +342,7 @@ t.test('C7 D9 a newcomer starts empty, is sent a snapshot that includes it, and 
   await change('addVoter', 4)
   await change('remove', 3)
   await cluster.tick()
-  t.same(cluster.node(4).conf.voters, [1, 2, 4])
+  t.strictSame(cluster.node(4).conf.voters, [1, 2, 4])
   await cluster.stopAll()
 })
 
@@ -364,7 +364,7 @@ t.test('D6 who is left after a change of voters leads again after a power failur
   cluster.member(1).disk.restart('everything unsynced is lost', { next: () => 0, below: () => 0 })
   const node = await cluster.start(1)
   await cluster.until('it leads alone', () => node.role === 'leader')
-  t.same(node.conf.voters, [1])
+  t.strictSame(node.conf.voters, [1])
   await cluster.stopAll()
 })
 

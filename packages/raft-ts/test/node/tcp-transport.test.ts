@@ -93,7 +93,7 @@ for (const [story, serverSecurity, stranger] of [
       other.transport.send([beat(2, to)])
       await other.inbox.until(() => other.inbox.unreachable.length >= attempt)
     }
-    t.same(inbox.messages, [])
+    t.strictSame(inbox.messages, [])
   })
 }
 
@@ -128,7 +128,7 @@ t.test('nothing is sent to an imposter: the peer must be the intended node', asy
     const { transport, inbox: told } = await started(t, 1, own, { peers: new Map([[2, address]]) })
     transport.send([beat(1, 2)])
     await told.until(() => told.unreachable.includes(2))
-    t.same(inbox.messages, [])
+    t.strictSame(inbox.messages, [])
   }
 })
 
@@ -152,7 +152,7 @@ t.test('a member speaks in its own name only, but may pass on requests', async t
   const passedOn: Message = { type: 'MsgReadIndex', from: 3, to: 1, term: 0, readId: 'r' }
   socket.write(Buffer.concat([hello(), messages(...forged, passedOn, beat(2))]))
   await inbox.until(() => inbox.messages.length >= 2)
-  t.same(inbox.messages, [passedOn, beat(2)])
+  t.strictSame(inbox.messages, [passedOn, beat(2)])
   socket.destroy()
 })
 
@@ -187,7 +187,7 @@ for (const [story, bytes] of [
     const socket = connect(address)
     socket.write(bytes)
     await closed(socket)
-    t.same(inbox.messages, [])
+    t.strictSame(inbox.messages, [])
   })
 }
 
@@ -258,7 +258,7 @@ for (const [kind, security] of [
     await there.transport.stop()
     await here.inbox.until(() => here.inbox.gone.length > 0)
     t.equal(here.inbox.gone[0], 2)
-    t.same(there.inbox.gone, [])
+    t.strictSame(there.inbox.gone, [])
   })
 
   t.test(`a peer that loses its connections but still listens is not gone: ${kind}`, async t => {
@@ -277,7 +277,7 @@ for (const [kind, security] of [
       here.transport.send([beat(1, 2)])
       await new Promise<void>(resolve => setImmediate(resolve))
     }
-    t.same(here.inbox.gone, [])
+    t.strictSame(here.inbox.gone, [])
   })
 
   t.test(`an unreachable peer with an outgoing connection is not gone: ${kind}`, async t => {
@@ -302,6 +302,6 @@ for (const [kind, security] of [
       here.transport.send([beat(1, 2)])
       await new Promise<void>(resolve => setImmediate(resolve))
     }
-    t.same(here.inbox.gone, [])
+    t.strictSame(here.inbox.gone, [])
   })
 }

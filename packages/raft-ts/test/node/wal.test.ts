@@ -100,7 +100,7 @@ t.test(
       t.match(error, { code: 'RAFT_LOG_CORRUPT', message: /0000000000000001\.wal is damaged at byte \d+/ })
       t.match(error.message, /join again with an empty directory and a new id/)
       t.ok((error.details.offset as number) <= at, `byte ${at}: ${error.details.offset}`)
-      t.same(disk.bytesOf(lastSegment(disk)), damaged, 'nothing is changed')
+      t.strictSame(disk.bytesOf(lastSegment(disk)), damaged, 'nothing is changed')
     }
   },
 )
@@ -302,7 +302,7 @@ t.test(
       disk.onCall = () => undefined
       disk.restart('everything unsynced is lost', createPrng(1))
       const again = await open(disk)
-      t.same([again.snapshot?.index, again.reader.lastIndex()], expected, what)
+      t.strictSame([again.snapshot?.index, again.reader.lastIndex()], expected, what)
       t.ok(again.reader.initialState().hardState.term >= id.term)
       t.ok(again.reader.initialState().hardState.commit >= id.index)
       const next = again.reader.lastIndex() + 1
@@ -331,7 +331,7 @@ t.test('writes that overlap share one sync; old files go when a snapshot covers 
   t.ok(wal.metrics.segments < many)
   await wal.close()
   const again = await open(disk)
-  t.same([again.reader.firstIndex(), again.reader.lastIndex()], [141, 150])
+  t.strictSame([again.reader.firstIndex(), again.reader.lastIndex()], [141, 150])
   await again.close()
 })
 
@@ -341,5 +341,5 @@ t.test('left-over temporary files are removed', async t => {
   disk.setBytes(`${DIRECTORY}/0000000000000009-0000000000000001.snapshot.tmp`, Buffer.from('half'))
   disk.setBytes(`${DIRECTORY}/0000000000000002.wal.tmp`, Buffer.from('half'))
   await (await open(disk)).close()
-  t.same(disk.names(), [`${DIRECTORY}/0000000000000001.wal`])
+  t.strictSame(disk.names(), [`${DIRECTORY}/0000000000000001.wal`])
 })

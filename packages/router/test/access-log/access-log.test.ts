@@ -278,7 +278,7 @@ t.test('a short line has the main fields, failures and chosen headers, with the 
     return lines[0]
   })
   t.has(full, short)
-  t.same(Object.keys(short), [
+  t.strictSame(Object.keys(short), [
     ...['cid', 'request-time', 'remote-addr', 'method', 'path', 'query-string', 'request-header-x-tenant'],
     ...['instance-id', 'response-header-etag', 'response-content-length', 'status', 'get-instance-latency-ns'],
     ...['retries', 'token', 'principal', 'handle-request-latency-ns'],

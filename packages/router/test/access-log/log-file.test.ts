@@ -108,7 +108,7 @@ t.test('few lines go out after a moment, many at once, all at the end, in order'
   for (const line of numbered(20_000)) append(log, line)
   append(log, 'last')
   await log.close()
-  t.same(linesOf(path), ['first', ...numbered(20_000), 'last'])
+  t.strictSame(linesOf(path), ['first', ...numbered(20_000), 'last'])
   t.match(log.stats(), { path, writtenLines: 20_002, droppedLines: 0, queuedBytes: 0, failures: 0, problem: null })
 })
 
@@ -118,7 +118,7 @@ t.test('half a line that a killed process left does not swallow the next', async
   const { log } = logIn(t, { path })
   append(log, 'next')
   await log.close()
-  t.same(linesOf(path), ['{"whole":1}', '{"tor', 'next'])
+  t.strictSame(linesOf(path), ['{"whole":1}', '{"tor', 'next'])
 })
 
 t.test('a file of its full size is put aside, and so many are kept', async t => {
@@ -147,8 +147,8 @@ t.test('a file that somebody moves away is followed by a new one', async t => {
   nowMs = 5_000
   append(log, 'new')
   await log.close()
-  t.same(linesOf(`${path}.moved`), ['old'])
-  t.same(linesOf(path), ['new'])
+  t.strictSame(linesOf(`${path}.moved`), ['old'])
+  t.strictSame(linesOf(path), ['new'])
 })
 
 t.test('a disk that takes a write in pieces gets every byte once', async t => {
@@ -195,7 +195,7 @@ for (const [story, failure] of [
     const written = disk.contents.get(path)!.split('\n').slice(0, -1)
     t.equal(written.filter(text => text === line).length, sent - lost, 'what was kept is there, once')
     const notices = written.filter(text => text !== line)
-    t.same(
+    t.strictSame(
       notices.map(text => JSON.parse(text)),
       [{ 'request-type': 'log-lines-dropped', dropped: lost, 'dropped-total': lost }],
     )
@@ -220,7 +220,7 @@ t.test('a write that fails half way is neither lost nor torn in another file', a
   mock.timers.tick(1_000)
   await log.close()
   const written = disk.contents.get(path)!.split('\n')
-  t.same(
+  t.strictSame(
     written.filter(text => /^line \d$/.test(text)),
     numbered(5),
   )

@@ -50,10 +50,10 @@ t.test('a request that is over is over here, or at whoever keeps it', async t =>
   const w = new World()
   w.held.add('r-1')
   w.followUp.onOver(ticket)
-  t.same([...w.held], [])
-  t.same(w.asked, [])
+  t.strictSame([...w.held], [])
+  t.strictSame(w.asked, [])
   w.followUp.onOver(ticket)
-  t.same(w.asked, ['async-complete {"requestId":"r-1"}'])
+  t.strictSame(w.asked, ['async-complete {"requestId":"r-1"}'])
 })
 
 for (const [story, change, isAdopted] of [
@@ -69,7 +69,7 @@ for (const [story, change, isAdopted] of [
     const w = new World()
     Object.assign(w, change)
     await w.work()
-    t.same(w.adopted, isAdopted ? ['r-1'] : [])
+    t.strictSame(w.adopted, isAdopted ? ['r-1'] : [])
   })
 
 t.test('whoever keeps a slot is not looked for all the time', async t => {
@@ -83,5 +83,5 @@ t.test('whoever keeps a slot is not looked for all the time', async t => {
   w.answers = [false]
   await w.work()
   t.equal(w.asked.length, 2)
-  t.same(w.adopted, ['r-1'], 'its router was lost meanwhile')
+  t.strictSame(w.adopted, ['r-1'], 'its router was lost meanwhile')
 })

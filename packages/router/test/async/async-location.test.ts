@@ -31,7 +31,7 @@ for (const [story, location, kind, target] of [
   ['long once it is resolved', `${'a'.repeat(LOCATION_CHARS_MAX)}`, 'none', ''],
 ] as const)
   t.test(`a location that is ${story}`, async t => {
-    t.same(judgeLocation(location, BASE), { kind, target })
+    t.strictSame(judgeLocation(location, BASE), { kind, target })
   })
 
 t.test('protocols and addresses of every kind', async t => {
@@ -43,5 +43,5 @@ t.test('protocols and addresses of every kind', async t => {
 })
 
 t.test('a request for a path that begins with two slashes does not move the origin', async t => {
-  t.same(judgeLocation('/status', { ...BASE, target: '//example.com/x' }), { kind: 'own', target: '/status' })
+  t.strictSame(judgeLocation('/status', { ...BASE, target: '//example.com/x' }), { kind: 'own', target: '/status' })
 })

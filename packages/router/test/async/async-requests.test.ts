@@ -91,7 +91,7 @@ t.test('the instance is asked as the service, at the path that it named', async 
   const w = world(t)
   working(w)
   await w.fire()
-  t.same(w.statusQuestions, [
+  t.strictSame(w.statusQuestions, [
     {
       protocol: 'http',
       host: '127.0.0.1',
@@ -223,8 +223,8 @@ t.test('on a slot that another router lent: it stays with us until the work is o
   accepted(fake, '/status')
   fake.end(completed(202))
   t.match(w.counts, held)
-  t.same(released, [])
+  t.strictSame(released, [])
   w.asyncRequests.complete('r-1')
-  t.same(released, [`${ID}.z success`])
+  t.strictSame(released, [`${ID}.z success`])
   t.match(w.counts, over)
 })

@@ -18,15 +18,15 @@ function read(url: string, by: AsyncTickets = tickets) {
 t.test('what was sealed is read, by every router of the cluster', async t => {
   const url = tickets.urlOf('status', ticket)
   t.match(url, /^\/waiter-async\/v2\/status\/r-1\/[\w.-]+\/async\/status\?request-id=1$/)
-  t.same(read(url, new AsyncTickets(boxOf('one'))), { about: 'status', ticket })
+  t.strictSame(read(url, new AsyncTickets(boxOf('one'))), { about: 'status', ticket })
   t.notMatch(url, /127|10001|waiter-service|router-9/, 'neither address nor names')
   const result = tickets.urlOf('result', { ...ticket, location: '/' })
-  t.same(read(result), { about: 'result', ticket: { ...ticket, location: '/' } })
+  t.strictSame(read(result), { about: 'result', ticket: { ...ticket, location: '/' } })
 })
 
 t.test('the longest location', async t => {
   const location = `/${'a'.repeat(LOCATION_CHARS_MAX - 1)}`
-  t.same(read(tickets.urlOf('status', { ...ticket, location }))?.ticket.location, location)
+  t.strictSame(read(tickets.urlOf('status', { ...ticket, location }))?.ticket.location, location)
 })
 
 t.test('a client may add to the query, and change nothing else', async t => {

@@ -91,7 +91,7 @@ t.test('an ejection is told with what is left of it, and taken back when it ends
   const runtime = world.open('s')
   world.fail(runtime, 's.a')
   world.gossip.join(world.member)
-  t.same(world.member.said, ['ejected/s.a', 'loop-p99-ms'], 'also what happened before it joined')
+  t.strictSame(world.member.said, ['ejected/s.a', 'loop-p99-ms'], 'also what happened before it joined')
   t.equal(world.member.rows.get('me')!.get('ejected/s.a')!.ttlMs, DEFAULT_EJECTION.baseMs)
   const slot = runtime.machine.reserveOn('s.b')!
   world.fail(runtime, 's.c')
@@ -101,7 +101,7 @@ t.test('an ejection is told with what is left of it, and taken back when it ends
   world.nowMs += DEFAULT_EJECTION.baseMs
   runtime.machine.expire(world.nowMs)
   runtime.armTimer()
-  t.same(world.member.said, ['loop-p99-ms'])
+  t.strictSame(world.member.said, ['loop-p99-ms'])
 })
 
 t.test(
@@ -111,16 +111,16 @@ t.test(
     world.gossip.join(world.member)
     const runtime = world.open('s')
     runtime.eject('s.a', 100)
-    t.same(world.member.said, ['loop-p99-ms'])
+    t.strictSame(world.member.said, ['loop-p99-ms'])
     world.member.entriesMax = 2
     for (const id of ['s.b', 's.c']) world.fail(runtime, id)
-    t.same(world.member.said, ['ejected/s.b', 'loop-p99-ms'])
+    t.strictSame(world.member.said, ['ejected/s.b', 'loop-p99-ms'])
     t.equal(world.gossip.unshared, 1)
     const silent = new World(t, { sharesEjections: false })
     silent.gossip.join(silent.member)
     const other = silent.open('s')
     silent.fail(other, 's.a')
-    t.same(silent.member.said, ['loop-p99-ms'])
+    t.strictSame(silent.member.said, ['loop-p99-ms'])
     silent.accuse('x', 'x', 's.b')
     t.equal(doubted(other), '')
   },
@@ -132,13 +132,13 @@ t.test('advice reaches services that are here, and those that come later', async
   const early = world.open('early')
   world.accuse('x', 'x', 'early.a', 'late.b')
   const late = world.open('late')
-  t.same([doubted(early), doubted(late)], ['a', 'b'])
-  t.same([usable(early), usable(late)], ['abc', 'abc'], 'one accuser takes nothing away')
+  t.strictSame([doubted(early), doubted(late)], ['a', 'b'])
+  t.strictSame([usable(early), usable(late)], ['abc', 'abc'], 'one accuser takes nothing away')
   world.accuse('y', 'y', 'late.b')
   t.equal(usable(late), 'ac')
   world.accuse('y', 'y')
   t.equal(usable(late), 'abc', 'it has taken it back')
-  t.same(world.member.said, ['loop-p99-ms'], 'advice is not passed on')
+  t.strictSame(world.member.said, ['loop-p99-ms'], 'advice is not passed on')
 })
 
 t.test('routers of one node are one accuser', async t => {
@@ -147,7 +147,7 @@ t.test('routers of one node are one accuser', async t => {
   const runtime = world.open('s')
   world.accuse('x-worker-1', 'x', 's.a')
   world.accuse('x-worker-2', 'x', 's.a')
-  t.same([doubted(runtime), usable(runtime)], ['a', 'abc'])
+  t.strictSame([doubted(runtime), usable(runtime)], ['a', 'abc'])
 })
 
 t.test('who is dead, and everybody once this router is out of the group, advises nothing', async t => {
@@ -203,7 +203,7 @@ t.test('load is told at intervals: the busiest services, and only what has chang
   ]
   for (const runtime of [one, two, two, three, three]) runtime.accept()
   world.gossip.join(world.member)
-  t.same(world.member.said, ['load/three', 'load/two', 'loop-p99-ms'])
+  t.strictSame(world.member.said, ['load/three', 'load/two', 'loop-p99-ms'])
   t.equal(world.member.rows.get('me')!.get('load/two')!.value, '2 0')
   const { length } = world.member.writes
   mock.timers.tick(3 * SETTINGS.loadIntervalMs)
@@ -211,7 +211,7 @@ t.test('load is told at intervals: the busiest services, and only what has chang
   two.finish()
   two.finish()
   mock.timers.tick(SETTINGS.loadIntervalMs)
-  t.same(world.member.said, ['load/one', 'load/three', 'loop-p99-ms'])
+  t.strictSame(world.member.said, ['load/one', 'load/three', 'loop-p99-ms'])
   world.gossip.stop()
   mock.timers.tick(3 * SETTINGS.loadIntervalMs)
 })
@@ -230,11 +230,11 @@ t.test('routers that the leader names are looked for, the dead are not', async t
     peers: { isFull: true, peers, dead: [] },
   })
   world.gossip.join(world.member)
-  t.same(world.member.seeds, ['a:2', 'c:2'])
+  t.strictSame(world.member.seeds, ['a:2', 'c:2'])
   world.gossip.applyPeers({ isFull: false, peers: [], dead: ['x'] })
-  t.same(world.member.seeds, ['c:2'])
+  t.strictSame(world.member.seeds, ['c:2'])
   world.gossip.applyPeers({ isFull: true, peers: [], dead: [] })
-  t.same(world.member.seeds, [])
+  t.strictSame(world.member.seeds, [])
 })
 
 t.test('few lines tell of many changes', async t => {
@@ -255,16 +255,18 @@ const untoldOf = (fields: object): number => (fields as { untold?: number }).unt
 
 t.test('/state/gossip shows who is there and what each says', async t => {
   const world = new World(t)
-  t.same(renderGossip(undefined, SHOW), { 'enabled?': false, 'member?': false })
-  t.same(renderGossip(world.gossip, SHOW), { 'enabled?': true, 'member?': false })
+  t.strictSame(renderGossip(undefined, SHOW), { 'enabled?': false, 'member?': false })
+  t.strictSame(renderGossip(world.gossip, SHOW), { 'enabled?': true, 'member?': false })
   world.gossip.introduce({ routerId: 'r', nodeId: 'n', version: '1', httpUrl: 'http://h', peerAddress: 'p:1' })
   world.gossip.join(world.member)
   const other: Member = { id: 'x', address: 'x:1', incarnation: 7, state: 'suspect', sinceMs: 0 }
   world.member.others = [other]
   world.accuse('x', 'x', 's.a')
-  t.match(renderGossip(world.gossip, SHOW), {
+  const shown = renderGossip(world.gossip, SHOW) as { self: { loads: unknown } }
+  t.strictSame(shown.self.loads, {})
+  t.match(shown, {
     id: 'me',
-    self: { 'router-id': 'r', node: 'n', 'http-url': 'http://h', loads: {} },
+    self: { 'router-id': 'r', node: 'n', 'http-url': 'http://h' },
     members: {
       x: {
         state: 'suspect',

@@ -87,7 +87,7 @@ t.test('an outage holds back the services of one platform, and says why', async 
   west.isDown = true
   const instance = await view.until('the outage', () => view.instances('w').find(one => one.isPlatformDown))
   t.match(instance, { state: 'healthy', extra: { platform: 'west' } })
-  t.same(
+  t.strictSame(
     platforms.map(({ outage }) => outage?.reason),
     [undefined, 'connection refused'],
   )
@@ -95,7 +95,7 @@ t.test('an outage holds back the services of one platform, and says why', async 
   await t.rejects(scheduler.create(define('new', 'west'), 1, FENCE), { message: TROUBLE, retryable: true })
   await scheduler.create(define('e'), 1, FENCE)
   await view.untilHealthy('e', 1)
-  t.same(
+  t.strictSame(
     ['w', 'new', 'e'].map(id => view.services.get(id)?.startTrouble ?? null),
     [TROUBLE, TROUBLE, null],
   )
@@ -122,7 +122,7 @@ t.test('a leader that is elected during an outage keeps the instances of its pre
   west.machine.delete('w')
   west.isDown = false
   await view.until('the real listing', () => !view.services.has('w'))
-  t.same([...view.services.keys()], ['e'])
+  t.strictSame([...view.services.keys()], ['e'])
 })
 
 t.test('an old checkpoint is not used', async t => {
@@ -152,12 +152,12 @@ t.test('a service stays where it runs, and is deleted everywhere', async t => {
   await scheduler.create(define('moved'), 1, FENCE)
   await scheduler.scale('moved', 2, FENCE)
   t.equal(west.machine.services.get('moved')?.requested, 2)
-  t.same(
+  t.strictSame(
     view.instances('twice').map(({ extra }) => extra),
     [{ platform: 'west' }],
   )
   await scheduler.delete('twice', FENCE)
-  t.same(
+  t.strictSame(
     [east, west].map(({ machine }) => [...machine.services.keys()]),
     [[], ['moved']],
   )

@@ -37,7 +37,7 @@ t.test('a draining host gets no new instances, and its instances are marked for 
   await untilLeaving('a')
   await fleet.scale('s', 7, FENCE)
   await view.untilHealthy('s', 7)
-  test.same(
+  test.strictSame(
     hosts.map(host => host.requested('s')),
     [1, 3, 3],
   )
@@ -58,7 +58,7 @@ t.test('hosts that all drain keep what they run, and start what is asked for', a
   await untilLeaving()
   await fleet.scale('s', 4, FENCE)
   await view.untilHealthy('s', 4)
-  test.same(leaving(), [])
+  test.strictSame(leaving(), [])
 })
 
 t.test('a host is evacuated only while another reachable host can take its instances', async test => {

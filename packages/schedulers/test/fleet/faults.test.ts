@@ -35,7 +35,7 @@ t.test('instances of one service are spread, and each says where it is', async t
   await fleet.create(SERVICE, 2, FENCE)
   await fleet.scale('s', 4, FENCE)
   const healthy = await view.untilHealthy('s', 4)
-  test.same(hosts.map(host => host.requested('s')).sort(), [1, 1, 2])
+  test.strictSame(hosts.map(host => host.requested('s')).sort(), [1, 1, 2])
   for (const record of healthy) test.equal(record.extra['fleet/host-id'], record.host)
   test.equal(view.services.get('s')?.requested, 4)
 })
@@ -89,7 +89,7 @@ t.test('a host that is cut off: its instances stay, are not stopped, and count u
     a.orders.some(({ name }) => name === 'kill' || name === 'delete'),
     'it was told to stop nothing',
   )
-  test.same(await fleet.kill({ ...lost, graceMs: 0, reason: 'surplus' }, FENCE), { kind: 'killed' })
+  test.strictSame(await fleet.kill({ ...lost, graceMs: 0, reason: 'surplus' }, FENCE), { kind: 'killed' })
 })
 
 t.test('a service all of whose hosts are given up can be started elsewhere', async test => {
@@ -178,10 +178,10 @@ t.test('instances that full hosts refuse go round until a host has room', async 
   timers.fastForward(test, 500)
   await view.until('the last host to refuse', () => c.requested('s') === 1)
   roomy = a
-  test.same(hostsOf(await view.untilHealthy('s', 1)), ['a'])
+  test.strictSame(hostsOf(await view.untilHealthy('s', 1)), ['a'])
   await view.until('the end of the refusal', () => view.services.get('s')?.noRoom === undefined)
   const counts = view.history.flatMap(event => (event.kind === 'service' ? event.requested : []))
-  test.same(new Set(counts), new Set([1]), 'its count does not change meanwhile')
+  test.strictSame(new Set(counts), new Set([1]), 'its count does not change meanwhile')
 })
 
 t.test('an order that every host would refuse is not tried on other hosts', async test => {
@@ -202,7 +202,7 @@ t.test(
     test.not(healthy?.host, 'a')
     test.notOk(a.has('s'))
     const counts = view.history.flatMap(event => (event.kind === 'service' ? [event.requested] : []))
-    test.same([...new Set(counts)], [1])
+    test.strictSame([...new Set(counts)], [1])
   },
 )
 
@@ -272,7 +272,7 @@ t.test('orders of a deposed leader are refused by every host that its successor 
   await successor.scale('s', 6, { term: FENCE.term + 1 })
   await test.rejects(fleet.scale('s', 9, FENCE), { code: 'WTR_FENCED' })
   await test.rejects(fleet.delete('s', FENCE), { code: 'WTR_FENCED' })
-  test.same(
+  test.strictSame(
     hosts.map(host => host.requested('s')),
     [2, 2, 2],
   )

@@ -44,7 +44,7 @@ const TABLE: readonly [story: string, hosts: readonly HostLoad[], count: number,
 ]
 for (const [story, hosts, count, want] of TABLE)
   t.test(story, async test => {
-    test.same(Object.fromEntries(chooseHosts(hosts, count, DEMAND)), want)
+    test.strictSame(Object.fromEntries(chooseHosts(hosts, count, DEMAND)), want)
   })
 
 t.test('any hosts: every instance has a place, and where there is room the spread is even', async test => {
@@ -86,7 +86,7 @@ const CONTACTS = [
 ] as const
 for (const [silentSinceMs, nowMs, contact, nextMs] of CONTACTS)
   t.test(`silent since ${silentSinceMs}, at ${nowMs}: ${contact}`, async test => {
-    test.same(judgeContact(silentSinceMs, nowMs, LIMITS), { contact, nextMs })
+    test.strictSame(judgeContact(silentSinceMs, nowMs, LIMITS), { contact, nextMs })
   })
 
 t.test('a host where a service failed is avoided for 10 s, then twice as long, until it starts there', async test => {

@@ -61,7 +61,7 @@ t.test('an instance that keeps failing its health checks is handed back to the d
   status = 503
   timers.fastForward(t, 60_000)
   t.match(await view.untilEnded('s', 's.1'), { state: 'failed', message: 'Failed 5 health checks in a row' })
-  t.same(calls, ['healthy', 'given up'])
+  t.strictSame(calls, ['healthy', 'given up'])
   t.equal(inventory.findRunning(FACTS), undefined)
 })
 
@@ -82,13 +82,13 @@ t.test('failures become an outage after a second, and one success ends it', asyn
   t.equal(reachability.outage, null)
   nowMs += 1_000
   reachability.failed('refused')
-  t.same(reachability.outage, { sinceMs: 5_000, reason: 'refused' })
+  t.strictSame(reachability.outage, { sinceMs: 5_000, reason: 'refused' })
   reachability.succeeded()
   t.equal(reachability.outage, null)
 })
 
 t.test('retries slow down, up to five seconds', async t => {
-  t.same(
+  t.strictSame(
     [1, 2, 2_000].map(failures => computeRetryDelayMs(failures, 1)),
     [200, 400, 5_000],
   )

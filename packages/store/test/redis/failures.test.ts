@@ -32,7 +32,7 @@ t.test('a watch has no gap when another client writes and connections break', ne
     version = await put(store, 'a', String(count), version)
     changes.push({ kind: 'put', entry: { key: 'a', value: String(count), version } })
   }
-  for (const change of changes) t.same(await watch.next(), change)
+  for (const change of changes) t.strictSame(await watch.next(), change)
 })
 
 t.test('a write whose reply is lost is acknowledged, and applied once', needsRedis, async t => {
@@ -51,7 +51,7 @@ t.test('a late repetition through another client has the first outcome', needsRe
   const first = await store.compareAndSetAll(writes, 'winner')
   t.match(await store.compareAndSetAll(writes, 'loser'), { kind: 'conflict' })
   await put(store, 'a', undefined, (await store.get('a'))?.version)
-  t.same(await other.compareAndSetAll(writes, 'winner'), first)
+  t.strictSame(await other.compareAndSetAll(writes, 'winner'), first)
   t.match(await other.compareAndSetAll(writes, 'loser'), { kind: 'conflict' })
   t.equal(await store.get('a'), undefined)
 })
@@ -69,7 +69,7 @@ t.test('Redis loses its last writes', needsRedis, async t => {
   await redis.restart()
   await t.resolves(untilMirrored({ changed: 'old', deleted: 'old' }), 'watchers go back with it')
   const { fields } = await log.records.waitFor(({ level }) => level === 'warn')
-  t.same((fields.keys as string[]).sort(), ['changed', 'created', 'deleted'], 'the log names the keys')
+  t.strictSame((fields.keys as string[]).sort(), ['changed', 'created', 'deleted'], 'the log names the keys')
 })
 
 t.test('a lost version is not used again, even if no client remembers it', needsRedis, async t => {
@@ -188,7 +188,7 @@ t.test('a write that Redis refuses changes nothing', needsRedis, async t => {
   await redis.call('CONFIG', 'SET', 'maxmemory', 0)
   await redis.call('ACL', 'SETUSER', 'default', '-xadd')
   await t.rejects(put(store, 'a', 'one'), unavailable(/may not run XADD/))
-  t.same(await listAll(await openStore(t, target)), [])
+  t.strictSame(await listAll(await openStore(t, target)), [])
 })
 
 t.test('a copy is loaded while others write, and again when the stream has moved on', needsRedis, async t => {
@@ -219,7 +219,7 @@ t.test('a copy is loaded while others write, and again when the stream has moved
     )
   const isEqual = async () => isDeepStrictEqual(state.list(''), await listAll(store))
   await catchUp()
-  t.same([state.size(), await isEqual()], [550, true])
+  t.strictSame([state.size(), await isEqual()], [550, true])
 
   const fitting = CHANGES_BYTES_MAX / VALUE_BYTES_MAX - 1
   await put(store, 'missed', 'one')

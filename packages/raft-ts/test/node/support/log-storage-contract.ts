@@ -19,8 +19,8 @@ const CONF: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [4], 
 export function createLogStorageContract(t: Test, name: string, create: () => StorageUnderTest): void {
   t.test(`${name}: starts empty`, async t => {
     const log = await create().open()
-    t.same(log.reader.initialState().hardState, { term: 0, vote: 0, commit: 0 })
-    t.same([log.reader.firstIndex(), log.reader.lastIndex()], [1, 0])
+    t.strictSame(log.reader.initialState().hardState, { term: 0, vote: 0, commit: 0 })
+    t.strictSame([log.reader.firstIndex(), log.reader.lastIndex()], [1, 0])
     t.equal(log.snapshot, undefined)
     await log.close()
   })
@@ -40,8 +40,8 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await log.close()
     const again = await under.open()
     sameEntries(t, again, entries)
-    t.same(again.reader.initialState().hardState.term, 2)
-    t.same(again.reader.initialState().hardState.vote, 3)
+    t.strictSame(again.reader.initialState().hardState.term, 2)
+    t.strictSame(again.reader.initialState().hardState.vote, 3)
     await again.write({ hardState: undefined, snapshot: undefined, entries: [entry(4, 2)] })
     under.crash(createPrng(1))
     const third = await under.open()
@@ -81,7 +81,7 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     under.crash(createPrng(4))
     const again = await under.open()
     t.ok(again.reader.initialState().hardState.commit <= 2)
-    t.same(again.reader.initialState().hardState.vote, 2)
+    t.strictSame(again.reader.initialState().hardState.vote, 2)
     sameEntries(t, again, entries(1, 3, 1))
   })
 
@@ -96,10 +96,10 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     t.equal(log.reader.term(6), 1)
     under.crash(createPrng(5))
     const again = await under.open()
-    t.same(again.snapshot, { index: 8, term: 1, conf: CONF })
+    t.strictSame(again.snapshot, { index: 8, term: 1, conf: CONF })
     t.equal(await contentOf(again, again.snapshot!), 'state of 8')
     t.equal(again.reader.lastIndex(), 10)
-    t.same(again.reader.snapshot()?.conf, CONF)
+    t.strictSame(again.reader.snapshot()?.conf, CONF)
     await again.close()
   })
 
@@ -112,8 +112,8 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     t.equal(log.snapshot, undefined, 'received is not installed')
     await log.write({ hardState: state(2, 0, 5), snapshot: id, entries: [entry(6, 2)] })
     const check = async (open: LogStorage): Promise<void> => {
-      t.same(open.snapshot, id)
-      t.same([open.reader.firstIndex(), open.reader.lastIndex()], [6, 6])
+      t.strictSame(open.snapshot, id)
+      t.strictSame([open.reader.firstIndex(), open.reader.lastIndex()], [6, 6])
       sameEntries(t, open, [entry(6, 2)])
       t.equal(await contentOf(open, id), 'from the leader')
     }
@@ -230,7 +230,7 @@ export function readAll(log: LogStorage): readonly Entry[] {
 }
 
 function sameEntries(t: Test, log: LogStorage, expected: readonly Entry[]): void {
-  t.same(readAll(log), expected.map(plain))
+  t.strictSame(readAll(log), expected.map(plain))
 }
 
 function plain(found: Entry): Entry {

@@ -103,19 +103,19 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     for (let commit = 0; commit < 300; commit += 3) first.send([beat(commit), beat(commit + 1), beat(commit + 2)])
     second.send([beat(1, 2, 1)])
     await there.until(() => there.messages.length >= 300)
-    t.same(
+    t.strictSame(
       there.messages.map(message => message.type === 'MsgHeartbeat' && message.commit),
       Array.from({ length: 300 }, (_, at) => at),
     )
     await here.until(() => here.messages.length > 0)
-    t.same(here.messages, [beat(1, 2, 1)])
+    t.strictSame(here.messages, [beat(1, 2, 1)])
   })
 
   t.test(`${name}: an unknown peer is reported at once`, async t => {
     const { first, here } = await start(t)
     first.send([beat(0, 1, 9)])
     await here.until(() => here.unreachable.includes(9))
-    t.same(here.unreachable, [9], 'it is reported')
+    t.strictSame(here.unreachable, [9], 'it is reported')
   })
 
   t.test(`${name}: a full queue drops and reports instead of growing`, async t => {
@@ -142,7 +142,7 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
       await new Promise<void>(resolve => setImmediate(resolve))
     }
     await heard
-    t.same(inbox.messages[0], beat(2))
+    t.strictSame(inbox.messages[0], beat(2))
   })
 
   t.test(`${name}: a snapshot arrives whole, while messages pass it by`, async t => {
@@ -151,7 +151,7 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     const sending = first.sendSnapshot(snapshotMessage, chunksOf(content, 100_000), patient())
     first.send([beat(1)])
     await sending
-    t.same(there.snapshots[0]?.message, snapshotMessage)
+    t.strictSame(there.snapshots[0]?.message, snapshotMessage)
     t.ok(there.snapshots[0]?.bytes.equals(content))
     await there.until(() => there.messages.length === 1)
   })
