@@ -29,8 +29,8 @@ export interface Oddity {
   spoil(draft: Draft, prng: Prng): void
 }
 
-/** The host that all ordinary requests name. */
-export const HOST = 'odd.example'
+/** The host that all ordinary requests name. Under a public name, Waiter would suspect DNS rebinding and refuse them. */
+export const HOST = 'odd.internal'
 /** The token that routes a request whatever its host is. */
 export const TOKEN = 'differential'
 

@@ -29,7 +29,7 @@ const START_LINE: readonly Oddity[] = [
       '*',
       'relative',
       `http://${HOST}/ABS`,
-      'http://other.example/ABS',
+      'http://other.internal/ABS',
       `http://u@${HOST}/ABS`,
       'ftp://a/ABS',
       '',
@@ -175,7 +175,7 @@ const HOSTS: readonly Oddity[] = [
     name: 'no-host',
     spoil: one => dropField(one, 'Host'),
   },
-  oneOf('host-twice', [HOST, 'other.example', ''], (one, host) => {
+  oneOf('host-twice', [HOST, 'other.internal', ''], (one, host) => {
     one.fields.push(field('host', host))
   }),
   oneOf(
@@ -191,8 +191,8 @@ const HOSTS: readonly Oddity[] = [
       'a:',
       '[::1]',
       '[::1',
-      'A.Example',
-      'a.example.',
+      'A.Internal',
+      'a.internal.',
       'a, b',
       'a\\b',
       'a?b',
@@ -418,7 +418,7 @@ const CHUNKS: readonly Oddity[] = [
     [
       'X-Sum: 1\r\n',
       'Content-Length: 5\r\n',
-      'Host: evil.example\r\n',
+      'Host: evil.internal\r\n',
       'Transfer-Encoding: chunked\r\n',
       'nonsense\r\n',
       'X: 1\r\n 2\r\n',
