@@ -1,7 +1,13 @@
 import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import { FOREIGN_ORIGIN, isCorsByToken, type Pipeline } from '@waiter/router'
+import { FOREIGN_ORIGIN, isCorsByToken } from '@waiter/router'
 import type { WaiterHeaders } from '@waiter/services'
+import type { ApiParts } from './api-context.ts'
+
+type AccessParts = Pick<
+  ApiParts,
+  'admission' | 'asyncRequests' | 'authentication' | 'clientFacts' | 'cors' | 'finder' | 'foreignPages'
+>
 
 /** Who may call a path of the API. */
 type Access =
@@ -42,29 +48,29 @@ export type Entry =
 
 /** What a call must pass before its handler sees it: no foreign page, a user where one is needed. */
 export async function enterApi(
-  pipeline: Pipeline,
+  parts: AccessParts,
   exchange: Exchange,
   headers: WaiterHeaders,
   hasPrivateMetrics = false,
 ): Promise<Entry> {
   const { head } = exchange
-  const foreign = refuseForeignCall(pipeline, exchange, headers)
+  const foreign = refuseForeignCall(parts, exchange, headers)
   if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
-  const cors = await corsHeaders(pipeline, exchange)
+  const cors = await corsHeaders(parts, exchange)
   const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
-  const isOpen = access === 'ticket' && pipeline.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
+  const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
-  const entry = await identify(pipeline, exchange, headers)
+  const entry = await identify(parts, exchange, headers)
   // After authentication, because some clients show their key only when they have got a 401.
-  const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(pipeline, exchange, headers)
+  const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(parts, exchange, headers)
   if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
   return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
 }
 
-async function identify(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): Promise<Entry> {
+async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterHeaders): Promise<Entry> {
   const { path } = exchange.head
-  const discovery = BY_TOKEN.has(path) ? await pipeline.discoverAfresh(exchange, headers) : undefined
-  const early = discovery && pipeline.refuseEarly(exchange, discovery)
+  const discovery = BY_TOKEN.has(path) ? await parts.finder.discover(exchange, headers) : undefined
+  const early = discovery && parts.admission.refuseEarly(exchange, discovery)
   // A ping reports maintenance and redirects in its own body.
   if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
   if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
@@ -72,23 +78,19 @@ async function identify(pipeline: Pipeline, exchange: Exchange, headers: WaiterH
   const relevant = ID_PATHS.includes(path)
     ? new Map([...headers].filter(([name]) => name !== 'authentication'))
     : headers
-  const authentication = await pipeline.authentication.authenticate(exchange, relevant, undefined)
+  const authentication = await parts.authentication.authenticate(exchange, relevant, undefined)
   if (authentication.kind === 'refused') {
     // A token that wants HTTPS must not ask for credentials over HTTP.
     const isRedirected = early !== undefined && early.status < 400
     return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
   }
-  const answerHeaders = pipeline.authentication.cookiesFor(
-    authentication,
-    exchange,
-    pipeline.clientFacts.isHttps(exchange),
-  )
+  const answerHeaders = parts.authentication.cookiesFor(authentication, exchange, parts.clientFacts.isHttps(exchange))
   return { isRefused: false, identity: authentication.identity, answerHeaders }
 }
 
-function refuseForeignCall(pipeline: Pipeline, exchange: Exchange, headers: WaiterHeaders): RequestError | undefined {
+function refuseForeignCall(parts: AccessParts, exchange: Exchange, headers: WaiterHeaders): RequestError | undefined {
   const { head } = exchange
-  const { cors, foreignPages } = pipeline
+  const { cors, foreignPages } = parts
   const origin = head.get('origin')
   const mayStart = head.path === PING_PATH && headers.size > 0
   // A foreign page cannot know such an address, unless a service let it ask: the token's rules say what it may read.
@@ -100,25 +102,25 @@ function refuseForeignCall(pipeline: Pipeline, exchange: Exchange, headers: Wait
 }
 
 async function refuseHeaders(
-  pipeline: Pipeline,
+  parts: AccessParts,
   exchange: Exchange,
   headers: WaiterHeaders,
 ): Promise<RequestError | undefined> {
-  const refuse = () => pipeline.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
+  const refuse = () => parts.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
   if (refuse() === undefined) return undefined
   // The host may be a token that was written through another router a moment ago.
-  await pipeline.discoverAfresh(exchange, NO_HEADERS)
+  await parts.finder.discover(exchange, NO_HEADERS)
   return refuse()
 }
 
-async function corsHeaders(pipeline: Pipeline, exchange: Exchange): Promise<readonly HeaderPair[]> {
+async function corsHeaders(parts: AccessParts, exchange: Exchange): Promise<readonly HeaderPair[]> {
   const { head } = exchange
-  const { cors } = pipeline
+  const { cors } = parts
   const origin = head.get('origin')
   if (origin === undefined) return []
   if (cors.isAllowedInApi(exchange, origin)) return cors.answerHeaders(origin, true)
   if (!isCorsByToken(head.path)) return []
-  const discovery = await pipeline.discoverAfresh(exchange, NO_HEADERS)
+  const discovery = await parts.finder.discover(exchange, NO_HEADERS)
   const verdict = cors.judge(exchange, origin, discovery?.metadata['cors-rules'])
   return verdict.isAllowed ? cors.answerHeaders(origin, true) : []
 }

@@ -1,16 +1,24 @@
-import { type HeaderPair, type Identity, schemeOf } from '@waiter/auth'
+import { type ClientFacts, type HeaderPair, type Identity, type RequestAuthentication, schemeOf } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import type { Exchange, ProxyStats } from '@waiter/proxy'
 import {
+  type AdmissionGates,
+  type AsyncRequests,
+  type BackendFields,
+  type Consents,
+  type CorsGate,
   contentTypeOf,
   type Drain,
+  type ForeignPages,
+  type Interstitials,
   type KnownDescriptions,
-  type Pipeline,
+  type OwnAnswers,
   type RequestContext,
   type RouterGossip,
   type RouterMetrics,
   type RouterOptions,
+  type ServiceFinder,
   type ServiceTable,
   type TokenReplica,
 } from '@waiter/router'
@@ -22,7 +30,7 @@ import type { SuspensionService } from './writers/suspension-service.ts'
 import type { Overview } from './status/overview.ts'
 import type { TokenService } from './writers/token-service.ts'
 
-/** What every API handler works with. */
+/** The parts of the router that API handlers use. */
 export interface ApiParts {
   readonly options: RouterOptions
   readonly table: ServiceTable
@@ -32,7 +40,7 @@ export interface ApiParts {
   readonly suspensions: SuspensionService
   readonly descriptions: KnownDescriptions
   readonly drain: Drain
-  /** Undefined: this router does not gossip. */
+  /** Undefined if gossip is off. */
   readonly gossip: RouterGossip | undefined
   readonly metrics: RouterMetrics
   readonly errorCounts: () => ReadonlyMap<string, number>
@@ -40,12 +48,24 @@ export interface ApiParts {
   readonly withdrawals: StoreMirror<WithdrawalRecord>
   /** Undefined until the router is connected. */
   readonly leader: () => LeaderLink | undefined
-  readonly pipeline: () => Pipeline
-  /** Is loaded at first use. */
+  readonly finder: Pick<ServiceFinder, 'discover' | 'resolve'>
+  readonly admission: Pick<AdmissionGates, 'refuseEarly'>
+  readonly authentication: RequestAuthentication
+  readonly clientFacts: ClientFacts
+  readonly foreignPages: ForeignPages
+  readonly cors: CorsGate
+  readonly consents: Pick<Consents, 'issue' | 'read'>
+  readonly interstitials: Pick<Interstitials, 'state'>
+  readonly backendFields: BackendFields
+  readonly ownAnswers: OwnAnswers
+  readonly asyncRequests: AsyncRequests
+  /** Returns the URL at which this client reaches the API. */
+  readonly apiUrlOf: (exchange: Exchange) => string
+  /** Loads the overview on first use. */
   readonly overview: () => Promise<Overview>
 }
 
-/** What the bridge hands to every handler beside the request. */
+/** The values that every handler gets with its request. */
 export interface ApiBindings {
   readonly exchange: Exchange
   readonly context: RequestContext
@@ -67,7 +87,7 @@ export function queryOf(call: ApiCall): Map<string, string[]> {
   return new Map(Object.entries(call.req.queries()))
 }
 
-/** `include=a&include=b` as a set. */
+/** Returns the values of `include=a&include=b` as a set. */
 export function includesOf(call: ApiCall): ReadonlySet<string> {
   return new Set((call.req.queries('include') ?? []).flatMap(value => value.split(',')))
 }
@@ -79,17 +99,17 @@ export function leaderOf(parts: ApiParts): LeaderLink {
   throw new WaiterError('this router is still starting', { code: 'WTR_STARTING', status: 503, retryable: true })
 }
 
-/** The requester's user name, as tokens have it. */
+/** Returns the requester's user name in the form that tokens use. */
 export function userOf(call: ApiCall): string {
   return call.env.identity?.user ?? ''
 }
 
-/** May the requester manage what runs as this user? */
+/** Returns true if the requester may manage services that run as this user. */
 export function mayManage(call: ApiCall, { options }: ApiParts, user: string): boolean {
   return isPermitted('control', roleTowards(call.env.requester, user, options.entitlements))
 }
 
-/** May the requester look inside this service: the values of its variables, what its instances write? */
+/** Returns true if the requester may see this service's environment values and logs. */
 export function mayLookInside(call: ApiCall, { options }: ApiParts, description: ServiceDescription): boolean {
   return mayInspect(call.env.requester, description, options.entitlements)
 }
@@ -108,12 +128,12 @@ export function viewerOf(call: ApiCall, { options }: ApiParts): string {
   throw new WaiterError('Only administrators may view as another user', { code: 'WTR_FORBIDDEN', status: 401, details })
 }
 
-/** @throws WaiterError WTR_FORBIDDEN when the requester may not manage what runs as this user */
+/** @throws WaiterError WTR_FORBIDDEN when the requester may not manage services that run as this user */
 export function requireManager(call: ApiCall, parts: ApiParts, user: string): void {
   if (!mayManage(call, parts, user)) throw notManager(user, 403)
 }
 
-/** The refusal of those who do not manage what runs as this user. */
+/** Creates the error for a requester who may not manage services that run as this user. */
 export function notManager(user: string, status: number): WaiterError {
   const details = { 'run-as-user': user }
   return new WaiterError('User not allowed to manage this service', { code: 'WTR_FORBIDDEN', status, details })
@@ -133,30 +153,30 @@ export function serviceNotFound(id: string): WaiterError {
   })
 }
 
-/** How the client reached this router, for links in answers. */
+/** Returns the scheme and authority that the client used, for links in responses. */
 export function baseUrlOf(call: ApiCall): string {
   const { exchange } = call.env
   return `${schemeOf(exchange)}://${exchange.head.authority}`
 }
 
-/** What a handler returns that answers on the exchange itself. */
+/** A handler returns this marker after it has responded directly on the exchange. */
 export function takenOver(): Response {
   return new Response(null, { headers: { 'x-waiter-streamed': 'true' } })
 }
 
-/** A stored record as people read it. */
+/** Returns a copy of a stored record with its time in ISO 8601. */
 export function withIsoTime<Stored extends { readonly time: number }>(
   stored: Stored,
 ): Omit<Stored, 'time'> & { readonly time: string } {
   return { ...stored, time: new Date(stored.time).toISOString() }
 }
 
-/** A JSON answer with a status that is an answer, not "no such path". */
+/** Creates a JSON response. It is marked, so that a 404 is not mistaken for an unknown path. */
 export function answer(call: ApiCall, status: number, body: unknown, headers: Record<string, string> = {}): Response {
   return call.json(body as never, status as never, { ...headers, 'x-waiter-answered': 'true' })
 }
 
-/** A successful response with a text of Waiter's own. */
+/** Creates a 200 response with a text body. */
 export function answerText(call: ApiCall, text: string, mediaType = 'text/plain'): Response {
   return call.body(text, 200, { 'content-type': contentTypeOf(mediaType, text) })
 }

@@ -61,23 +61,21 @@ export function createApi(parts: ApiParts): Api {
     const methods = endpoints.methodsOf(head.path).join(', ') || ALL_METHODS
     const shown: RequestError =
       error.status === 405 ? { ...error, headers: [...(error.headers ?? []), ['allow', methods]] } : error
-    const pipeline = parts.pipeline()
     const { token } = namedToken(head)
     // An error names the token's owner, which is a part of the token.
-    const isShown = token !== undefined && pipeline.foreignPages.refuseRecord(exchange, token) === undefined
-    pipeline.answerError(exchange, context, shown, isShown ? { token } : {})
+    const isShown = token !== undefined && parts.foreignPages.refuseRecord(exchange, token) === undefined
+    parts.ownAnswers.answerError(exchange, context, shown, isShown ? { token } : {})
   }
 
   /** Undefined: it has been answered already, or goes on by itself. */
   const answer = async (exchange: Exchange, plain: RequestContext): Promise<OwnResponse | undefined> => {
-    const pipeline = parts.pipeline()
     const { request, waiterHeaders: given, refusal } = readRequest(exchange.head)
-    const waiterHeaders = pipeline.foreignPages.withoutOwnToken(exchange, given)
+    const waiterHeaders = parts.foreignPages.withoutOwnToken(exchange, given)
     if (refusal !== undefined) {
       answerError(exchange, plain, refusal)
       return undefined
     }
-    const entry = await enterApi(pipeline, exchange, waiterHeaders, parts.options.hasPrivateMetrics)
+    const entry = await enterApi(parts, exchange, waiterHeaders, parts.options.hasPrivateMetrics)
     const { answerHeaders } = entry
     if (entry.isRefused) {
       if (!exchange.isFinished) answerError(exchange, { ...plain, answerHeaders }, entry.error)
@@ -95,7 +93,7 @@ export function createApi(parts: ApiParts): Api {
         return undefined
       }
       if (response.headers.has('x-waiter-streamed')) return undefined
-      return await toOwnResponse(response, pipeline.ownHeaders(context))
+      return await toOwnResponse(response, parts.ownAnswers.headersOf(context))
     } catch (error) {
       answerFailure(exchange, context, error)
       return undefined

@@ -15,13 +15,13 @@ import type { CorsSettings } from './gates/cors-gate.ts'
 import type { RouterGossipSettings } from './gossip/router-gossip.ts'
 import type { Tracer } from './request/tracer.ts'
 
-/** What a router is made of; the composition root fills it in. */
+/** The settings and dependencies of a router. `startRouter` gives each part the ones that it needs. */
 export interface RouterOptions {
   readonly routerId: string
   readonly nodeId: string
-  /** Which worker of its node, from 1; absent: the only one. */
+  /** The number of this worker in its node, from 1. Absent if the node has only one. */
   readonly worker?: number | undefined
-  /** Asks the other workers of its node what they measured; absent: there are none. */
+  /** Collects the metrics of the node's other workers. Absent if there are none. */
   readonly measureSiblings?: (() => Promise<SiblingMeasures>) | undefined
   readonly services: ServicesConfig
   readonly entitlements: Entitlements
@@ -29,41 +29,41 @@ export interface RouterOptions {
   readonly cors: CorsSettings
   /** How long a consent lasts. */
   readonly consentMaxAgeSecs: number
-  /** Addresses and networks of proxies in front of Waiter that say how clients came (`x-forwarded-proto`). */
+  /** Addresses and networks of the proxies whose `x-forwarded-proto` is trusted. */
   readonly trustedProxies: readonly string[]
   /** `/metrics` needs a login. */
   readonly hasPrivateMetrics?: boolean
-  /** Where this router itself serves https, if it does. */
+  /** Returns this router's HTTPS port, if it has one. */
   readonly httpsPort?: () => number | undefined
   readonly store: KeyValueStore
-  /** Where snapshots wait while they are sent or checked; the system's directory for temporary files when absent. */
+  /** Holds snapshots while they are sent or checked. The default is the system's temporary directory. */
   readonly spoolDirectory?: string
   /** The control nodes, for `/cluster/members`. */
   readonly cluster?: ClusterLink
-  /** Absent: it neither lends slots to other routers nor borrows theirs. */
+  /** Without it, the router neither lends nor borrows slots. */
   readonly createSlotExchange?: (find: FindService) => SlotExchange
   /** Asks the control process of this node. It returns undefined if the node has none. */
   readonly measureControl?: () => Promise<ControlReport> | undefined
   readonly readEventLoopDelay?: () => Durations
-  /** Absent: it does not gossip. */
+  /** Absent if gossip is off. */
   readonly gossip?: RouterGossipSettings | undefined
   readonly createProxyServer: (options: ProxyServerOptions) => ProxyServer
   readonly renderHeader: (name: string, value: string) => string
   readonly ejection: EjectionConfig
-  /** One line per request; undefined when it is switched off. The router closes it. */
+  /** Undefined when the access log is off. The router closes it. */
   readonly accessLog?: AccessLog | undefined
   /** Undefined when tracing is off. The router closes it. */
   readonly tracer?: Tracer | undefined
   readonly connectTimeoutMs: number
   readonly clientIdleTimeoutMs: number
-  /** How instances are spoken to over TLS. */
+  /** TLS settings for connections to instances. */
   readonly upstreamTls?: UpstreamTls | undefined
   readonly handshakeTimeoutMs: number
   readonly handshakesMax: number
   readonly webSocketAgeMsMax: number
-  /** Password of user `waiter` towards instances of a service. */
+  /** Returns the password of the user `waiter`, which the router sends to a service's instances. */
   readonly passwordFor: (serviceId: string) => string
-  /** Sentences to say instead of Waiter's own. */
+  /** The operator's replacements for Waiter's error messages. */
   readonly messages: Messages
   readonly supportInfo: readonly SupportInfo[]
   /** State of the certificates for `/state/tls`; absent without TLS. */
@@ -75,9 +75,9 @@ export interface RouterOptions {
   /** Effective configuration for `/settings`, secrets already hidden. */
   readonly settings: Readonly<Record<string, unknown>>
   readonly version: string
-  /** Finishes what runs and ends the process; its node starts a fresh one (`POST /drain` with `crash=true`). */
+  /** Finishes running requests and ends the process, which its node then restarts (`POST /drain` with `crash=true`). */
   readonly endProcess?: () => void
-  /** It drains, or not any more. */
+  /** Is called when the router starts or stops draining. */
   readonly onDrain?: (isDraining: boolean) => void
   readonly log: Logger
 }

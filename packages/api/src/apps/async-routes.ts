@@ -27,7 +27,7 @@ export function addAsyncRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const nowMs = () => performance.now()
   const addresses = new InstanceAddresses({ table, leader, nowMs })
   const followUp = new AsyncFollowUp({
-    requests: () => parts.pipeline().asyncRequests,
+    requests: () => parts.asyncRequests,
     leader: parts.leader,
     nowMs,
     log: options.log,
@@ -83,8 +83,7 @@ async function serveCall(
   const { options } = parts
   const { exchange, context, identity, waiterHeaders } = call.env
   const { head } = exchange
-  const pipeline = parts.pipeline()
-  const { tickets } = pipeline.asyncRequests
+  const { tickets } = parts.asyncRequests
   const read = tickets.read(head.path, head.query)
   if (read?.about !== about) throw unknownRequest()
   const { ticket } = read
@@ -93,7 +92,7 @@ async function serveCall(
   authorize(parts, call, ticket, place)
   const runtime = parts.table.open(place.definition)
   runtime.touch()
-  const { backendFields } = pipeline
+  const { backendFields } = parts
   const mode = ticket.authorizationMode ?? (ticket.forwardsAuthorization ? 'client' : 'waiter')
   const authorization = await backendFields.authorizationIn(mode, exchange)
   // With a tracer the proxy drops this header. These calls have no span, so the client's goes on.
@@ -125,7 +124,7 @@ async function serveCall(
       ['x-cid', context.cid] as const,
       ['via', viaOf('1.1', options)] as const,
       VARY,
-      ...pipeline.foreignPages.sandboxHeaders(exchange, ticket.token),
+      ...parts.foreignPages.sandboxHeaders(exchange, ticket.token),
     ]
       .map(([name, value]) => options.renderHeader(name, value))
       .join(''),
@@ -134,7 +133,10 @@ async function serveCall(
     timeouts,
     onAnswered,
     answerError: error =>
-      pipeline.answerError(exchange, context, error, { serviceId: ticket.serviceId, instanceId: ticket.instanceId }),
+      parts.ownAnswers.answerError(exchange, context, error, {
+        serviceId: ticket.serviceId,
+        instanceId: ticket.instanceId,
+      }),
   }).start()
   return takenOver()
 }
@@ -148,7 +150,7 @@ function isWorking({ status }: CallAnswer): boolean {
 function authorize(parts: ApiParts, call: ApiCall, ticket: AsyncTicket, { definition }: InstancePlace): void {
   const { isOpen: isAuthenticationDisabled, isPreauthorized, token } = ticket
   const needsLogin = !isAuthenticationDisabled && token !== undefined
-  const refusal = needsLogin ? parts.pipeline().foreignPages.refuseTicket(call.env.exchange, token) : undefined
+  const refusal = needsLogin ? parts.foreignPages.refuseTicket(call.env.exchange, token) : undefined
   if (refusal !== undefined) throw new WaiterError(refusal.message, { code: 'WTR_FORBIDDEN', status: refusal.status })
   const about = { isAuthenticationDisabled, isPreauthorized, effective: definition.effective }
   const verdict = authorizeRequest(about, call.env.identity?.principal, parts.options.entitlements)

@@ -71,7 +71,7 @@ export async function pingService(
     if (context.debugHeaders !== undefined) {
       const usual = computeRequestTimeouts({ headers: waiterHeaders, timeouts: descriptor.timeouts })
       const timeouts = { ...usual, queueTimeoutMs: timeoutMs, socketTimeoutMs: timeoutMs }
-      const apiUrl = parts.pipeline().apiUrlOf(exchange)
+      const apiUrl = parts.apiUrlOf(exchange)
       const waitedMs = grantedAtMs - exchange.arrivedAtMs
       addHeaders(call, instanceHeaders({ runtime, slot: outcome.slot, timeouts, waitedMs, apiUrl }))
       addHeaders(call, outcomeHeaders(performance.now() - grantedAtMs, 0))
@@ -89,7 +89,7 @@ function headersFor(
   descriptor: Descriptor,
 ): Record<string, string> {
   const { exchange, identity, context } = call.env
-  const { backendFields, authentication } = parts.pipeline()
+  const { backendFields, authentication } = parts
   // A ping is a call of the API, so its `authorization` is meant for Waiter or for a proxy in front of it.
   const authorization = WITHOUT_CLIENT[backendFields.modeOf(descriptor)]
   const lines = backendFields.linesOf({ exchange, runtime, identity, authorization })

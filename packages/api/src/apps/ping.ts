@@ -51,17 +51,16 @@ async function ping(
   { isLatest, hasState }: { readonly isLatest: boolean; readonly hasState: boolean },
 ): Promise<Response> {
   const { exchange, context, identity, waiterHeaders } = call.env
-  const pipeline = parts.pipeline()
-  const discovery = await pipeline.discoverAfresh(exchange, waiterHeaders)
+  const discovery = await parts.finder.discover(exchange, waiterHeaders)
   const token = waiterHeaders.get('token') ?? discovery?.records[0]?.token
   const refuse = (result: PingResult): Response =>
     call.json({
       'ping-response': renderResult(parts, call, result, { token, serviceId: null, isInsider: false }),
       ...NO_SERVICE,
     })
-  const early = discovery && pipeline.refuseEarly(exchange, discovery)
+  const early = discovery && parts.admission.refuseEarly(exchange, discovery)
   if (early !== undefined && early.status >= 400) return refuse({ result: 'waiter-response', error: early })
-  const resolution = await pipeline.resolveAfresh(
+  const resolution = await parts.finder.resolve(
     exchange,
     waiterHeaders,
     { principal: identity?.principal },
@@ -77,7 +76,7 @@ async function ping(
   // A page of the present owner must not read a former owner's version with that owner's login.
   const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
   const isInsider =
-    mayLookInside(call, parts, descriptor.effective) && !(isInherited && pipeline.foreignPages.isPageOfToken(exchange))
+    mayLookInside(call, parts, descriptor.effective) && !(isInherited && parts.foreignPages.isPageOfToken(exchange))
   addHeaders(call, debugHeadersOf(context, runtime.id))
   return call.json({
     'ping-response': renderResult(parts, call, result, { token, serviceId: runtime.id, isInsider }),
@@ -107,10 +106,10 @@ function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isIn
   if (!('error' in result)) return result
   const { error, ...rest } = result
   const { exchange, context } = call.env
-  const { answers } = parts.pipeline()
+  const { ownAnswers } = parts
   const visible = { ...error, details: visibleDetails(error.details ?? {}, isInsider) }
-  const { status, message, details } = answers.asShown(visible, context)
-  const body = answers.errorJson(exchange, context, visible, { ...about, instanceId: rest.instance?.id ?? null })
+  const { status, message, details } = ownAnswers.asShown(visible, context)
+  const body = ownAnswers.errorJson(exchange, context, visible, { ...about, instanceId: rest.instance?.id ?? null })
   return { ...rest, status, body, headers: { 'content-type': 'application/json' }, message, details }
 }
 

@@ -19,11 +19,10 @@ export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void 
       },
       async ({ call, query }) => {
         const { exchange, context, identity, waiterHeaders } = call.env
-        const pipeline = parts.pipeline()
         const requester = { principal: identity?.principal, isIdOnly: true }
-        const resolution = await pipeline.resolveAfresh(exchange, waiterHeaders, requester, { isLatest: query.latest })
+        const resolution = await parts.finder.resolve(exchange, waiterHeaders, requester, { isLatest: query.latest })
         if (!resolution.ok) {
-          pipeline.answerError(exchange, context, requestErrorOf(resolution.error), {
+          parts.ownAnswers.answerError(exchange, context, requestErrorOf(resolution.error), {
             token: waiterHeaders.get('token'),
           })
           return takenOver()

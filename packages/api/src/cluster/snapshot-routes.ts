@@ -27,7 +27,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       requireAdministrator(call, parts)
       const { exchange, context } = call.env
       const snapshot = await takeSnapshot(store, { cluster: services.clusterName, release: version }, spoolDirectory)
-      const headers = [['content-type', 'application/octet-stream'] as const, ...parts.pipeline().ownHeaders(context)]
+      const headers = [['content-type', 'application/octet-stream'] as const, ...parts.ownAnswers.headersOf(context)]
       const writer = exchange.respondStream({ status: 200, headers })
       void sendPieces(writer, snapshot.content)
         .catch(error => log.warn({ err: error, cid: context.cid }, 'a snapshot could not be sent to its end'))

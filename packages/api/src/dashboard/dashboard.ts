@@ -31,8 +31,8 @@ export class Dashboard {
 
   /** `/` is open to everybody, so the user has not been identified yet. */
   async showPage(call: ApiCall): Promise<Response> {
-    const { options, pipeline } = this.#parts
-    const login = await pipeline().authentication.authenticate(call.env.exchange, undefined, undefined)
+    const { options, authentication } = this.#parts
+    const login = await authentication.authenticate(call.env.exchange, undefined, undefined)
     if (login.kind === 'refused') return renderLogin(new URL(call.req.url).searchParams)
     const files = this.#loadFiles()
     this.#feed.prepare()
@@ -60,13 +60,12 @@ export class Dashboard {
   stream(call: ApiCall, isWatch: boolean): Response {
     const { exchange, context, requester } = call.env
     if (exchange.isFinished) return takenOver()
-    const pipeline = this.#parts.pipeline()
     const view = parseView(new URL(call.req.url).searchParams, {
       requester,
       isAdministrator: this.#parts.options.entitlements.mayAdminister(requester),
-      baseUrl: `${pipeline.clientFacts.isHttps(exchange) ? 'https' : 'http'}://${exchange.head.authority}`,
+      baseUrl: `${this.#parts.clientFacts.isHttps(exchange) ? 'https' : 'http'}://${exchange.head.authority}`,
     })
-    const headers = [...pipeline.ownHeaders(context), ...STREAM_HEADERS]
+    const headers = [...this.#parts.ownAnswers.headersOf(context), ...STREAM_HEADERS]
     const goesOn = isWatch && exchange.head.method === 'GET' && !this.#closing.aborted
     this.#feed.add(view, goesOn, () => exchange.respondStream({ status: 200, headers }))
     return takenOver()

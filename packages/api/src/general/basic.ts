@@ -134,7 +134,7 @@ function addWelcome(endpoints: Endpoints, { options }: ApiParts, showPage: ShowP
   )
 }
 
-function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: ApiParts): void {
+function addStatus(endpoints: Endpoints, { options, drain, clientFacts, leader }: ApiParts): void {
   endpoints.add(
     {
       method: 'get',
@@ -152,7 +152,6 @@ function addStatus(endpoints: Endpoints, { options, drain, pipeline, leader }: A
       if (drain.since !== undefined) return answer(call, 503, { message: 'Router is in drain mode.' })
       const { exchange, context } = call.env
       const { head } = exchange
-      const { clientFacts } = pipeline()
       const headers: Record<string, string> = {}
       head.forEach((name, value) => {
         // A credential must not come back in a page that any site may embed.

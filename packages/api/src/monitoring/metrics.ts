@@ -71,7 +71,7 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
   const others = siblings === undefined ? [] : [...siblings.pages, measureSilence(siblings.silent)]
   const pieces = [...own, ...others, ...control]
   const { exchange, context } = call.env
-  const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.pipeline().ownHeaders(context)]
+  const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.ownAnswers.headersOf(context)]
   const writer = exchange.respondStream({ status: 200, headers })
   void sendPieces(writer, renderPrometheus(showsNames ? pieces : pieces.map(withoutNames)))
     .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'metrics could not be sent to their end'))
@@ -82,7 +82,7 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
 /** `/metrics` may be public, but only users may read tokens and descriptions. */
 async function isLoggedIn({ env }: ApiCall, parts: ApiParts): Promise<boolean> {
   if (env.identity !== undefined) return true
-  const { kind } = await parts.pipeline().authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
+  const { kind } = await parts.authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
   return kind === 'known'
 }
 

@@ -38,7 +38,7 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
     [
       'async-requests',
       plain(() => ({
-        count: parts.pipeline().asyncRequests.count,
+        count: parts.asyncRequests.count,
         'service-id->count': Object.fromEntries(
           [...table.values()].filter(({ counts }) => counts.async > 0).map(({ id, counts }) => [id, counts.async]),
         ),
@@ -93,10 +93,7 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
       },
     ],
     ['interstitial', plain(() => readInterstitials(parts))],
-    [
-      'jwt-auth-server',
-      plain(() => parts.pipeline().authentication.identityProvider?.keys.state() ?? { disabled: true }),
-    ],
+    ['jwt-auth-server', plain(() => parts.authentication.identityProvider?.keys.state() ?? { disabled: true })],
     ['launch-metrics', plain(() => readLaunchMetrics(parts))],
     ['leader', plain(() => readLeader(parts))],
     [
@@ -176,7 +173,7 @@ function readHostNames({ tokens }: ApiParts): Json {
 
 /** Which services show a page while they start. */
 function readInterstitials(parts: ApiParts): Json {
-  const { isInitialized, byService } = parts.pipeline().interstitials.state()
+  const { isInitialized, byService } = parts.interstitials.state()
   return {
     interstitial: { 'initialized?': isInitialized, 'service-id->interstitial-promise': byService },
     maintainer: { 'available-service-ids': availabilityOf(parts)['available-service-ids'] },

@@ -141,12 +141,13 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
           host: undefined,
           findToken: name => (name === token ? record : undefined),
           requester,
-          isOneUser: parts.pipeline().authentication.isOneUser,
+          isOneUser: parts.authentication.isOneUser,
           config: options.services,
           entitlements: options.entitlements,
         },
         {
-          mayRead: version => record !== undefined && mayReadVersion(record, version, { ...options, requester }),
+          mayRead: version =>
+            record !== undefined && mayReadVersion(record, version, { entitlements: options.entitlements, requester }),
           lengthMax: Math.min(Number(length), HISTORY_LENGTH_MAX),
           findWithdrawals: name => parts.withdrawals.find(name),
         },
@@ -193,7 +194,7 @@ function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers,
     send: message => {
       stream ??= new JsonStream({
         exchange,
-        headers: parts.pipeline().ownHeaders(context),
+        headers: parts.ownAnswers.headersOf(context),
         idleTimeoutMs: query.streamingTimeoutMs ?? parts.options.services.token.defaults['streaming-timeout-ms'],
         onEnd: () => stop(),
       })

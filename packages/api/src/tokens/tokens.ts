@@ -37,7 +37,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const withHostToken = async (call: ApiCall): Promise<TokenNameSources> => {
     const sources = nameSources(call)
     if (sources.queryToken || sources.headerToken) return sources
-    const discovery = await parts.pipeline().discoverAfresh(call.env.exchange, undefined)
+    const discovery = await parts.finder.discover(call.env.exchange, undefined)
     return { ...sources, headerToken: discovery?.records[0]?.token }
   }
   const requireName = async (call: ApiCall): Promise<string> => {
@@ -67,7 +67,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const name = await requireName(call)
       const { queryToken, headerToken } = nameSources(call)
       const { exchange, requester } = call.env
-      const { foreignPages } = parts.pipeline()
+      const { foreignPages } = parts
       const refusal = queryToken || headerToken ? foreignPages.refuseRecord(exchange, name) : undefined
       if (refusal !== undefined)
         throw new WaiterError(refusal.message, { code: 'WTR_FOREIGN_HOST', status: refusal.status })
@@ -75,7 +75,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const { record } = await tokenService.read(name)
       const wanted = { metadata: include.has('metadata'), deleted: include.has('deleted') }
       const found = readToken(name, record, wanted, {
-        ...options,
+        entitlements: options.entitlements,
         requester,
         isPage: foreignPages.isPageOfToken(exchange),
       })

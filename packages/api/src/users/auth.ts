@@ -48,7 +48,7 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
       },
     },
     call => {
-      const known = parts.pipeline().authentication.byCookie(call.env.exchange)
+      const known = parts.authentication.byCookie(call.env.exchange)
       return call.json({
         'expires-at': known === undefined ? 0 : Math.floor(known.expiresAtMs / MS_PER_S),
         principal: known?.identity.principal ?? null,
@@ -104,12 +104,12 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async call => {
       const { exchange, context } = call.env
-      const login = parts.pipeline().authentication.identityProvider?.login
+      const login = parts.authentication.identityProvider?.login
       if (login === undefined)
         throw new WaiterError('OpenID Connect is not configured', { code: 'WTR_NO_OIDC', status: NOT_IMPLEMENTED })
       const completed = await login.complete(exchange)
       if (!completed.ok) {
-        if (!exchange.isFinished) parts.pipeline().answerError(exchange, context, completed.error)
+        if (!exchange.isFinished) parts.ownAnswers.answerError(exchange, context, completed.error)
         return takenOver()
       }
       addHeaders(call, completed.value.headers)
@@ -121,7 +121,7 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
 /** Do people log in by OpenID Connect on this host? */
 async function openIdEnabled(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { host } = call.env.exchange.head
-  const login = parts.pipeline().authentication.identityProvider?.login
+  const login = parts.authentication.identityProvider?.login
   const discovery = ofHost(await discover(call, parts))
   const token = discovery?.records[0]?.token
   const isEnabled = (login?.isEnabledFor(discovery) ?? false) && !discovery?.isAuthenticationDisabled
@@ -137,11 +137,10 @@ async function openIdEnabled(call: ApiCall, parts: ApiParts): Promise<Response> 
 /** Renews the cookie of a page that will run for `offset` seconds more. */
 async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { exchange, waiterHeaders, context } = call.env
-  const pipeline = parts.pipeline()
   const discovery = await discover(call, parts)
   if (discovery?.source === 'host' && discovery.records.length === 0)
     throw new WaiterError('Unknown token', { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
-  const login = pipeline.authentication.byCookie(exchange)
+  const login = parts.authentication.byCookie(exchange)
   const done = (identity: Identity | undefined): Response => {
     if (context.debugHeaders !== undefined) addHeaders(call, identityHeaders(identity))
     return call.body(null, 204)
@@ -151,17 +150,12 @@ async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
   if (decision.kind === 'refused')
     throw new WaiterError(decision.message, { code: 'WTR_BAD_REQUEST', status: 400, details: query })
   if (decision.kind === 'done' || discovery?.isAuthenticationDisabled) return done(login?.identity)
-  const outcome = await pipeline.authentication.anew(
-    exchange,
-    waiterHeaders,
-    ofHost(discovery),
-    doneTarget(exchange.head),
-  )
+  const outcome = await parts.authentication.anew(exchange, waiterHeaders, ofHost(discovery), doneTarget(exchange.head))
   if (outcome.kind === 'refused') {
-    if (!exchange.isFinished) pipeline.answerError(exchange, context, outcome.error)
+    if (!exchange.isFinished) parts.ownAnswers.answerError(exchange, context, outcome.error)
     return takenOver()
   }
-  addHeaders(call, pipeline.authentication.renewCookies(outcome, exchange, pipeline.clientFacts.isHttps(exchange)))
+  addHeaders(call, parts.authentication.renewCookies(outcome, exchange, parts.clientFacts.isHttps(exchange)))
   return done(outcome.identity)
 }
 
@@ -177,5 +171,5 @@ function ofHost(discovery: Discovery | undefined): Discovery | undefined {
 
 /** The token of the host, when it names one. */
 function discover(call: ApiCall, parts: ApiParts): Promise<Discovery | undefined> {
-  return parts.pipeline().discoverAfresh(call.env.exchange, call.env.waiterHeaders)
+  return parts.finder.discover(call.env.exchange, call.env.waiterHeaders)
 }

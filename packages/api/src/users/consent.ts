@@ -91,7 +91,7 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       },
     },
     call => {
-      const grant = parts.pipeline().consents.read(call.env.exchange, identityOf(call))
+      const grant = parts.consents.read(call.env.exchange, identityOf(call))
       return call.json({ [CONSENT_COOKIE]: grant === undefined ? null : renderGrant(grant) })
     },
   )
@@ -100,11 +100,10 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
 async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { exchange } = call.env
   const { head } = exchange
-  const pipeline = parts.pipeline()
   const identity = identityOf(call)
   const form = await readForm(call)
   const descriptor = await describe(call, parts, identity)
-  const isHttps = pipeline.clientFacts.isHttps(exchange)
+  const isHttps = parts.clientFacts.isHttps(exchange)
   const problem = findConsentProblem({
     scheme: isHttps ? 'https' : 'http',
     authority: head.authority,
@@ -119,21 +118,21 @@ async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
   if (problem !== undefined) throw refused(problem)
   if (descriptor === undefined || found === undefined) throw refused('Unable to load description for token')
   // A page that runs as its owner could otherwise collect consents for a later version.
-  if (descriptor.runAsUserSource === 'token' && pipeline.foreignPages.isPageOfToken(exchange))
+  if (descriptor.runAsUserSource === 'token' && parts.foreignPages.isPageOfToken(exchange))
     throw refused('This token names a run-as-user, so it needs no consent')
   const issuedAtMs = Date.now()
   const grant: ConsentGrant =
     form.get('mode') === 'token'
       ? { mode: 'token', issuedAtMs, token: found.token, owner: found.record.owner }
       : { mode: 'service', issuedAtMs, serviceId: descriptor.serviceId }
-  const [name, value] = pipeline.consents.issue(grant, identity, isHttps)
+  const [name, value] = parts.consents.issue(grant, identity, isHttps)
   call.header(name, value)
   return answerText(call, `Added cookie ${CONSENT_COOKIE}`)
 }
 
 /** The service of the host's token, as it would run as the user. */
 async function describe(call: ApiCall, parts: ApiParts, { principal }: Identity): Promise<Descriptor | undefined> {
-  const resolution = await parts.pipeline().resolveAfresh(call.env.exchange, undefined, { principal, hasConsent: true })
+  const resolution = await parts.finder.resolve(call.env.exchange, undefined, { principal, hasConsent: true })
   return resolution.ok && resolution.value.discovery.source === 'host' ? resolution.value : undefined
 }
 

@@ -3,9 +3,9 @@ import type { Logger } from '@waiter/base'
 export interface DrainOptions {
   readonly log: Logger
   /** Finishes running requests and ends the process. The node then starts a new one. */
-  readonly endProcess?: () => void
+  readonly endProcess?: (() => void) | undefined
   /** Called when draining begins or ends. */
-  readonly onDrain?: (isDraining: boolean) => void
+  readonly onDrain?: ((isDraining: boolean) => void) | undefined
 }
 
 /**

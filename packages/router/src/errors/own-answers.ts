@@ -57,7 +57,7 @@ export class OwnAnswers {
     ]
   }
 
-  answerError(exchange: Exchange, context: RequestContext, error: RequestError, about: ErrorAbout): void {
+  answerError(exchange: Exchange, context: RequestContext, error: RequestError, about: ErrorAbout = {}): void {
     if (exchange instanceof LoggedExchange) {
       exchange.errorClass = error.errorClass
       exchange.identity = context.identity

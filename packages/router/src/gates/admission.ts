@@ -16,31 +16,31 @@ import type { CorsGate } from './cors-gate.ts'
 import { FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
 import type { Interstitials } from './interstitials.ts'
 
-/** What the gates before a service say about one request. */
+/** The decision of the gates about one request. */
 export type Admission =
   | {
       readonly kind: 'admitted'
-      /** Path and query for the backend, when they are not the client's. */
+      /** The path and query for the backend, if they differ from the client's. */
       readonly requestTarget: string | undefined
       readonly descriptor: Descriptor
-      /** The service that the tokens mean now, when an older version answers for it. */
+      /** The service of the tokens' current version, if an older version serves in its place. */
       readonly fallbackFrom: ServiceId | undefined
       /** Undefined when the token disables authentication. */
       readonly identity: Identity | undefined
-      /** Headers of the answer that gates ask for. */
+      /** Headers that the gates add to the response. */
       readonly answerHeaders: readonly HeaderPair[]
     }
   | {
       readonly kind: 'refused'
       readonly error: RequestError
-      /** The service that would have had it, when the request got so far. */
+      /** The target service, if it was resolved before the refusal. */
       readonly descriptor?: Descriptor
       readonly identity: Identity | undefined
       readonly answerHeaders: readonly HeaderPair[]
     }
 
 /** A request on its way through the gates. */
-export interface Visit {
+export interface IncomingRequest {
   readonly exchange: Exchange
   readonly context: RequestContext
   readonly headers: WaiterHeaders | undefined
@@ -53,19 +53,19 @@ export interface AdmissionOptions {
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
   /** Checks the requester's consent. Returns the descriptor that runs as the requester, or the refusal. */
-  readonly consent?: (visit: Visit, identity: Identity) => Descriptor | RequestError
+  readonly consent?: (request: IncomingRequest, identity: Identity) => Descriptor | RequestError
   readonly interstitials: Interstitials
 }
 
 const NO_HEADERS: readonly HeaderPair[] = []
-/** What the answer says to the page that asked, or why it may not ask. */
+/** The CORS headers of the response, or the error that refuses the page's request. */
 type PageAdmission = { readonly answerHeaders: readonly HeaderPair[] } | RequestError
 const NO_PAGE: PageAdmission = { answerHeaders: NO_HEADERS }
 const NOBODY: Requester = { principal: undefined }
 
 /**
  * The gates before a service, in this order: maintenance, https redirect, authentication or its bypass, cross-origin
- * rules, descriptor with authorization, consent, interstitial. Answers at once, unless the authenticator has to wait.
+ * rules, descriptor with authorization, consent, interstitial. They decide synchronously unless the authenticator has to wait.
  */
 export class AdmissionGates {
   readonly #options: AdmissionOptions
@@ -74,22 +74,22 @@ export class AdmissionGates {
     this.#options = options
   }
 
-  admit(visit: Visit): Admission | Promise<Admission> {
-    const { selection } = visit
+  admit(request: IncomingRequest): Admission | Promise<Admission> {
+    const { selection } = request
     if (!selection.discovery.ok) return refuse(requestErrorOf(selection.discovery.error))
     const discovery = selection.discovery.value
     if (!selection.isPlain) {
-      const error = this.refuseEarly(visit.exchange, discovery)
+      const error = this.refuseEarly(request.exchange, discovery)
       if (error !== undefined) return refuse(error)
-      if (discovery.isAuthenticationDisabled) return this.#permit(visit, undefined, NO_HEADERS)
+      if (discovery.isAuthenticationDisabled) return this.#permit(request, undefined, NO_HEADERS)
     }
-    const authentication = this.#options.authentication.authenticate(visit.exchange, visit.headers, discovery)
+    const authentication = this.#options.authentication.authenticate(request.exchange, request.headers, discovery)
     return authentication instanceof Promise
-      ? authentication.then(known => this.#onAuthenticated(visit, known))
-      : this.#onAuthenticated(visit, authentication)
+      ? authentication.then(known => this.#onAuthenticated(request, known))
+      : this.#onAuthenticated(request, authentication)
   }
 
-  /** What is answered before authentication: the token is down, or served by https only. */
+  /** Returns the response that precedes authentication, if any: a maintenance error or a redirect to HTTPS. */
   refuseEarly(exchange: Exchange, discovery: Discovery): RequestError | undefined {
     const { maintenance } = discovery
     if (maintenance !== undefined) return requestErrorOf(maintenanceError(maintenance).error)
@@ -105,40 +105,40 @@ export class AdmissionGates {
     return { status, message: 'This service is reached by https', headers: [['location', location]] }
   }
 
-  #onAuthenticated(visit: Visit, authentication: Authentication): Admission {
+  #onAuthenticated(request: IncomingRequest, authentication: Authentication): Admission {
     if (authentication.kind === 'refused') return refuse(authentication.error)
     const { identity } = authentication
-    const answerHeaders = this.#getsCookie(visit)
+    const answerHeaders = this.#getsCookie(request)
       ? this.#options.authentication.cookiesFor(
           authentication,
-          visit.exchange,
-          this.#options.clientFacts.isHttps(visit.exchange),
+          request.exchange,
+          this.#options.clientFacts.isHttps(request.exchange),
         )
       : NO_HEADERS
-    return this.#permit(visit, identity, answerHeaders)
+    return this.#permit(request, identity, answerHeaders)
   }
 
   /**
    * Browsers need the cookie for WebSockets, and `x-waiter-debug` asks for everything. Other responses of services do not
    * get it, because caches do not store a response that sets a cookie.
    */
-  #getsCookie({ exchange: { head }, headers }: Visit): boolean {
+  #getsCookie({ exchange: { head }, headers }: IncomingRequest): boolean {
     if (headers?.has('debug')) return true
     return !this.#options.authentication.isOneUser && (head.get('accept') ?? '').includes('text/html')
   }
 
-  #permit(visit: Visit, identity: Identity | undefined, cookies: readonly HeaderPair[]): Admission {
-    const { exchange, headers, selection } = visit
+  #permit(request: IncomingRequest, identity: Identity | undefined, cookies: readonly HeaderPair[]): Admission {
+    const { exchange, headers, selection } = request
     const { consent, foreignPages, interstitials } = this.#options
     const origin = exchange.head.get('origin')
-    const page = origin === undefined ? this.#admitWithoutOrigin(visit) : this.#admitPage(visit, origin)
+    const page = origin === undefined ? this.#admitWithoutOrigin(request) : this.#admitPage(request, origin)
     if ('status' in page) return refuse(page, identity)
     let answerHeaders = page.answerHeaders.length === 0 ? cookies : [...cookies, ...page.answerHeaders]
     const misplaced = headers && foreignPages.refuseHeaders(exchange, headers)
     if (misplaced !== undefined) return refuse(misplaced, identity)
     let resolution = selection.resolveFor(identity ?? NOBODY, exchange.head)
     if (!resolution.ok && resolution.error.kind === 'consent-required' && consent && identity) {
-      const outcome = consent(visit, identity)
+      const outcome = consent(request, identity)
       if ('status' in outcome) return refuse(outcome, identity, answerHeaders)
       resolution = { ok: true, value: outcome, fallbackFrom: undefined, answerHeaders: NO_HEADERS }
     }
@@ -153,11 +153,11 @@ export class AdmissionGates {
     return { kind: 'admitted', descriptor, fallbackFrom, identity, answerHeaders, requestTarget }
   }
 
-  #admitWithoutOrigin({ exchange, headers }: Visit): PageAdmission {
+  #admitWithoutOrigin({ exchange, headers }: IncomingRequest): PageAdmission {
     return headers !== undefined && this.#options.foreignPages.isForeignSite(exchange) ? FOREIGN_ORIGIN : NO_PAGE
   }
 
-  #admitPage({ exchange, headers, selection }: Visit, origin: string): PageAdmission {
+  #admitPage({ exchange, headers, selection }: IncomingRequest, origin: string): PageAdmission {
     const { foreignPages, cors } = this.#options
     if (headers !== undefined && foreignPages.describes(headers) && !cors.isAllowedInApi(exchange, origin))
       return FOREIGN_ORIGIN

@@ -11,7 +11,7 @@ import {
   writeConsent,
 } from '@waiter/services'
 import { requestErrorOf } from '../services/request-errors.ts'
-import type { Visit } from './admission.ts'
+import type { IncomingRequest } from './admission.ts'
 
 export const CONSENT_COOKIE = 'x-waiter-consent'
 export const CONSENT_PATH = '/waiter-consent'
@@ -36,7 +36,7 @@ export class Consents {
   }
 
   /** The service that runs as the requester, or a redirect to the consent page. A request that the redirect would lose is refused. */
-  judge = ({ exchange, selection }: Visit, identity: Identity): Descriptor | RequestError => {
+  judge = ({ exchange, selection }: IncomingRequest, identity: Identity): Descriptor | RequestError => {
     const resolution = selection.resolveFor({ principal: identity.principal, hasConsent: true })
     if (!resolution.ok) return requestErrorOf(resolution.error)
     const descriptor = resolution.value

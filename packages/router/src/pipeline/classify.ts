@@ -17,7 +17,7 @@ const READY_PATH = '/ready'
 const WAITER_HEADER_PREFIX = 'x-waiter-'
 const API_PATH_PREFIXES = /^\/waiter-(?:async\/(?:v2\/)?(?:complete|result|status)\/|auth(?:$|\/)|consent|interstitial)/
 
-/** What a request's headers say to Waiter itself. */
+/** Says whether a request is for the API, and holds its `x-waiter-` headers. */
 export interface Classified {
   readonly isApi: boolean
   /** Waiter headers by lower-case name without the prefix; undefined when there is none. */
@@ -25,7 +25,7 @@ export interface Classified {
 }
 
 /**
- * Decides whether Waiter answers a request itself or a service does. One pass over the header names.
+ * Decides whether Waiter answers a request itself or a service does. It makes one pass over the header names.
  *
  * @param isWaiterHost whether the host (without port) is one of Waiter's own names
  */

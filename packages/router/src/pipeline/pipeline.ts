@@ -1,28 +1,14 @@
-import {
-  type ClientFacts,
-  createAuthentication,
-  createClientFacts,
-  createSealedBox,
-  type HeaderPair,
-  type Identity,
-  type RequestAuthentication,
-  type RequestError,
-  schemeOf,
-} from '@waiter/auth'
-import type { Exchange, RequestHead } from '@waiter/proxy'
+import { type ClientFacts, type Identity, type RequestAuthentication, type RequestError, schemeOf } from '@waiter/auth'
+import type { Logger } from '@waiter/base'
+import type { Exchange } from '@waiter/proxy'
 import {
   computeRequestTimeouts,
   type Descriptor,
-  type Discovery,
-  hostReadings,
+  type Entitlements,
   mayInspect,
-  type OverridesRecord,
-  RAW_SERVICE_ID_PREFIX,
   type ServiceDescription,
   type WaiterHeaders,
-  withoutPort,
 } from '@waiter/services'
-import type { StoreMirror } from '@waiter/store/port'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { MeantService, RequestType } from '../access-log/entries.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
@@ -30,29 +16,23 @@ import type { AsyncRequests } from '../async/async-requests.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
 import { contextOf, type RequestContext } from '../client/request-context.ts'
 import { toRequestError } from '../errors/error-response.ts'
-import { type ErrorAbout, OwnAnswers, VARY } from '../errors/own-answers.ts'
+import { type OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
-import { type Admission, AdmissionGates, type Visit } from '../gates/admission.ts'
-import { CONSENT_CHARS_MAX, Consents } from '../gates/consents.ts'
-import { CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
-import { ForeignPages } from '../gates/foreign-pages.ts'
-import { Interstitials } from '../gates/interstitials.ts'
+import type { Admission, AdmissionGates, IncomingRequest } from '../gates/admission.ts'
+import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
+import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
-import { type BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
-import { createPeerTest, ForwardedFields } from '../request/forwarded-fields.ts'
+import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import { TracedRequest } from '../request/traced-request.ts'
-import type { RouterOptions } from '../router-options.ts'
-import type { KnownDescriptions } from '../services/known-descriptions.ts'
-import { maintenanceError, suspendedError } from '../services/request-errors.ts'
+import type { Tracer } from '../request/tracer.ts'
+import { suspendedError } from '../services/request-errors.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
-import { systemClocks } from '../util/system-clocks.ts'
-import { DescriptorCache, type Requester, type Resolution, type Selection } from '../versions/descriptor-cache.ts'
-import type { VersionChooser } from '../versions/version-chooser.ts'
+import type { DescriptorCache, Selection } from '../versions/descriptor-cache.ts'
 import { classifyRequest } from './classify.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
+import { namesUnknownToken, type ServiceFinder } from './service-finder.ts'
 import {
   beginsLikeJson,
   isSharedPath,
@@ -62,7 +42,6 @@ import {
   readSharedPreflight,
   type SharedPathRequest,
 } from './shared-paths.ts'
-import { createWaiterHostTest } from './waiter-hosts.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()
 type Admitted = Extract<Admission, { kind: 'admitted' }>
@@ -72,101 +51,42 @@ export interface ApiServer {
   serve(exchange: Exchange, context: RequestContext): Promise<void>
 }
 
-export interface PipelineParts {
-  readonly table: ServiceTable
-  readonly tokens: TokenReplica
-  readonly overrides: StoreMirror<OverridesRecord>
-  readonly descriptions: KnownDescriptions
-  readonly versions: VersionChooser
-  readonly asyncRequests: AsyncRequests
+export interface PipelineOptions {
   readonly api: ApiServer
-}
-
-/**
- * What happens to every request: Waiter's own API, or find the service and hand the request to it. The path to a
- * service whose selection is remembered and which has a free slot is synchronous.
- */
-export class Pipeline {
-  readonly #options: RouterOptions
-  readonly #table: ServiceTable
-  readonly #tokens: TokenReplica
-  readonly #descriptors: DescriptorCache
-  readonly #gates: AdmissionGates
-  readonly authentication: RequestAuthentication
+  readonly table: ServiceTable
+  readonly descriptors: Pick<DescriptorCache, 'select'>
+  readonly finder: Pick<ServiceFinder, 'select'>
+  readonly admission: Pick<AdmissionGates, 'admit'>
+  readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
+  readonly entitlements: Entitlements
   readonly clientFacts: ClientFacts
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
-  readonly #known: KnownDescriptions
-  readonly consents: Consents
-  readonly interstitials: Interstitials
   readonly backendFields: BackendFields
-  readonly answers: OwnAnswers
+  readonly ownAnswers: OwnAnswers
   readonly asyncRequests: AsyncRequests
-  readonly #api: ApiServer
+  readonly isWaiterHost: (host: string) => boolean
+  readonly apiUrlOf: (exchange: Exchange) => string
+  readonly renderHeader: (name: string, value: string) => string
+  readonly routerId: string
+  readonly version: string
+  readonly connectTimeoutMs: number
+  readonly accessLog: AccessLog | undefined
+  readonly tracer: Tracer | undefined
+  readonly log: Logger
+}
+
+/**
+ * Takes each request to Waiter's API or to a service. A request is forwarded synchronously if its selection is cached and
+ * its service has a free slot.
+ */
+export class Pipeline {
+  readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
-  readonly #isWaiterHost: (host: string) => boolean
-  readonly #accessLog: AccessLog | undefined
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
-  constructor(options: RouterOptions, parts: PipelineParts) {
+  constructor(options: PipelineOptions) {
     this.#options = options
-    this.#table = parts.table
-    this.#tokens = parts.tokens
-    this.#known = parts.descriptions
-    this.#api = parts.api
-    this.#accessLog = options.accessLog
-    this.asyncRequests = parts.asyncRequests
-    const { services } = options
-    const isToken = (host: string): boolean => this.#tokens.findByHost(host) !== undefined
-    this.#isWaiterHost = createWaiterHostTest(services, isToken)
-    this.clientFacts = createClientFacts(options.trustedProxies, options.httpsPort)
-    const isWaiterHost = this.#isWaiterHost
-    this.authentication = createAuthentication(options.authentication, {
-      ...options,
-      clientFacts: this.clientFacts,
-      isWaiterHost,
-      isServedHost: host => isWaiterHost(host) || isToken(host),
-    })
-    this.foreignPages = new ForeignPages({
-      ...services,
-      isWaiterHost,
-      tokens: parts.tokens,
-      credentialOf: exchange => this.authentication.credentialOf(exchange),
-      isAllowedInApi: (exchange, origin) => this.cors.isAllowedInApi(exchange, origin),
-    })
-    const { clientFacts, foreignPages, authentication } = this
-    this.answers = new OwnAnswers({ ...options, tokens: parts.tokens, onlyPrincipal: authentication.onlyPrincipal })
-    const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
-    this.backendFields = new BackendFields({
-      ...options,
-      ...parts,
-      authentication,
-      forwarded: new ForwardedFields(isTrustedPeer, options.log),
-    })
-    this.consents = new Consents({
-      box: createSealedBox({ ...options.authentication, purpose: 'consent cookie', charsMax: CONSENT_CHARS_MAX }),
-      maxAgeSecs: options.consentMaxAgeSecs,
-      nowMs: Date.now,
-    })
-    this.cors = new CorsGate({ ...options.cors, foreignPages, isHttps: exchange => clientFacts.isHttps(exchange) })
-    this.#descriptors = new DescriptorCache({
-      ...options,
-      config: services,
-      tokens: parts.tokens,
-      isOneUser: authentication.isOneUser,
-      findServiceDescription: serviceId => parts.descriptions.find(serviceId),
-      findOverrides: serviceId => parts.overrides.find(serviceId)?.overrides,
-      versions: parts.versions,
-    })
-    this.interstitials = new Interstitials(parts.table, systemClocks)
-    this.#gates = new AdmissionGates({
-      authentication,
-      clientFacts,
-      foreignPages,
-      cors: this.cors,
-      consent: this.consents.judge,
-      interstitials: this.interstitials,
-    })
     const responseLines = (version: string): string =>
       joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
     const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
@@ -178,29 +98,24 @@ export class Pipeline {
       },
       renderHeader: options.renderHeader,
       connectTimeoutMs: options.connectTimeoutMs,
-      apiUrlOf: exchange => this.apiUrlOf(exchange),
+      apiUrlOf: options.apiUrlOf,
       accessLog: options.accessLog,
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
-      requestLinesOf: request => this.backendFields.linesOf(request),
-      asyncRequests: parts.asyncRequests,
-      needService: (runtime, descriptor) => this.#table.need(runtime, descriptor.reference),
+      requestLinesOf: request => options.backendFields.linesOf(request),
+      asyncRequests: options.asyncRequests,
+      needService: (runtime, descriptor) => options.table.need(runtime, descriptor.reference),
       answerError: (request, error) => this.#answerProxied(request, error),
     }
   }
 
-  /** Something that descriptors depend on beside tokens has changed: they are computed anew. */
-  forgetDescriptors(): void {
-    this.#descriptors.forget()
-  }
-
-  /** Takes one request. */
   handle(exchange: Exchange): void {
     const { head } = exchange
-    const { isApi, waiterHeaders } = classifyRequest(head, this.#isWaiterHost)
+    const { isApi, waiterHeaders } = classifyRequest(head, this.#options.isWaiterHost)
     const context = waiterHeaders?.has('debug') ? this.#debugContextOf(exchange) : contextOf(exchange)
-    const isShared = isApi && isSharedPath(head.path) && !this.#isWaiterHost(head.host) && !waiterHeaders?.has('token')
-    if (head.method === 'OPTIONS' && this.cors.isPreflight(exchange)) {
-      const { discovery } = this.#descriptors.select(head, undefined)
+    const isShared =
+      isApi && isSharedPath(head.path) && !this.#options.isWaiterHost(head.host) && !waiterHeaders?.has('token')
+    if (head.method === 'OPTIONS' && this.#options.cors.isPreflight(exchange)) {
+      const { discovery } = this.#options.descriptors.select(head, undefined)
       const isApplications = isShared && this.#ownerOf(readSharedPreflight(head), discovery) !== 'waiter'
       this.#answerPreflight(exchange, context, isApi && !isApplications)
       return
@@ -215,36 +130,26 @@ export class Pipeline {
     const debugHeaders = arrivalHeaders(exchange.head, {
       routerId: this.#options.routerId,
       requestId: `${context.cid}-${schemeOf(exchange)}`,
-      clientProtocol: this.clientFacts.protocolOf(exchange),
+      clientProtocol: this.#options.clientFacts.protocolOf(exchange),
     })
     return { ...context, debugHeaders }
   }
 
-  /** Where this client reaches Waiter's API. On the host of a service, the API's paths belong to the application. */
-  apiUrlOf(exchange: Exchange): string {
-    const { head } = exchange
-    const scheme = this.clientFacts.isHttps(exchange) ? 'https' : 'http'
-    if (head.host !== '' && this.#isWaiterHost(head.host)) return `${scheme}://${head.authority}`
-    const isDirect = (head.get('x-forwarded-proto') ?? head.get('x-forwarded-for')) === undefined
-    const port = /:\d+$/.exec(head.authority)?.[0] ?? (isDirect ? `:${exchange.localPort}` : '')
-    return `${scheme}://${this.#options.services.waiterHostnames[0]}${port}`
-  }
-
   #serveApi(exchange: Exchange, context: RequestContext): void {
-    void this.#api.serve(this.#own(exchange, context, apiTypeOf(exchange.head.path)), context)
+    void this.#options.api.serve(this.#logged(exchange, context, apiTypeOf(exchange.head.path)), context)
   }
 
-  /** A path of Waiter that the application of this host may have, too. */
+  /** Serves a path that both Waiter and the host's application may have, such as `/token`. */
   #serveShared(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): void {
     const { head } = exchange
-    const own = this.#own(exchange, context, 'waiter-api')
+    const own = this.#logged(exchange, context, 'waiter-api')
     const goOn = (isApplications: boolean): void => {
       if (exchange.isFinished) return
       if (own instanceof LoggedExchange) own.release()
       if (isApplications) this.#serveByService(exchange, context, headers)
       else this.#serveApi(exchange, context)
     }
-    void this.#settle({ exchange, context }, this.#selectAfresh(exchange, undefined), ({ discovery }) => {
+    void this.#settle({ exchange, context }, this.#options.finder.select(exchange, undefined), ({ discovery }) => {
       const owner = this.#ownerOf(readShared(head, headers !== undefined), discovery)
       if (owner === 'body') exchange.peekBody(octet => goOn(!beginsLikeJson(octet, head.get('content-type'))))
       else goOn(owner === 'application')
@@ -252,62 +157,39 @@ export class Pipeline {
   }
 
   #ownerOf(request: SharedPathRequest, discovery: Selection['discovery']): PathOwner {
-    return ownerOfPath(request, { discovery, hasIdentityProvider: this.authentication.identityProvider !== undefined })
+    return ownerOfPath(request, {
+      discovery,
+      hasIdentityProvider: this.#options.authentication.identityProvider !== undefined,
+    })
   }
 
   #serveByService(exchange: Exchange, context: RequestContext, given: WaiterHeaders | undefined): void {
-    const waiterHeaders = given && this.foreignPages.withoutOwnToken(exchange, given)
-    const selection = this.#descriptors.select(exchange.head, waiterHeaders)
-    if (isPerhapsNew(selection)) void this.#admitAfresh(exchange, context, waiterHeaders)
+    const waiterHeaders = given && this.#options.foreignPages.withoutOwnToken(exchange, given)
+    const selection = this.#options.descriptors.select(exchange.head, waiterHeaders)
+    if (namesUnknownToken(selection)) void this.#admitUnknown(exchange, context, waiterHeaders)
     else this.#admit({ exchange, context, headers: waiterHeaders, selection })
   }
 
-  /**
-   * The service that a request means; a token that this router does not know may have been written a moment ago.
-   *
-   * @param options `isLatest`: what the tokens say now, whichever version answers for it
-   */
-  async resolveAfresh(
-    exchange: Exchange,
-    headers: WaiterHeaders | undefined,
-    requester: Requester,
-    { isLatest = false }: { readonly isLatest?: boolean } = {},
-  ): Promise<Resolution> {
-    const selection = await this.#selectAfresh(exchange, headers)
-    const maintenance = selection.discovery.ok ? selection.discovery.value.maintenance : undefined
-    if (maintenance !== undefined) return maintenanceError(maintenance)
-    return isLatest ? selection.resolveLatestFor(requester) : selection.resolveFor(requester, exchange.head)
+  #admit(request: IncomingRequest): void {
+    const admission = this.#options.admission.admit(request)
+    if (admission instanceof Promise)
+      void this.#settle(request, admission, settled => this.#onAdmission(request, settled))
+    else this.#onAdmission(request, admission)
   }
 
-  /** What a request to the API that means a service names. */
-  async discoverAfresh(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Discovery | undefined> {
-    const { discovery } = await this.#selectAfresh(exchange, headers)
-    return discovery.ok ? discovery.value : undefined
-  }
-
-  /** What is answered before authentication: maintenance and the redirect to https. */
-  refuseEarly(exchange: Exchange, discovery: Discovery): RequestError | undefined {
-    return this.#gates.refuseEarly(exchange, discovery)
-  }
-
-  #admit(visit: Visit): void {
-    const admission = this.#gates.admit(visit)
-    if (admission instanceof Promise) void this.#settle(visit, admission, settled => this.#onAdmission(visit, settled))
-    else this.#onAdmission(visit, admission)
-  }
-
-  /** An unknown name may be a token that was written through another router a moment ago. */
-  async #admitAfresh(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): Promise<void> {
-    const own = this.#own(exchange, context, 'waiter-proxy')
-    const selection = await this.#selectAfresh(exchange, headers)
+  /** Asks the store first, because another router may have written the token a moment ago. */
+  async #admitUnknown(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): Promise<void> {
+    const own = this.#logged(exchange, context, 'waiter-proxy')
+    const selection = await this.#options.finder.select(exchange, headers)
     if (exchange.isFinished) return
     if (own instanceof LoggedExchange) own.release()
-    const visit = { exchange, context, headers, selection }
-    await this.#settle(visit, this.#gates.admit(visit), settled => this.#onAdmission(visit, settled))
+    const request = { exchange, context, headers, selection }
+    await this.#settle(request, this.#options.admission.admit(request), settled => this.#onAdmission(request, settled))
   }
 
+  /** Calls `goOn` with the outcome unless the exchange has ended. A failure becomes an error response. */
   async #settle<Value>(
-    { exchange, context }: Pick<Visit, 'exchange' | 'context'>,
+    { exchange, context }: Pick<IncomingRequest, 'exchange' | 'context'>,
     outcome: Value | Promise<Value>,
     goOn: (settled: Value) => void,
   ): Promise<void> {
@@ -316,41 +198,32 @@ export class Pipeline {
       if (!exchange.isFinished) goOn(settled)
     } catch (error) {
       this.#options.log.error({ err: error }, 'could not handle a request')
-      this.answerError(this.#own(exchange, context, 'waiter-proxy'), context, toRequestError(error))
+      this.#options.ownAnswers.answerError(
+        this.#logged(exchange, context, 'waiter-proxy'),
+        context,
+        toRequestError(error),
+      )
     }
   }
 
-  async #selectAfresh(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Selection> {
-    const { head } = exchange
-    const selection = this.#descriptors.select(head, headers)
-    if (!isPerhapsNew(selection)) return selection
-    const names = headers?.get('token') ?? namesOf(head).join(',')
-    try {
-      return (await this.#learnTokens(names)) ? this.#descriptors.select(head, headers) : selection
-    } catch (cause) {
-      this.#options.log.warn({ err: cause, token: names }, 'could not ask the store for a token')
-      return selection
-    }
-  }
-
-  #onAdmission(visit: Visit, admission: Admission): void {
+  #onAdmission(request: IncomingRequest, admission: Admission): void {
     if (admission.kind === 'admitted') {
-      this.#proxy(visit, admission)
+      this.#proxy(request, admission)
       return
     }
-    const { exchange, headers, selection } = visit
+    const { exchange, headers, selection } = request
     const { host } = exchange.head
     const found = selection.discovery.ok ? selection.discovery.value.records[0]?.token : undefined
     const token = headers?.get('token') ?? found ?? host
-    // Waiter's own name is no token, though a request to it may bring a description in headers.
-    const isToken = headers?.has('token') || !this.#isWaiterHost(host)
-    // An error names the token's owner, which a sender that may not name the token must not learn.
-    const isShown = isToken && (headers && this.foreignPages.refuseHeaders(exchange, headers)) === undefined
+    // Waiter's own host name is not a token, although a request to it may describe a service in headers.
+    const isToken = headers?.has('token') || !this.#options.isWaiterHost(host)
+    // An error page shows the token's owner. Only a sender that may use the token may see that.
+    const isShown = isToken && (headers && this.#options.foreignPages.refuseHeaders(exchange, headers)) === undefined
     const { identity, answerHeaders, error, descriptor } = admission
-    const context = { ...visit.context, identity, answerHeaders }
+    const context = { ...request.context, identity, answerHeaders }
     const service = descriptor && this.#planOf(descriptor).logPart
-    const own = this.#own(exchange, context, 'waiter-proxy', isToken ? { service, token } : { service })
-    this.answerError(own, context, error, {
+    const own = this.#logged(exchange, context, 'waiter-proxy', isToken ? { service, token } : { service })
+    this.#options.ownAnswers.answerError(own, context, error, {
       serviceId: descriptor?.serviceId ?? null,
       token: isShown ? token : undefined,
     })
@@ -358,79 +231,74 @@ export class Pipeline {
 
   #answerPreflight(original: Exchange, context: RequestContext, isApi: boolean): void {
     const { head } = original
-    const isToken = !isApi && !this.#isWaiterHost(head.host)
+    const isToken = !isApi && !this.#options.isWaiterHost(head.host)
     const meant = isToken ? { token: head.host } : undefined
-    const exchange = this.#own(original, context, isApi ? 'waiter-api' : 'waiter-proxy', meant)
+    const exchange = this.#logged(original, context, isApi ? 'waiter-api' : 'waiter-proxy', meant)
     const origin = head.get('origin') ?? ''
-    const { discovery } = this.#descriptors.select(head, undefined)
+    const { discovery } = this.#options.descriptors.select(head, undefined)
     const rules = discovery.ok ? discovery.value.metadata['cors-rules'] : undefined
     const verdict =
       isApi && !isCorsByToken(head.path)
-        ? this.cors.judgeApi(exchange, origin)
-        : this.cors.judge(exchange, origin, rules)
-    const answer = this.cors.answerPreflight(verdict, exchange)
-    if ('message' in answer) this.answerError(exchange, context, answer)
-    else exchange.respond({ ...answer, headers: [...answer.headers, ...this.ownHeaders(context)] })
+        ? this.#options.cors.judgeApi(exchange, origin)
+        : this.#options.cors.judge(exchange, origin, rules)
+    const answer = this.#options.cors.answerPreflight(verdict, exchange)
+    if ('message' in answer) this.#options.ownAnswers.answerError(exchange, context, answer)
+    else exchange.respond({ ...answer, headers: [...answer.headers, ...this.#options.ownAnswers.headersOf(context)] })
   }
 
-  /** What every answer of Waiter's own carries. */
-  ownHeaders(context: RequestContext): readonly HeaderPair[] {
-    return this.answers.headersOf(context)
-  }
-
-  /** Answers with an error in the form that the client understands. */
-  answerError(exchange: Exchange, context: RequestContext, error: RequestError, about: ErrorAbout = {}): void {
-    this.answers.answerError(exchange, context, error, about)
-  }
-
-  /** An exchange that is answered here, so that its answer is logged. */
-  #own(exchange: Exchange, context: RequestContext, type: RequestType, meant?: MeantService): Exchange {
-    if (this.#accessLog === undefined) return exchange
-    const own = new LoggedExchange(exchange, this.#accessLog, { cid: context.cid, type })
+  /** Wraps an exchange that Waiter answers itself, so that the response appears in the access log. */
+  #logged(exchange: Exchange, context: RequestContext, type: RequestType, meant?: MeantService): Exchange {
+    if (this.#options.accessLog === undefined) return exchange
+    const own = new LoggedExchange(exchange, this.#options.accessLog, { cid: context.cid, type })
     own.meant = meant
     return own
   }
 
-  /** A version cannot serve any more: what waits for it and was not sent anywhere goes to the one that serves instead. */
+  /** Moves the queued requests of a version that cannot serve to the version that replaces it. */
   moveWaiting(from: Descriptor, to: Descriptor, user: string | undefined): void {
-    const queued = this.#table.get(from.serviceId)?.machine.queuedRequests() ?? []
-    const runtime = this.#table.open(to.definition)
+    const queued = this.#options.table.get(from.serviceId)?.machine.queuedRequests() ?? []
+    const runtime = this.#options.table.open(to.definition)
     for (const request of queued) {
       const isMeant = request instanceof ProxiedRequest && request.isFor(from, user)
       const parts = isMeant ? request.leaveQueue() : undefined
       if (parts === undefined) continue
-      this.#table.countFallback(from.serviceId, runtime)
+      this.#options.table.countFallback(from.serviceId, runtime)
       const { logPart } = this.#planOf(to)
       const start = (authorization: BackendAuthorization): void =>
         this.#start({ ...parts, runtime, descriptor: to, logPart, authorization })
-      const authorization = this.backendFields.authorizationFor(parts.exchange, to)
+      const authorization = this.#options.backendFields.authorizationFor(parts.exchange, to)
       if (authorization instanceof Promise) void authorization.then(start)
       else start(authorization)
     }
   }
 
-  /** @param authorization the client's, for the service; a promise if it must be verified first */
+  /** @param authorization the client's credential for the service, or a promise while it is being verified */
   #proxy(
-    visit: Visit,
+    request: IncomingRequest,
     admission: Admitted,
-    authorization = this.backendFields.authorizationFor(visit.exchange, admission.descriptor),
+    authorization = this.#options.backendFields.authorizationFor(request.exchange, admission.descriptor),
   ): void {
     if (authorization instanceof Promise) {
-      void this.#settle(visit, authorization, settled => this.#proxy(visit, admission, settled))
+      void this.#settle(request, authorization, settled => this.#proxy(request, admission, settled))
       return
     }
-    const { exchange, context, headers } = visit
+    const { exchange, context, headers } = request
     const { descriptor, fallbackFrom, identity, answerHeaders, requestTarget } = admission
     const plan = this.#planOf(descriptor)
-    const runtime = this.#table.open(descriptor.definition)
+    const runtime = this.#options.table.open(descriptor.definition)
     if (runtime.suspension !== undefined) {
       runtime.metrics.onError('suspended', performance.now())
       const about = { serviceId: runtime.id, token: descriptor.tokens[0]?.token }
-      const own = this.#own(exchange, context, 'waiter-proxy', { service: plan.logPart })
-      this.answerError(own, { ...context, identity, answerHeaders }, suspendedError(runtime, runtime.suspension), about)
+      const own = this.#logged(exchange, context, 'waiter-proxy', { service: plan.logPart })
+      this.#options.ownAnswers.answerError(
+        own,
+        { ...context, identity, answerHeaders },
+        suspendedError(runtime, runtime.suspension),
+        about,
+      )
       return
     }
-    if (fallbackFrom !== undefined) this.#table.countFallback(fallbackFrom, runtime)
+    if (fallbackFrom !== undefined) this.#options.table.countFallback(fallbackFrom, runtime)
     this.#start({
       exchange,
       runtime,
@@ -452,31 +320,12 @@ export class Pipeline {
     else new TracedRequest(parts, this.#environment, tracer).start()
   }
 
-  async #learnTokens(names: string): Promise<boolean> {
-    const TOKENS_MAX = 16
-    let isNews = false
-    for (const name of names.split(',').slice(0, TOKENS_MAX)) {
-      const token = name.trim()
-      if (token.startsWith(RAW_SERVICE_ID_PREFIX)) {
-        const serviceId = token.slice(RAW_SERVICE_ID_PREFIX.length)
-        if (this.#known.find(serviceId) === undefined && (await this.#known.learn(serviceId))) isNews = true
-        continue
-      }
-      if (!/^[A-Za-z][\w.$-]{1,252}$/.test(token)) continue
-      const entry = await this.#options.store.get(TOKEN_PREFIX + token)
-      if (entry === undefined || (this.#tokens.find(token)?.version ?? -1) >= entry.version) continue
-      this.#tokens.learn(token, entry.value, entry.version)
-      isNews = true
-    }
-    return isNews
-  }
-
   #planOf(descriptor: Descriptor): Plan {
     const known = this.#plans.get(descriptor)
     if (known !== undefined) return known
     const plan = {
       timeouts: computeRequestTimeouts({ headers: NO_HEADERS, timeouts: descriptor.timeouts }),
-      logPart: this.#accessLog?.servicePart(descriptor),
+      logPart: this.#options.accessLog?.servicePart(descriptor),
     }
     this.#plans.set(descriptor, plan)
     return plan
@@ -484,7 +333,7 @@ export class Pipeline {
 
   /** May the sender of a request look inside this service? */
   #mayLookInside(identity: Identity | undefined, description: ServiceDescription): boolean {
-    const principal = identity?.principal ?? this.authentication.onlyPrincipal
+    const principal = identity?.principal ?? this.#options.authentication.onlyPrincipal
     return principal !== null && mayInspect(principal, description, this.#options.entitlements)
   }
 
@@ -492,7 +341,7 @@ export class Pipeline {
     const { exchange, runtime, descriptor, identity } = request.parts
     const isInsider = this.#mayLookInside(identity, runtime.definition.effective)
     const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
-    this.answerError(exchange, request.context, shown, {
+    this.#options.ownAnswers.answerError(exchange, request.context, shown, {
       serviceId: runtime.id,
       instanceId: request.instanceId,
       token: descriptor.tokens[0]?.token,
@@ -506,16 +355,4 @@ const ASYNC_PATH = '/waiter-async/'
 function apiTypeOf(path: string): RequestType {
   if (path === PING_PATH) return 'ping'
   return path.startsWith(ASYNC_PATH) ? 'async-status-check' : 'waiter-api'
-}
-
-/** Tokens that a host may mean: as it was written, and in lower case. */
-function namesOf({ authority, host }: RequestHead): readonly string[] {
-  const written = withoutPort(authority)
-  return [...new Set([written, ...hostReadings(written), ...hostReadings(host)])]
-}
-
-/** The request names nothing that is known here. */
-function isPerhapsNew({ discovery }: Selection): boolean {
-  if (!discovery.ok) return discovery.error.kind === 'token-not-found'
-  return discovery.value.source === 'host' && discovery.value.records.length === 0
 }

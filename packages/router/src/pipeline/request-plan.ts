@@ -13,14 +13,14 @@ const TIMEOUT_HEADERS = [
   'async-check-interval',
 ]
 
-/** What all requests of one descriptor share, made with its first request. */
+/** Values that all requests of one descriptor share. They are computed for its first request. */
 export interface Plan {
-  /** Of requests that bring none of their own. */
+  /** The timeouts of requests that set none in their headers. */
   readonly timeouts: RequestTimeouts
   readonly logPart: ServiceLogPart | undefined
 }
 
-/** The plan's time-outs, unless the request brings some of its own. */
+/** Returns the plan's timeouts, unless the request's headers override them. */
 export function timeoutsOf(
   plan: Plan,
   head: RequestHead,

@@ -9,16 +9,16 @@ const CALLBACK_PATH = '/oidc/v1/callback'
 const SHARED_PATHS: ReadonlySet<string> = new Set([TOKEN_PATH, '/service-id', '/app-name', CALLBACK_PATH])
 
 /**
- * Which side answers a request for a shared path on the host of a service; `body`: that depends on how its body begins.
+ * Says who answers a request for a shared path on the host of a service. `body` means that the body's first byte decides.
  */
 export type PathOwner = 'waiter' | 'application' | 'body'
 
-/** What a request for a shared path says of who should answer it. */
+/** The properties of a request that decide who owns a shared path. */
 export interface SharedPathRequest {
   readonly path: string
   readonly query: string | null
   readonly method: string
-  /** The body is of the type of a form. */
+  /** True if the content type is that of a form. */
   readonly isForm: boolean
   readonly hasWaiterHeaders: boolean
 }
@@ -28,8 +28,8 @@ export function isSharedPath(path: string): boolean {
 }
 
 /**
- * An application may log its users in at `/token`, by a form. Programs that write a token of Waiter's name it, or send its
- * description as JSON, whatever type they give it: for curl everything is a form.
+ * An application may log its users in with a form at `/token`. A client that writes a Waiter token either names the token or
+ * sends JSON. The content type does not tell them apart, because curl labels every body as a form by default.
  */
 export function ownerOfPath(
   { path, query, method, isForm, hasWaiterHeaders }: SharedPathRequest,
@@ -42,7 +42,7 @@ export function ownerOfPath(
   return new URLSearchParams(query ?? '').has('token') ? 'waiter' : 'body'
 }
 
-/** What the host of a request names. */
+/** The result of looking up the request's host among the tokens. */
 type HostDiscovery = Result<Pick<Discovery, 'records' | 'metadata'>, unknown>
 
 export function readShared(head: RequestHead, hasWaiterHeaders: boolean): SharedPathRequest {
@@ -50,7 +50,7 @@ export function readShared(head: RequestHead, hasWaiterHeaders: boolean): Shared
   return { path, query, method, isForm: isForm(head.get('content-type')), hasWaiterHeaders }
 }
 
-/** The request that a browser asks leave for. It asks about the type only when that is not a form's. */
+/** Describes the request that a CORS preflight announces. Browsers list `content-type` only if the body is not a form. */
 export function readSharedPreflight(head: RequestHead): SharedPathRequest {
   const headers = (head.get('access-control-request-headers') ?? '').toLowerCase()
   return {
@@ -63,10 +63,10 @@ export function readSharedPreflight(head: RequestHead): SharedPathRequest {
 }
 
 const BRACE = 0x7b
-/** Blanks, and the first octet of a byte-order mark: a document may begin so, the fields of a form do not. */
+/** White space and the first byte of a byte-order mark. JSON may begin with these, but form fields do not. */
 const BEFORE_BRACE: ReadonlySet<number | undefined> = new Set([0x09, 0x0a, 0x0d, 0x20, 0xef])
 
-/** Does a body that says that it is a form begin like JSON? */
+/** Returns true if a body that is labelled as a form begins like JSON. */
 export function beginsLikeJson(octet: number | undefined, contentType: string | undefined): boolean {
   return octet === BRACE || (BEFORE_BRACE.has(octet) && !/^multipart/i.test(contentType ?? ''))
 }

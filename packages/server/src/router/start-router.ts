@@ -9,18 +9,15 @@ import {
   TokenService,
 } from '@waiter/api'
 import type { Overview } from '@waiter/api/overview'
-import { OWN_COOKIES, withoutOwnCookies } from '@waiter/auth'
 import { createPrng } from '@waiter/base'
 import type { AnswerQuestion, LeaderLink } from '@waiter/protocol'
-import type { Certificates, ListenOptions, ProxyServer, ProxyServerOptions } from '@waiter/proxy'
+import type { Certificates, ListenOptions, ProxyServer } from '@waiter/proxy'
 import {
   createAsyncRequests,
   Drain,
-  FORWARDED_FIELDS,
   KnownDescriptions,
   logNameCollisions,
   type Measures,
-  Pipeline,
   ReferenceRecorder,
   RouterGossip,
   RouterMetrics,
@@ -34,49 +31,49 @@ import {
 } from '@waiter/router'
 import { type OverridesRecord, STORE_PREFIXES, type SuspensionRecord, type WithdrawalRecord } from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import { createPipeline, createRequestParts } from './create-request-path.ts'
+import { proxyOptionsOf } from './proxy-options.ts'
 
-/** A router: takes clients' requests and serves them, with or without a leader. */
+/** A router serves clients' requests, with or without a leader. */
 export interface Router {
   readonly table: ServiceTable
-  /** Its gossip with other routers. Undefined if gossip is off. */
+  /** Undefined if gossip is off. */
   readonly gossip: RouterGossip | undefined
-  /** Answers what other routers ask of this one. */
+  /** Answers questions from other routers. */
   readonly answer: AnswerQuestion
-  /** Through which it lends and borrows slots. */
+  /** Lends slots to other routers and borrows theirs. */
   readonly exchange: SlotExchange | undefined
-  /** What it measured, for Prometheus. */
+  /** Returns the router's metrics for Prometheus. */
   measure(): AsyncIterable<Measures>
   /** @returns the port */
   listen(options: ListenOptions): Promise<number>
-  /** New certificates for the listeners with TLS. */
+  /** Replaces the certificates of the TLS listeners. */
   setCertificates(certificates: Certificates): void
-  /** Connects it with the leader. */
+  /** Connects the router to the leader. */
   connect(link: LeaderLink): void
-  /** Its node is about to stop, or goes on after all. */
+  /** Starts draining before the node stops, or cancels the drain. */
   setDraining(isDraining: boolean): void
-  /** Leaves its ports to other routers; see `ProxyServer`. */
+  /** Stops accepting connections, so that other routers on the same ports get them. See `ProxyServer`. */
   stopAccepting(lingerMs: number): Promise<void>
-  /** Finishes what runs within `graceMs`. */
+  /** Gives running requests `graceMs` to finish, then closes all parts. */
   stop(graceMs: number): Promise<void>
 }
-
-/** Waiter sets these CORS headers itself. Browsers refuse a response that has them twice. */
-const CORS_ANSWERS = ['access-control-allow-origin', 'access-control-allow-credentials']
 
 const { nowMs } = systemClocks
 
 /** Builds a router and connects its parts. It takes requests after `listen`. */
 export async function startRouter(options: RouterOptions): Promise<Router> {
+  const { routerId, store, services, entitlements, endProcess, onDrain, log } = options
   const tokens = createTokenReplica(options)
   const mirror = <Stored>(name: keyof typeof STORE_PREFIXES, onChange: (id: string) => void): StoreMirror<Stored> =>
-    new StoreMirror({ ...options, prefix: STORE_PREFIXES[name], parse: text => JSON.parse(text) as Stored, onChange })
-  const overrides = mirror<OverridesRecord>('overrides', () => pipeline.forgetDescriptors())
+    new StoreMirror({ store, log, prefix: STORE_PREFIXES[name], parse: text => JSON.parse(text) as Stored, onChange })
+  const overrides = mirror<OverridesRecord>('overrides', () => requestParts.descriptors.forget())
   const suspensions = mirror<SuspensionRecord>('suspensions', serviceId => {
     table.onSuspension(serviceId)
     overview?.suspensionChanged(serviceId)
   })
   const withdrawals = mirror<WithdrawalRecord>('withdrawals', token => {
-    pipeline.forgetDescriptors()
+    requestParts.descriptors.forget()
     overview?.tokenChanged(token)
   })
   const references = new ReferenceRecorder()
@@ -84,7 +81,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   let proxy: ProxyServer | undefined
   let link: LeaderLink | undefined
   let overview: Overview | undefined
-  const drain = new Drain(options, isDraining => {
+  const drain = new Drain({ endProcess, onDrain, log }, isDraining => {
     link?.setDraining(isDraining)
     // A TCP load balancer moves only new connections to other routers.
     proxy?.setKeepAlive(!isDraining)
@@ -99,36 +96,39 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     successions: () => versions.successions.all(),
   })
   const exchange = options.createSlotExchange?.(serviceId => table.get(serviceId))
-  const gossip = options.gossip && new RouterGossip({ ...options, settings: options.gossip, table, nowMs })
+  const gossip = options.gossip && new RouterGossip({ log, settings: options.gossip, table, nowMs })
   const versions: VersionChooser = new VersionChooser({
     table,
     findWithdrawals: token => withdrawals.find(token),
-    entitlements: options.entitlements,
+    entitlements,
     references,
     leader: () => link,
     clocks: systemClocks,
   })
-  const asyncRequests = createAsyncRequests(options)
-  const descriptions = new KnownDescriptions({ ...options, table, history: references.history, leader: () => link })
+  const asyncRequests = createAsyncRequests({ routerId, authentication: options.authentication, log })
+  const descriptions = new KnownDescriptions({ store, log, table, history: references.history, leader: () => link })
+  const requestParts = createRequestParts(options, { table, tokens, overrides, descriptions, versions })
+  const { authentication, ownAnswers } = requestParts
   const measures = {
     options,
     table,
     tokens,
     gossip,
     metrics: new RouterMetrics(performance.now()),
-    errorCounts: (): ReadonlyMap<string, number> => pipeline.answers.errorCounts,
+    errorCounts: () => ownAnswers.errorCounts,
     stats: () => proxy?.stats(),
     leader: () => link,
   }
   const parts: ApiParts = {
     ...measures,
+    ...requestParts,
+    asyncRequests,
     descriptions,
     drain,
     withdrawals,
-    tokenService: new TokenService({ ...options, replica: tokens }),
-    overrides: new OverrideService({ ...options, mirror: overrides }),
-    suspensions: new SuspensionService({ ...options, mirror: suspensions }),
-    pipeline: () => pipeline,
+    tokenService: new TokenService({ store, services, entitlements, replica: tokens }),
+    overrides: new OverrideService({ store, services, mirror: overrides }),
+    suspensions: new SuspensionService({ store, mirror: suspensions }),
     overview: async () => {
       const { Overview } = await import('@waiter/api/overview')
       overview ??= new Overview(parts)
@@ -136,7 +136,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     },
   }
   const api = createApi(parts)
-  const pipeline = new Pipeline(options, { table, tokens, overrides, descriptions, versions, asyncRequests, api })
+  const pipeline = createPipeline(options, requestParts, { table, asyncRequests, api })
 
   // These parts were built before the parts that they notify.
   table.share(exchange)
@@ -145,9 +145,9 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   versions.onChange = (from, to, user) => pipeline.moveWaiting(from, to, user)
   references.onNews = () => link?.noteLoadChange()
 
-  const server = options.createProxyServer(proxyOptionsOf(options, pipeline))
+  const server = options.createProxyServer(proxyOptionsOf(options, { pipeline, authentication, ownAnswers }))
   proxy = server
-  pipeline.authentication.identityProvider?.start()
+  authentication.identityProvider?.start()
   const following = mirrors.map(mirror => mirror.run())
   await Promise.all(mirrors.map(mirror => mirror.ready))
   return {
@@ -163,7 +163,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       asyncRequests,
       findDescription: id => descriptions.find(id),
       findReferences: id => references.history.find(id),
-      refresh: id => refresh(options.store, { overrides, suspensions }, id),
+      refresh: id => refresh(store, { overrides, suspensions }, id),
     }),
     listen: async listenOptions => (await server.listen(listenOptions)).port,
     setCertificates: certificates => server.setCertificates(certificates),
@@ -174,8 +174,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     setDraining: isDraining => drain.set(isDraining),
     stopAccepting: lingerMs => server.stopAccepting(lingerMs),
     stop: async graceMs => {
-      for (const part of [drain, gossip, overview, asyncRequests, pipeline.authentication.identityProvider])
-        part?.stop()
+      for (const part of [drain, gossip, overview, asyncRequests, authentication.identityProvider]) part?.stop()
       api.close()
       await stopServing({ server, table, leader: link?.leader }, graceMs)
       for (const part of [exchange, link]) part?.close()
@@ -183,7 +182,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       await Promise.all(following)
       versions.forgetAll()
       table.dispose()
-      await options.store.close()
+      await store.close()
       await options.accessLog?.close()
       await options.tracer?.close()
     },
@@ -194,33 +193,6 @@ function createTokenReplica({ store, log }: RouterOptions): TokenReplica {
   const tokens = new TokenReplica(store, log)
   void tokens.ready.then(() => logNameCollisions(tokens, log))
   return tokens
-}
-
-function proxyOptionsOf(options: RouterOptions, pipeline: Pipeline): ProxyServerOptions {
-  return {
-    limits: {
-      clientIdleTimeoutMs: options.clientIdleTimeoutMs,
-      handshakeTimeoutMs: options.handshakeTimeoutMs,
-      handshakesMax: options.handshakesMax,
-      webSocketAgeMsMax: options.webSocketAgeMsMax,
-    },
-    headerPolicy: {
-      // `x-cid` goes on as `contextOf` understood it: one field, checked. A tracer replaces `traceparent`.
-      dropRequest: {
-        names: ['x-cid', ...pipeline.authentication.privateHeaders, ...(options.tracer ? ['traceparent'] : [])],
-        prefixes: ['x-waiter-'],
-      },
-      withholdRequest: ['authorization', ...FORWARDED_FIELDS],
-      rewriteRequest: { cookie: withoutOwnCookies },
-      dropResponse: { names: ['x-cid', ...CORS_ANSWERS], prefixes: [] },
-      dropResponseCookiePrefixes: OWN_COOKIES,
-    },
-    upstreamTls: options.upstreamTls ?? {},
-    onExchange: exchange => pipeline.handle(exchange),
-    renderError: (status, message, head) => pipeline.answers.renderRefusal(status, message, head),
-    onRefusal: refusal => options.accessLog?.refused(refusal),
-    log: options.log,
-  }
 }
 
 /** Reads a service's changed overrides and suspension now, instead of waiting for the watch. */

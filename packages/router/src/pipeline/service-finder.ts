@@ -1,0 +1,101 @@
+import type { Logger } from '@waiter/base'
+import type { Exchange, RequestHead } from '@waiter/proxy'
+import { type Discovery, hostReadings, RAW_SERVICE_ID_PREFIX, type WaiterHeaders, withoutPort } from '@waiter/services'
+import type { KeyValueStore } from '@waiter/store'
+import type { KnownDescriptions } from '../services/known-descriptions.ts'
+import { maintenanceError } from '../services/request-errors.ts'
+import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
+import type { DescriptorCache, Requester, Resolution, Selection } from '../versions/descriptor-cache.ts'
+
+/** The most names of one request that are looked up in the store. */
+const TOKENS_MAX = 16
+
+export interface ServiceFinderOptions {
+  readonly descriptors: Pick<DescriptorCache, 'select'>
+  readonly tokens: Pick<TokenReplica, 'find' | 'learn'>
+  readonly descriptions: Pick<KnownDescriptions, 'find' | 'learn'>
+  readonly store: Pick<KeyValueStore, 'get'>
+  readonly log: Logger
+}
+
+/**
+ * Finds the service that a request names. It reads unknown tokens from the store, because another router may have written
+ * them a moment ago.
+ */
+export class ServiceFinder {
+  readonly #options: ServiceFinderOptions
+
+  constructor(options: ServiceFinderOptions) {
+    this.#options = options
+  }
+
+  /** Falls back to this router's copy of the tokens if the store cannot be read. */
+  async select(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Selection> {
+    const { descriptors, log } = this.#options
+    const { head } = exchange
+    const selection = descriptors.select(head, headers)
+    if (!namesUnknownToken(selection)) return selection
+    const names = headers?.get('token') ?? namesOf(head).join(',')
+    try {
+      return (await this.#learnTokens(names)) ? descriptors.select(head, headers) : selection
+    } catch (cause) {
+      log.warn({ err: cause, token: names }, 'could not ask the store for a token')
+      return selection
+    }
+  }
+
+  /** Returns the tokens and settings that the request names, or undefined if they are invalid. */
+  async discover(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Discovery | undefined> {
+    const { discovery } = await this.select(exchange, headers)
+    return discovery.ok ? discovery.value : undefined
+  }
+
+  /**
+   * Returns the service that would serve this requester.
+   *
+   * @param options `isLatest` selects the tokens' current version, even while an older version serves their requests
+   */
+  async resolve(
+    exchange: Exchange,
+    headers: WaiterHeaders | undefined,
+    requester: Requester,
+    { isLatest = false }: { readonly isLatest?: boolean } = {},
+  ): Promise<Resolution> {
+    const selection = await this.select(exchange, headers)
+    const maintenance = selection.discovery.ok ? selection.discovery.value.maintenance : undefined
+    if (maintenance !== undefined) return maintenanceError(maintenance)
+    return isLatest ? selection.resolveLatestFor(requester) : selection.resolveFor(requester, exchange.head)
+  }
+
+  /** Returns true if it found a token or service that is new to this router. */
+  async #learnTokens(names: string): Promise<boolean> {
+    const { descriptions, store, tokens } = this.#options
+    let hasLearned = false
+    for (const name of names.split(',').slice(0, TOKENS_MAX)) {
+      const token = name.trim()
+      if (token.startsWith(RAW_SERVICE_ID_PREFIX)) {
+        const serviceId = token.slice(RAW_SERVICE_ID_PREFIX.length)
+        if (descriptions.find(serviceId) === undefined && (await descriptions.learn(serviceId))) hasLearned = true
+        continue
+      }
+      if (!/^[A-Za-z][\w.$-]{1,252}$/.test(token)) continue
+      const entry = await store.get(TOKEN_PREFIX + token)
+      if (entry === undefined || (tokens.find(token)?.version ?? -1) >= entry.version) continue
+      tokens.learn(token, entry.value, entry.version)
+      hasLearned = true
+    }
+    return hasLearned
+  }
+}
+
+/** Returns the token names that the host may stand for, both as written and in lower case. */
+function namesOf({ authority, host }: RequestHead): readonly string[] {
+  const written = withoutPort(authority)
+  return [...new Set([written, ...hostReadings(written), ...hostReadings(host)])]
+}
+
+/** Returns true if this router knows no token for the request. The store may have one. */
+export function namesUnknownToken({ discovery }: Selection): boolean {
+  if (!discovery.ok) return discovery.error.kind === 'token-not-found'
+  return discovery.value.source === 'host' && discovery.value.records.length === 0
+}

@@ -1,0 +1,179 @@
+import {
+  type ClientFacts,
+  createAuthentication,
+  createClientFacts,
+  createSealedBox,
+  type RequestAuthentication,
+} from '@waiter/auth'
+import type { Exchange } from '@waiter/proxy'
+import {
+  AdmissionGates,
+  type ApiServer,
+  type AsyncRequests,
+  BackendFields,
+  CONSENT_CHARS_MAX,
+  Consents,
+  CorsGate,
+  createApiUrlBuilder,
+  createPeerTest,
+  createWaiterHostTest,
+  DescriptorCache,
+  ForeignPages,
+  ForwardedFields,
+  Interstitials,
+  type KnownDescriptions,
+  OwnAnswers,
+  Pipeline,
+  type RouterOptions,
+  ServiceFinder,
+  type ServiceTable,
+  systemClocks,
+  type TokenReplica,
+  type VersionChooser,
+} from '@waiter/router'
+import type { OverridesRecord } from '@waiter/services'
+import type { StoreMirror } from '@waiter/store/port'
+
+/** The router's view of tokens and services. */
+interface RouterState {
+  readonly table: ServiceTable
+  readonly tokens: TokenReplica
+  readonly overrides: StoreMirror<OverridesRecord>
+  readonly descriptions: KnownDescriptions
+  readonly versions: VersionChooser
+}
+
+/** The parts that decide who sent a request and whether it may pass. */
+interface Gates {
+  readonly isWaiterHost: (host: string) => boolean
+  readonly clientFacts: ClientFacts
+  readonly authentication: RequestAuthentication
+  readonly foreignPages: ForeignPages
+  readonly cors: CorsGate
+  readonly consents: Consents
+  readonly interstitials: Interstitials
+  readonly admission: AdmissionGates
+}
+
+/** The parts that the pipeline and the API share. */
+export interface RequestParts extends Gates {
+  readonly descriptors: DescriptorCache
+  readonly finder: ServiceFinder
+  readonly backendFields: BackendFields
+  readonly ownAnswers: OwnAnswers
+  readonly apiUrlOf: (exchange: Exchange) => string
+}
+
+export function createRequestParts(options: RouterOptions, state: RouterState): RequestParts {
+  const { routerId, version, services, entitlements, messages, supportInfo, renderHeader, passwordFor, store, log } =
+    options
+  const { table, tokens, overrides, descriptions, versions } = state
+  const gates = createGates(options, state)
+  const { authentication } = gates
+  const descriptors = new DescriptorCache({
+    config: services,
+    tokens,
+    entitlements,
+    isOneUser: authentication.isOneUser,
+    findServiceDescription: serviceId => descriptions.find(serviceId),
+    findOverrides: serviceId => overrides.find(serviceId)?.overrides,
+    versions,
+  })
+  const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
+  const forwarded = new ForwardedFields(isTrustedPeer, log)
+  const { onlyPrincipal } = authentication
+  return {
+    ...gates,
+    descriptors,
+    finder: new ServiceFinder({ descriptors, tokens, descriptions, store, log }),
+    backendFields: new BackendFields({
+      routerId,
+      version,
+      services,
+      renderHeader,
+      passwordFor,
+      table,
+      tokens,
+      authentication,
+      forwarded,
+    }),
+    ownAnswers: new OwnAnswers({ routerId, version, messages, supportInfo, tokens, onlyPrincipal }),
+    apiUrlOf: createApiUrlBuilder(services, gates.isWaiterHost, gates.clientFacts),
+  }
+}
+
+function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState, 'table' | 'tokens'>): Gates {
+  const { services, entitlements, renderHeader, log } = options
+  const isToken = (host: string): boolean => tokens.findByHost(host) !== undefined
+  const isWaiterHost = createWaiterHostTest(services, isToken)
+  const clientFacts = createClientFacts(options.trustedProxies, options.httpsPort)
+  const authentication = createAuthentication(options.authentication, {
+    renderHeader,
+    entitlements,
+    clientFacts,
+    isWaiterHost,
+    isServedHost: host => isWaiterHost(host) || isToken(host),
+    log,
+  })
+  const foreignPages: ForeignPages = new ForeignPages({
+    machineHostname: services.machineHostname,
+    unsupportedHeaders: services.unsupportedHeaders,
+    isWaiterHost,
+    tokens,
+    credentialOf: exchange => authentication.credentialOf(exchange),
+    isAllowedInApi: (exchange, origin) => cors.isAllowedInApi(exchange, origin),
+  })
+  const cors = new CorsGate({ ...options.cors, foreignPages, isHttps: exchange => clientFacts.isHttps(exchange) })
+  const { secrets, clusterName } = options.authentication
+  const consents = new Consents({
+    box: createSealedBox({ secrets, clusterName, purpose: 'consent cookie', charsMax: CONSENT_CHARS_MAX }),
+    maxAgeSecs: options.consentMaxAgeSecs,
+    nowMs: Date.now,
+  })
+  const interstitials = new Interstitials(table, systemClocks)
+  const admission = new AdmissionGates({
+    authentication,
+    clientFacts,
+    foreignPages,
+    cors,
+    consent: consents.judge,
+    interstitials,
+  })
+  return { isWaiterHost, clientFacts, authentication, foreignPages, cors, consents, interstitials, admission }
+}
+
+/** Is called after the API has been built, because the pipeline passes requests to it. */
+export function createPipeline(
+  options: RouterOptions,
+  parts: RequestParts,
+  {
+    table,
+    asyncRequests,
+    api,
+  }: { readonly table: ServiceTable; readonly asyncRequests: AsyncRequests; readonly api: ApiServer },
+): Pipeline {
+  return new Pipeline({
+    api,
+    table,
+    asyncRequests,
+    descriptors: parts.descriptors,
+    finder: parts.finder,
+    admission: parts.admission,
+    authentication: parts.authentication,
+    clientFacts: parts.clientFacts,
+    foreignPages: parts.foreignPages,
+    cors: parts.cors,
+    backendFields: parts.backendFields,
+    ownAnswers: parts.ownAnswers,
+    isWaiterHost: parts.isWaiterHost,
+    apiUrlOf: parts.apiUrlOf,
+    entitlements: options.entitlements,
+    renderHeader: options.renderHeader,
+    routerId: options.routerId,
+    version: options.version,
+    connectTimeoutMs: options.connectTimeoutMs,
+    accessLog: options.accessLog,
+    tracer: options.tracer,
+    log: options.log,
+  })
+}

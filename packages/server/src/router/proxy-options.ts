@@ -1,0 +1,43 @@
+import { OWN_COOKIES, type RequestAuthentication, withoutOwnCookies } from '@waiter/auth'
+import type { ProxyServerOptions } from '@waiter/proxy'
+import { FORWARDED_FIELDS, type OwnAnswers, type Pipeline, type RouterOptions } from '@waiter/router'
+
+/** Waiter sets these CORS headers itself. Browsers refuse a response that has them twice. */
+const CORS_ANSWERS = ['access-control-allow-origin', 'access-control-allow-credentials']
+
+interface ProxyParts {
+  readonly pipeline: Pick<Pipeline, 'handle'>
+  readonly authentication: Pick<RequestAuthentication, 'privateHeaders'>
+  readonly ownAnswers: Pick<OwnAnswers, 'renderRefusal'>
+}
+
+/** Returns the limits, header rules and callbacks of a router's proxy server. */
+export function proxyOptionsOf(
+  options: RouterOptions,
+  { pipeline, authentication, ownAnswers }: ProxyParts,
+): ProxyServerOptions {
+  return {
+    limits: {
+      clientIdleTimeoutMs: options.clientIdleTimeoutMs,
+      handshakeTimeoutMs: options.handshakeTimeoutMs,
+      handshakesMax: options.handshakesMax,
+      webSocketAgeMsMax: options.webSocketAgeMsMax,
+    },
+    headerPolicy: {
+      // The router sends one validated `x-cid` itself (see `contextOf`). A tracer replaces `traceparent`.
+      dropRequest: {
+        names: ['x-cid', ...authentication.privateHeaders, ...(options.tracer ? ['traceparent'] : [])],
+        prefixes: ['x-waiter-'],
+      },
+      withholdRequest: ['authorization', ...FORWARDED_FIELDS],
+      rewriteRequest: { cookie: withoutOwnCookies },
+      dropResponse: { names: ['x-cid', ...CORS_ANSWERS], prefixes: [] },
+      dropResponseCookiePrefixes: OWN_COOKIES,
+    },
+    upstreamTls: options.upstreamTls ?? {},
+    onExchange: exchange => pipeline.handle(exchange),
+    renderError: (status, message, head) => ownAnswers.renderRefusal(status, message, head),
+    onRefusal: refusal => options.accessLog?.refused(refusal),
+    log: options.log,
+  }
+}
