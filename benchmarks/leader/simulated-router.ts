@@ -137,7 +137,7 @@ export class SimulatedRouter implements AgentHost {
     return []
   }
 
-  collectBeliefs(): [] {
+  collectSlots(): [] {
     return []
   }
 

@@ -422,7 +422,7 @@ t.test('what the leader hears of use on instances that were taken away', async t
   const [first, second] = [w.request(), w.request()]
   w.assign({ b: 1 })
   t.match(w.table.collectUse([ID]), [{ instances: [{ instanceId: `${ID}.a`, inUse: 2 }] }])
-  t.same(w.table.collectBeliefs()[0]?.instances, [
+  t.same(w.table.collectSlots()[0]?.instances, [
     { instanceId: `${ID}.a`, slots: 0, inUse: 2 },
     { instanceId: `${ID}.b`, slots: 1, inUse: 0 },
   ])

@@ -215,7 +215,7 @@ export interface AgentHost {
    */
   collectReducedUse(): readonly ServiceUseRow[]
   /** Returns the router's slots and in-flight requests, for a leader that does not know them yet. */
-  collectBeliefs(): readonly ServiceSlotsRow[]
+  collectSlots(): readonly ServiceSlotsRow[]
   /**
    * Returns the services that have waiting requests but no instance. They are requested again from every new leader.
    */

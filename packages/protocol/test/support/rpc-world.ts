@@ -99,7 +99,7 @@ export class FakeHost implements AgentHost {
     return []
   }
 
-  collectBeliefs(): [] {
+  collectSlots(): [] {
     return []
   }
 

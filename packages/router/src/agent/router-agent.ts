@@ -192,7 +192,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     stream.on('data', (response: AttachResponse) => this.#onResponse(stream, response))
     stream.on('error', error => this.#onLost(stream, error))
     stream.on('end', () => this.#onLost(stream, undefined))
-    const beliefs = this.#options.host.collectBeliefs().map(fromSlotsRow)
+    const beliefs = this.#options.host.collectSlots().map(fromSlotsRow)
     const relatedRouterIds = [...this.#options.host.collectRelated()]
     const where = { nodeId, worker, hostId, startId, httpUrl, peerAddress, gossipAddress }
     const value = { routerId, ...where, relatedRouterIds, joinsPieces: true, beliefs }

@@ -340,7 +340,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return rows
   }
 
-  collectBeliefs(): readonly ServiceSlotsRow[] {
+  collectSlots(): readonly ServiceSlotsRow[] {
     // Their lenders may never attach to this leader.
     this.#exchange?.adoptAll()
     return [...this.#runtimes.values()].map(runtime => ({

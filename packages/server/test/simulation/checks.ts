@@ -33,7 +33,7 @@ export class Checks {
   leaderSessions = 0
   givenUpAlive = 0
   #highestTerm: Term = 0
-  #isBelievedDirty = true
+  #isAssignedDirty = true
   #sampledAtMs = 0
   readonly #demand = new Map<SimRouter, DemandSample[]>()
   /** By router and service: the request at the head of the queue, and since when it could have been served elsewhere. */
@@ -55,7 +55,7 @@ export class Checks {
 
   /** After each moment in which anything happened. */
   atMoment(): void {
-    if (this.#isBelievedDirty) this.#checkBelieved()
+    if (this.#isAssignedDirty) this.#checkAssigned()
     const { nowMs } = this.#world.time
     if (nowMs < this.#sampledAtMs + SAMPLE_MS) return
     this.#sampledAtMs = nowMs
@@ -79,17 +79,17 @@ export class Checks {
     )
   }
 
-  #checkBelieved(): void {
-    this.#isBelievedDirty = false
+  #checkAssigned(): void {
+    this.#isAssignedDirty = false
     for (const definition of this.#world.definitions) {
-      const believed = new Map<string, number>()
+      const assigned = new Map<string, number>()
       for (const router of this.#world.livingRouters()) {
         if (router.isGivenUp) continue
         for (const { instanceId, slots, isRetired } of router.table.get(definition.id)?.machine.instanceStates() ?? [])
-          if (!isRetired) believed.set(instanceId, (believed.get(instanceId) ?? 0) + slots)
+          if (!isRetired) assigned.set(instanceId, (assigned.get(instanceId) ?? 0) + slots)
       }
       for (const { record } of this.#world.scheduler.running(definition.id)) {
-        const count = believed.get(record.instanceId) ?? 0
+        const count = assigned.get(record.instanceId) ?? 0
         const slots = definition.effective['concurrency-level']
         if (count > slots)
           this.fail('slots', `routers believe that they have ${count} of ${slots} slots of ${record.instanceId}`)
@@ -263,7 +263,7 @@ export class Checks {
         lastTerm = leaderTerm
         lastVersion = arrivedVersion
         if (change.isFull) this.#heardByLeader(router, leaderTerm)
-        this.#isBelievedDirty = true
+        this.#isAssignedDirty = true
         table.applyAssignment(change)
       },
       leaderLost: () => table.leaderLost(),
@@ -275,7 +275,7 @@ export class Checks {
       markLoaded: () => table.markLoaded(),
       collectUse: (ids: readonly ServiceId[]) => table.collectUse(ids),
       collectReducedUse: () => table.collectReducedUse(),
-      collectBeliefs: () => table.collectBeliefs(),
+      collectSlots: () => table.collectSlots(),
       collectNeeds: () => table.collectNeeds(),
       collectRelated: () => table.collectRelated(),
       collectReferences: (all: boolean) => table.collectReferences(all),
