@@ -22,6 +22,7 @@ import { systemClock } from './time/clock.ts'
 import { TimerWheel } from './time/timer-wheel.ts'
 import { type Certificates, TlsListener, type TlsTerms } from './tls/tls-listener.ts'
 import { Http2UpstreamPool } from './upstream/http2-pool.ts'
+import { SuspectBackends } from './upstream/suspect-backends.ts'
 import { UpstreamPool } from './upstream/upstream-pool.ts'
 
 /** Connections the kernel holds for us while we are busy; the kernel's own limit (somaxconn) may be lower. */
@@ -51,6 +52,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
   readonly #connections = new Set<ClientPeer>()
   readonly #fastPaths: FastPaths
   readonly #vanishedClients: VanishedClients
+  readonly #suspectBackends: SuspectBackends
   #onEmpty: (() => void) | null = null
 
   constructor(options: ProxyServerOptions) {
@@ -79,6 +81,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     })
     this.#fastPaths = new FastPaths(this.context)
     this.#vanishedClients = new VanishedClients(this.context, this.#connections)
+    this.#suspectBackends = new SuspectBackends(this.context)
   }
 
   async listen(options: ListenOptions): Promise<{ readonly port: number }> {
@@ -158,6 +161,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       clearTimeout(deadline)
     }
     this.#closeUpstreams('all')
+    this.#suspectBackends.stop()
     this.context.wheel.stop()
   }
 
@@ -167,8 +171,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
   }
 
   breakUpstream(host: string, port: number): void {
-    const { pool, securePool, http2Pool } = this.context
-    for (const each of [pool, securePool, http2Pool]) each.breakTarget(host, port)
+    this.#suspectBackends.watch(host, port)
   }
 
   stats(): ProxyStats {

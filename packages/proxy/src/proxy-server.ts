@@ -93,7 +93,10 @@ export interface ProxyServer {
   close(deadlineMs: number): Promise<void>
   /** Drops pooled connections to a retired instance and keeps those in use out of the pool. */
   closeUpstream(host: string, port: number): void
-  /** Breaks all connections to an unreachable backend. Their requests end as after the error EHOSTUNREACH. */
+  /**
+   * Breaks the present connections to a backend as soon as it fails a probe. Their requests end as after the error
+   * EHOSTUNREACH. Requests that still wait for a connection end at once.
+   */
   breakUpstream(host: string, port: number): void
   stats(): ProxyStats
 }

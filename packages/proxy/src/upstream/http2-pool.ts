@@ -63,9 +63,15 @@ export class Http2UpstreamPool {
     }
   }
 
-  /** Breaks all connections to a backend, and fails the requests that wait for one. */
-  breakTarget(host: string, port: number): void {
-    for (const backend of this.#backends()) if (backend.host === host && backend.port === port) backend.breakOff()
+  /** Retires a backend that may be unreachable, and fails the requests that wait for a connection to it. */
+  suspectTarget(host: string, port: number): void {
+    for (const backend of this.#backends()) if (backend.host === host && backend.port === port) backend.suspect()
+  }
+
+  connectionsTo(host: string, port: number): readonly Http2Upstream[] {
+    return this.#backends().flatMap(backend =>
+      backend.host === host && backend.port === port ? [...backend.open] : [],
+    )
   }
 
   closeAll(scope: 'idle' | 'all'): void {
@@ -150,9 +156,9 @@ class Backend implements Http2UpstreamOwner {
     for (const upstream of [...this.open]) upstream.destroy()
   }
 
-  breakOff(): void {
+  suspect(): void {
     const waiting = this.#waiting.splice(0)
-    for (const upstream of [...this.open]) upstream.breakOff()
+    this.shutdown()
     for (const taker of waiting) taker.onNoUpstream({ code: UNREACHABLE })
   }
 

@@ -118,6 +118,10 @@ export class UpstreamConnection {
     this.#listen()
   }
 
+  get isConnecting(): boolean {
+    return this.#state === State.CONNECTING
+  }
+
   get writableLength(): number {
     return this.#writer.length
   }

@@ -104,11 +104,14 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     this.#forgetTarget(host, port)
   }
 
-  /** Breaks all connections to a backend. Idle ones close first, so that no retry takes one of them. */
-  breakTarget(host: string, port: number): void {
+  /** Retires a backend that may be unreachable, and fails the requests that still connect to it. */
+  suspectTarget(host: string, port: number): void {
     this.closeTarget(host, port)
-    for (const connection of [...this.#open])
-      if (connection.host === host && connection.port === port) connection.breakOff()
+    for (const connection of this.connectionsTo(host, port)) if (connection.isConnecting) connection.breakOff()
+  }
+
+  connectionsTo(host: string, port: number): readonly UpstreamConnection[] {
+    return [...this.#open].filter(connection => connection.host === host && connection.port === port)
   }
 
   /** Closes the idle connections, or all connections. */

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import http from 'node:http'
 import http2 from 'node:http2'
 import https from 'node:https'
-import type { AddressInfo, Server, Socket } from 'node:net'
+import { type AddressInfo, Server, type Socket } from 'node:net'
 import { silentLogger } from '@waiter/base'
 import { within } from '@waiter/testkit'
 import {
@@ -107,6 +107,11 @@ export class Pairing {
     await once(this.#server, 'listening')
     this.backendPort = (this.#server.address() as AddressInfo).port
     this.port = (await this.proxy.listen({ host: '127.0.0.1', port: 0 })).port
+  }
+
+  /** Makes the backend refuse new connections. Its open ones stay. */
+  stopListening(): void {
+    Server.prototype.close.call(this.#server)
   }
 
   async stop(): Promise<void> {

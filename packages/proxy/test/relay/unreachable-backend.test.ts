@@ -10,14 +10,15 @@ const CASES = [
 
 for (const backend of ['http', 'h2c'] as const) {
   t.test(`breakUpstream ends the requests of a hanging ${backend} backend, and sends none there again`, async t => {
-    const pairing = new Pairing('h1', backend)
-    await pairing.start()
-    t.teardown(() => pairing.stop())
-    const breakOff = (): void => pairing.proxy.breakUpstream('127.0.0.1', pairing.backendPort)
     for (const [title, wanted, isAnswering, outcome] of CASES) {
+      const pairing = new Pairing('h1', backend)
+      await pairing.start()
+      t.teardown(() => pairing.stop())
+      const breakOff = (): void => {
+        pairing.stopListening()
+        pairing.proxy.breakUpstream('127.0.0.1', pairing.backendPort)
+      }
       // The first request leaves a pooled connection. The engine normally replaces one that breaks.
-      pairing.handler = (_request, response) => response.end('ok')
-      pairing.overrides = {}
       await pairing.ask({})
       const hanging: ServerResponse[] = []
       pairing.overrides = { onResponseHead: () => void setImmediate(breakOff) }
