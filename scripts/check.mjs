@@ -6,6 +6,7 @@ const CHECKS = {
   format: 'biome format .',
   lint: 'biome lint . --error-on-warnings',
   layers: 'node scripts/check-layers.ts',
+  assertions: 'node scripts/check-assertions.ts',
   unused: 'knip',
   types: 'npm run typecheck',
   generated: 'node scripts/generate.ts --check && node scripts/generate-docs.ts --check',

@@ -131,7 +131,7 @@ t.test('applications', { skip }, async t => {
   t.test('nginx: a redirect to a folder, a part of a file, an unchanged file', async t => {
     const url = addressOf('nginx')
     const [page, address] = (await curl('--location', '--write-out', '%{url_effective}', `${url}/docs`)).split('\n')
-    t.same([page, address], ['<h1>Manual</h1>', `${url}/docs/`], 'the redirect leads to Waiter, not past it')
+    t.strictSame([page, address], ['<h1>Manual</h1>', `${url}/docs/`], 'the redirect leads to Waiter, not past it')
     t.equal(await curl('--range', '4-9', `${url}/docs/`), 'Manual')
     const etags = join(home, 'etags')
     await curl('--etag-save', etags, `${url}/`)
@@ -206,7 +206,7 @@ t.test('applications', { skip }, async t => {
     t.teardown(() => client.close())
     const numbers: number[] = []
     for await (const { number } of client.count({ to: 5 })) numbers.push(number)
-    t.same(numbers, [1, 2, 3, 4, 5])
+    t.strictSame(numbers, [1, 2, 3, 4, 5])
     const sum = await new Promise((resolve, reject) => {
       const call = client.sum((error: Error, reply: { number: number }) =>
         error ? reject(error) : resolve(reply.number),
@@ -236,7 +236,7 @@ t.test('applications', { skip }, async t => {
     )
     clients[0].send('hello')
     await eventually(() => heard.length === 2 || undefined, 'both to hear it')
-    t.same(heard.sort(), ['anna hears hello', 'ben hears hello'])
+    t.strictSame(heard.sort(), ['anna hears hello', 'ben hears hello'])
     await page.evaluate(`document.forms[0].text.value = 'hi', document.querySelector('button').click()`)
     await eventually(() => heard.length === 4 || undefined, 'both to hear the browser')
     const isHeard = async () =>
@@ -250,7 +250,7 @@ t.test('applications', { skip }, async t => {
       // The one that went to the background, if it is not forgotten yet.
       if (!app['current-for-tokens']?.length) continue
       const { instances, 'service-description': description } = await waiter.api(`/apps/${app['service-id']}`)
-      t.same([instances['failed-instances'], instances['killed-instances']], [[], []], description.cmd)
+      t.strictSame([instances['failed-instances'], instances['killed-instances']], [[], []], description.cmd)
     }
   })
 })

@@ -56,7 +56,7 @@ t.test('accepted by one router, fetched through the other; the slot is in use un
   t.equal(done.status, 303)
   t.match(await countsOf(id, first), { async: 1 }, 'kept for the result')
   const result = await ask(done.headers.location ?? '', second)
-  t.same(JSON.parse(result.text), { message: 'Hello World', 'request-id': 'mine' })
+  t.strictSame(JSON.parse(result.text), { message: 'Hello World', 'request-id': 'mine' })
   t.equal((await waiting).status, 200, 'what waited for the slot has got it')
   for (const port of [first, second]) await nothingLeft(id, port)
 })

@@ -211,7 +211,7 @@ t.test('limits of waiting', async t => {
     t.equal(errorOf(answer).message, 'Max queue length exceeded')
     t.match(errorOf(answer).details, { 'max-queue-length': 3, 'current-queue-length': 3, 'service-id': serviceId })
     const others = await Promise.all(patient)
-    t.same(
+    t.strictSame(
       others.map(other => errorOf(other).message.slice(0, 15)),
       Array(3).fill('After 2 seconds'),
       'those in the queue stay there until their own time is up',

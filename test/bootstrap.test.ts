@@ -12,7 +12,7 @@ t.test('hosts with the same --join and --bootstrap form one cluster, and never a
   const a = await hosts.start('a', [], [...shared, '--cluster-port', port])
   t.match(a.log(), 'starting a new one', 'the named host starts the cluster when no seed answers')
   const b = await hosts.start('b', [], shared)
-  t.same((await membersOf(b)).map(({ node }) => node).sort(), ['a-1', 'b-1'], 'another host joins it')
+  t.strictSame((await membersOf(b)).map(({ node }) => node).sort(), ['a-1', 'b-1'], 'another host joins it')
 
   const emptyDisk = ['--data-dir', hosts.directoryOf('empty'), '--advertise', '127.0.0.12', '--port', '0']
   const again = await runWaiter([...shared, '--name', 'a', '--workers', '1', ...emptyDisk])

@@ -39,7 +39,7 @@ t.test('the id alone names a service, also on a router that never heard of it', 
     path: '/service-id',
     headers: { 'x-waiter-token': `^SERVICE-ID#${otherId}` },
   })
-  t.same([found.status, found.text], [200, otherId])
+  t.strictSame([found.status, found.text], [200, otherId])
   const absent = await waiter.request({
     port: third,
     path: '/service-id',
@@ -137,7 +137,7 @@ t.test('a watch through any router sees the end of the service, and all routers 
     const left = JSON.parse((await waiter.request({ port, path: `/apps/${id}` })).text)
     t.match(left, { status: 'Inactive', 'num-active-instances': 0 }, 'gone everywhere, and still known')
   }
-  t.same(await waiter.api('/apps?run-as-user=*'), [])
+  t.strictSame(await waiter.api('/apps?run-as-user=*'), [])
   const goal = await waiter.api(`/apps/${id}/await/deleted?timeout=10000`, third)
   t.match(goal, { 'goal-success?': true, 'service-exists?': false })
   await read(() => false)
@@ -161,7 +161,7 @@ t.test('every router shows the external metrics that one of them got', async t =
   const reports = { [id]: { [instance.id]: { 'updated-at': '2020-01-01T00:00:00.000Z', metrics: { own: 1 } } } }
   const body = JSON.stringify({ cluster: 'waiter', 'service-metrics': reports })
   await waiter.request({ method: 'POST', path: '/metrics/external', body })
-  t.same((await waiter.api('/state/router-metrics', third)).state['external-metrics'], reports)
+  t.strictSame((await waiter.api('/state/router-metrics', third)).state['external-metrics'], reports)
 })
 
 t.test('the starting page ends for all routers at once', async t => {
@@ -178,5 +178,5 @@ t.test('the starting page ends for all routers at once', async t => {
   for (const port of [first, second]) await waiter.api(`/apps/${slowId}/await/exist?timeout=30000`, port)
   const latestEndMs = Date.now() + 1_001
   await eventually(() => Date.now() > latestEndMs || undefined, 'the end of the period')
-  t.same([await statusAt(first), await statusAt(second)], [503, 503])
+  t.strictSame([await statusAt(first), await statusAt(second)], [503, 503])
 })

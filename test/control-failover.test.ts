@@ -69,8 +69,8 @@ t.test('a leading control process hangs, is replaced, and comes back', async t =
   await eventually(isDeposed, 'the old leader to hear of the new one')
   const answered = asking.answered()
   await eventually(() => asking.answered() > answered + 50 || undefined, 'traffic to go on')
-  t.same(new Set(await asking.stop()), new Set([200]))
-  t.same(pidsOf(waiter), started, 'the old leader has stopped nothing and started nothing')
+  t.strictSame(new Set(await asking.stop()), new Set([200]))
+  t.strictSame(pidsOf(waiter), started, 'the old leader has stopped nothing and started nothing')
   t.ok(pids.every(pid => started.includes(pid)))
   // A busy machine may bring about yet another election, but none that the old leader wins by having been away.
   t.not((await untilLed(waiter)).leaderId, before.leaderId, 'the old leader does not lead again')
@@ -101,7 +101,7 @@ t.test('without a majority traffic goes on, and token writes say why they cannot
   resume()
   await untilLed(waiter, term)
   t.equal(await writePatiently('accepted', waiter.port), 200, 'it heals')
-  t.same(new Set(await asking.stop()), new Set([200]))
+  t.strictSame(new Set(await asking.stop()), new Set([200]))
 })
 
 t.test('kill -9 of the leading control process under traffic', async t => {
@@ -119,7 +119,7 @@ t.test('kill -9 of the leading control process under traffic', async t => {
   const answered = asking.answered()
   await eventually(() => asking.answered() > answered + 20 || undefined, 'traffic to go on')
   const statuses = await asking.stop()
-  t.same(new Set(statuses), new Set([200]), `all ${statuses.length} requests were served`)
+  t.strictSame(new Set(statuses), new Set([200]), `all ${statuses.length} requests were served`)
   t.ok(
     pids.every(pid => pidsOf(waiter).includes(pid)),
     'no instance was stopped',
@@ -138,5 +138,5 @@ t.test('writes that begin while nobody leads wait for the next leader', async t 
     return seen.some(router => !router.isConnected || router.term > term) || undefined
   }, 'a router to miss the leader')
   const statuses = await Promise.all(waiter.ports.map((port, index) => writePatiently(`waiting-${index}`, port)))
-  t.same(statuses, [200, 200, 200])
+  t.strictSame(statuses, [200, 200, 200])
 })

@@ -34,9 +34,9 @@ t.test('everything is killed and started again; then with fewer nodes, then with
 
   const second = await startOn(t, directory, 3)
   t.equal((await hello(second, 'one')).status, 200)
-  t.same(pidsOf(second), pids, 'instances are adopted')
+  t.strictSame(pidsOf(second), pids, 'instances are adopted')
   t.ok((await untilLed(second)).term > term)
-  t.same(idsIn(directory), [1, 2, 3])
+  t.strictSame(idsIn(directory), [1, 2, 3])
   await second.kill9()
 
   const third = await startOn(t, directory, 1)
@@ -44,15 +44,15 @@ t.test('everything is killed and started again; then with fewer nodes, then with
   await eventually(() => third.processes('control').length === 1 || undefined, 'the other two to leave')
   // Each of them goes on its own: the file is written when its process has ended.
   await eventually(() => (idsIn(directory).length === 1 ? true : undefined), 'both to be forgotten')
-  t.same(idsIn(directory), [1])
+  t.strictSame(idsIn(directory), [1])
   for (const id of ['2', '3'])
     await eventually(() => !existsSync(join(directory, 'raft', id)) || undefined, 'its log to go')
   await postToken(third, 'alone', helloService('alone'))
   t.equal(await third.interrupt(), 0)
-  t.same(pidsOf(third), [], 'the end stops all instances')
+  t.strictSame(pidsOf(third), [], 'the end stops all instances')
 
   const fourth = await startOn(t, directory, 3)
-  t.same(idsIn(directory), [1, 4, 5], 'ids are not used again')
+  t.strictSame(idsIn(directory), [1, 4, 5], 'ids are not used again')
   const { leaderId, term: before } = await untilLed(fourth)
   await eventually(async () => {
     const { members } = await fourth.api('/cluster/members')
@@ -73,7 +73,7 @@ t.test('a control node whose log is gone comes back as another member', async t 
   rmSync(join(directory, 'raft', '2'), { recursive: true })
   const second = await startOn(t, directory, 3)
   t.equal((await hello(second, 'one')).status, 200)
-  t.same(idsIn(directory), [1, 3, 4])
+  t.strictSame(idsIn(directory), [1, 3, 4])
   await eventually(async () => {
     const { members } = await second.api('/cluster/members')
     const voters = members.filter(({ role }: { role: string }) => role === 'voter')
@@ -91,7 +91,8 @@ t.test('a control node whose log is gone comes back as another member', async t 
     const told = await second.api('/cluster/members')
     return seen.leaderId === heir && told.leader === heir ? told : undefined
   }, 'the heir to lead')
-  t.match(members, { members: [{ 'active?': true }, {}, {}] })
+  t.match(members, { members: [{ 'active?': true }] })
+  t.equal(members.members.length, 3)
   t.equal((await transfer('node-7')).status, 404)
   t.equal((await transfer('')).status, 400)
 })

@@ -14,22 +14,22 @@ t.test('kill -9 of the whole node: tokens are there, instances are adopted and s
   await eventually(() => dead.instanceProcesses().length === 3 || undefined, 'all instances')
   const pids = pidsOf(dead)
   await dead.kill9()
-  t.same(pidsOf(dead), pids, 'instances survive')
+  t.strictSame(pidsOf(dead), pids, 'instances survive')
 
   const waiter = await startAgain(t, dead)
   const token = await waiter.request({ path: '/token?token=one' })
   t.equal(token.status, 200)
-  t.same(JSON.parse(token.text), helloService('one', { 'min-instances': 2, owner: JSON.parse(token.text).owner }))
+  t.strictSame(JSON.parse(token.text), helloService('one', { 'min-instances': 2, owner: JSON.parse(token.text).owner }))
   t.equal(token.headers.etag, posted.headers.etag)
   t.equal((await waiter.request({ path: '/token?token=gone' })).status, 404, 'what was deleted stays deleted')
   const again = await hello(waiter, 'two')
   t.equal(again.status, 200)
   t.equal(again.headers['x-waiter-backend-id'], served.headers['x-waiter-backend-id'], 'the same instance serves')
   t.equal((await hello(waiter, 'one')).status, 200)
-  t.same(pidsOf(waiter), pids, 'the same processes, no others')
+  t.strictSame(pidsOf(waiter), pids, 'the same processes, no others')
   await expectNoOrphans(t, waiter)
   t.equal(await waiter.interrupt(), 0)
-  t.same(pidsOf(waiter), [], 'Ctrl-C stops what was adopted')
+  t.strictSame(pidsOf(waiter), [], 'Ctrl-C stops what was adopted')
 })
 
 t.test('kill -9 of the launcher alone takes router and control process with it, but no instance', async t => {
@@ -45,14 +45,14 @@ t.test('kill -9 of the launcher alone takes router and control process with it, 
   process.kill(dead.pid, 'SIGKILL')
   await eventually(() => own.every(pid => !isRunning(pid)) || undefined, 'the processes of the node to end')
   await dead.kill9()
-  t.same(pidsOf(dead), pids)
+  t.strictSame(pidsOf(dead), pids)
   process.kill(mortal as number, 'SIGKILL')
   const waiter = await startAgain(t, dead)
   t.equal((await hello(waiter, 'one')).status, 200)
   const ofOne = waiter
     .instanceProcesses()
     .filter(({ serviceId }) => serviceId !== before.headers['x-waiter-service-id'])
-  t.same(
+  t.strictSame(
     ofOne.map(({ pid }) => pid),
     pids.filter(pid => pid !== mortal),
   )
@@ -80,7 +80,7 @@ t.test('kill -9 while instances are being started leaves no orphan', async t => 
     await expectNoOrphans(t, waiter)
   }
   const answers = await Promise.all(Array.from({ length: 6 }, (_, index) => hello(waiter, `s${index}`)))
-  t.same(
+  t.strictSame(
     answers.map(({ status }) => status),
     Array(6).fill(200),
   )

@@ -114,7 +114,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     })
     await until('document.documentElement.scrollWidth === 360')
     t.not(await background(), light)
-    t.same(await page.evaluate('faults'), [], 'no script has failed or broken the policy')
+    t.strictSame(await page.evaluate('faults'), [], 'no script has failed or broken the policy')
   })
 
   await t.test('another user gets neither output nor actions', async t => {

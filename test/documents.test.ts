@@ -33,7 +33,7 @@ for (const file of ['README.md', 'docs/services.md', 'docs/api.md', 'docs/cli.md
       const local = command.replaceAll('127.0.0.1:9091', `127.0.0.1:${waiter.port}`)
       const program = `waiter() { '${process.execPath}' '${BIN}' --config '${config}' "$@"; }\n${local}`
       const { stdout } = await promisify(execFile)('bash', ['-c', program], { timeout: EXAMPLE_TIMEOUT_MS })
-      t.same(missingLines(output, stdout), [], `${command.split('\n', 1)[0]} prints:\n${stdout}`)
+      t.strictSame(missingLines(output, stdout), [], `${command.split('\n', 1)[0]} prints:\n${stdout}`)
     }
   })
 }

@@ -34,7 +34,7 @@ t.test('a node that drains is left out, and serves what comes all the same', asy
         it['drains?'],
       ]),
     )
-  t.same(await routers(), { 'node-1': false, 'node-2': true })
+  t.strictSame(await routers(), { 'node-1': false, 'node-2': true })
   const back = await waiter.request({ method: 'POST', path: '/undrain?node=node-2', port: first })
   t.match(JSON.parse(back.text), { 'drain-mode?': false, result: 'Serving again: 1 router process(es) of node-2.' })
   t.equal((await waiter.request({ path: '/status', port: second })).status, 200, 'load balancers are told')

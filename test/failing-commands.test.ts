@@ -178,7 +178,7 @@ for (const { failure, answer } of asked) {
     for (const [name, wanted] of Object.entries(failure.details)) {
       const found = error.details[name]
       if (typeof wanted === 'function') t.ok(wanted(found), `${name}: ${JSON.stringify(found)}`)
-      else t.same(found, wanted, name)
+      else t.strictSame(found, wanted, name)
     }
     const serviceId = response.headers['x-waiter-service-id'] ?? error['service-id']
     const app = await waiter.api(`/apps/${serviceId}`)
@@ -200,7 +200,7 @@ t.test('the failure ends the wait, not the queue time-out', async t => {
   const answer = await waiter.request({
     headers: { ...onTheFly(service), accept: 'application/json', 'x-waiter-queue-timeout': '300000' },
   })
-  t.same(errorOf(answer).details.stderr, ['broken'])
+  t.strictSame(errorOf(answer).details.stderr, ['broken'])
 })
 
 t.test('the reason comes in the form that the client wants', async t => {
@@ -294,7 +294,7 @@ createServer().listen(${ports.first + 1}, '127.0.0.1')`,
   })
   const headers = onTheFly(service)
   const answers = await Promise.all(Array.from({ length: 8 }, () => waiter.request({ headers })))
-  t.same(
+  t.strictSame(
     answers.map(({ status }) => status),
     answers.map(() => 200),
   )

@@ -12,7 +12,7 @@ t.test('the first request starts the service and is served', async t => {
 
   t.test('a token named by x-waiter-token', async t => {
     await postToken(waiter, 'by-header', pythonServer('by-header'))
-    t.same(await waiter.api('/apps'), [], 'a token alone starts nothing')
+    t.strictSame(await waiter.api('/apps'), [], 'a token alone starts nothing')
     const answer = await waiter.request({ headers: { 'x-waiter-token': 'by-header' } })
     t.equal(answer.status, 200)
     t.match(answer.text, 'Directory listing for /')
@@ -89,13 +89,13 @@ t.test('the first request starts the service and is served', async t => {
     for (const name of ['get-available-instance-ns', 'backend-response-ns'])
       t.match(answer.headers[`x-waiter-${name}`], /^\d+$/, name)
     const seen = Object.keys(JSON.parse(answer.text).headers)
-    t.same(
+    t.strictSame(
       seen.filter(name => name.startsWith('x-waiter-') && !name.includes('principal')),
       ['x-waiter-authorization'],
       'of what was meant for Waiter the backend sees nothing',
     )
     const plain = await waiter.request({ path: '/request-info', headers: { 'x-waiter-token': 'echo' } })
-    t.same(
+    t.strictSame(
       Object.keys(plain.headers).filter(name => name.startsWith('x-waiter-')),
       [],
     )

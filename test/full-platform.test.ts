@@ -36,7 +36,7 @@ async function floodAndCall(t: Test, waiter: StartedWaiter, description: object,
     isFlooding = false
     await Promise.all(clients)
   }
-  t.same([...statuses], [200], 'the flood loses no request')
+  t.strictSame([...statuses], [200], 'the flood loses no request')
   t.match(waiter.log(), /The platform has run out of .*: the service gets 2 of \d+ instances/)
 }
 

@@ -151,7 +151,7 @@ t.test('whoever has another secret is refused, and one who lies with the right o
       async () => (await gossipAt(first)).counts.strangers > counts.strangers || undefined,
       'a stranger to knock',
     )
-    t.same(stranger.members(), [])
+    t.strictSame(stranger.members(), [])
     t.notOk('stranger' in (await gossipAt(first)).members)
   }
   await using liar = await GossipNode.start({ ...terms, id: 'liar', secrets: [secret] })
@@ -165,7 +165,7 @@ t.test('whoever has another secret is refused, and one who lies with the right o
     'the lie to be heard',
   )
   t.equal((await waiter.request({ port: first, headers })).status, 200)
-  t.same(
+  t.strictSame(
     (await tagsAt(first, serviceId)).filter(tags => tags.includes('doubted')),
     [],
   )

@@ -75,10 +75,10 @@ t.test('unary: the service starts, answers, and its trailers arrive', async t =>
   const { error, bytes, headers, trailers } = await call('hello', metadataFor('grpc', { 'x-waiter-debug': 'true' }))
   t.equal(error, null)
   t.equal(String(bytes), 'hello')
-  t.same(trailers.get('x-how'), ['echoed'])
-  t.same(headers.get('x-waiter-client-protocol'), ['HTTP/2.0'])
-  t.same(headers.get('x-waiter-internal-protocol'), ['HTTP/2.0'])
-  t.same(headers.get('x-waiter-backend-proto'), ['h2c'])
+  t.strictSame(trailers.get('x-how'), ['echoed'])
+  t.strictSame(headers.get('x-waiter-client-protocol'), ['HTTP/2.0'])
+  t.strictSame(headers.get('x-waiter-internal-protocol'), ['HTTP/2.0'])
+  t.strictSame(headers.get('x-waiter-backend-proto'), ['h2c'])
   t.equal(headers.get('x-cid').length, 1)
 })
 
@@ -93,7 +93,7 @@ t.test('an error of the service arrives as it is, with its metadata', async t =>
   const { error, trailers } = await call(`fail ${status.ABORTED}`)
   t.equal(error?.code, status.ABORTED)
   t.equal(error?.details, 'as you wish')
-  t.same(trailers.get('x-how'), ['failed'])
+  t.strictSame(trailers.get('x-how'), ['failed'])
 })
 
 t.test('the request log has the status of each call, also when it came in trailers', async t => {
@@ -119,7 +119,7 @@ t.test('server streaming', async t => {
   t.equal(found.code, status.OK)
   t.equal(messages.length, 500)
   t.equal(messages[499], 'message 499')
-  t.same(found.metadata.get('x-how'), ['streamed'])
+  t.strictSame(found.metadata.get('x-how'), ['streamed'])
 })
 
 t.test('client streaming', async t => {

@@ -282,7 +282,7 @@ t.test('deep, wide and long JSON', async t => {
 })
 
 t.test('afterwards everything is as it was', async t => {
-  t.same(await readHonest(waiter), before)
+  t.strictSame(await readHonest(waiter), before)
   t.equal((await waiter.request({ headers: { 'x-waiter-token': 'honest' } })).status, 200)
   t.equal((await waiter.request({ path: '/status' })).status, 200)
   const listed = await waiter.api('/tokens?include=deleted')

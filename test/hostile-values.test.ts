@@ -53,7 +53,7 @@ function expectSound(t: Test, response: RawResponse): void {
   t.notOk(names.includes('x-evil'), 'no line of the client’s making')
   t.equal(names.filter(name => name === 'x-cid').length, 1, 'one correlation id')
   t.match(response.header('x-cid'), /^[\x21-\x7e]{1,256}$/)
-  t.same(
+  t.strictSame(
     response.headers.filter(([, value]) => /[\0-\x08\x0a-\x1f\x7f]/.test(value)),
     [],
     'values are printable',
@@ -70,10 +70,10 @@ t.test('hostile correlation ids', async t => {
       t.equal(response.status, 200)
       expectSound(t, response)
       const [seen, ...others] = waiter.seen().slice(before)
-      t.same([others.length, seen?.flaws], [0, []], 'the backend gets one sound request')
+      t.strictSame([others.length, seen?.flaws], [0, []], 'the backend gets one sound request')
       const of = (name: string) => seen?.fields.filter(([one]) => one === name).map(([, found]) => found) ?? []
-      t.same(of('x-cid'), [response.header('x-cid')], 'with the same id')
-      t.same([of('x-evil').length, of('via').length, of('x-waiter-authorization').length], [0, 1, 1])
+      t.strictSame(of('x-cid'), [response.header('x-cid')], 'with the same id')
+      t.strictSame([of('x-evil').length, of('via').length, of('x-waiter-authorization').length], [0, 1, 1])
     }
   }
 })

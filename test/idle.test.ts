@@ -15,7 +15,7 @@ t.test('after its idle timeout nothing of a service runs; the next request start
   const lasting = await ask('lasting')
   const first = await ask('passing')
   const lastUsedMs = performance.now()
-  t.same([lasting.status, first.status], [200, 200])
+  t.strictSame([lasting.status, first.status], [200, 200])
   await eventually(() => waiter.instanceProcesses().length === 3 || undefined, 'all three instances')
 
   await eventually(() => waiter.instanceProcesses().length === 1 || undefined, 'the idle service to go', {

@@ -35,7 +35,7 @@ t.test('Waiter runs from the files of the image, as its user, and writes only in
   } else spawnSync('chmod', ['-R', 'a-w', image])
 
   const [init, separator, program, ...others] = JSON.parse(read('ENTRYPOINT')) as string[]
-  t.same([init, separator, program, others], ['tini', '--', 'waiter', []], 'an init comes first')
+  t.strictSame([init, separator, program, others], ['tini', '--', 'waiter', []], 'an init comes first')
   const command = JSON.parse(read('CMD')) as string[]
   const here = ['--host', '127.0.0.1', '--port', '0', '--data-dir', data, '--nodes', '1', '--workers', '1', '--json']
   const child = spawn(join(image, 'bin/waiter'), [...command, ...here], {

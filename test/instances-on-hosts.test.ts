@@ -46,7 +46,7 @@ t.test('instances run on all hosts, outlive changes of the leader, and the loss 
   for (const waiter of all) t.equal(await statusOf(waiter), 200)
   const serviceId = await serviceIdOf(a, TOKEN)
   const first = await untilHealthy(a, serviceId, 3)
-  t.same(first.map(({ host }) => host).sort(), ['127.0.0.10', '127.0.0.11', '127.0.0.12'])
+  t.strictSame(first.map(({ host }) => host).sort(), ['127.0.0.10', '127.0.0.11', '127.0.0.12'])
   t.equal(new Set(first.map(it => it['fleet/host-id'])).size, 3)
   for (const { id, host } of first) {
     const logs = `/apps/${serviceId}/logs?instance-id=${id}&host=${host}`
@@ -63,7 +63,7 @@ t.test('instances run on all hosts, outlive changes of the leader, and the loss 
     const path = `/cluster/transfer-leader?node=${heir}`
     t.equal((await a.request({ method: 'POST', path })).status, 200)
     ;({ leaderId, term } = await untilLed(a, term))
-    t.same(idsOf(await untilHealthy(a, serviceId, 3)), idsOf(first), `they go on, and ${leaderId} knows them`)
+    t.strictSame(idsOf(await untilHealthy(a, serviceId, 3)), idsOf(first), `they go on, and ${leaderId} knows them`)
     await postToken(a, `by-${heir}`, helloService(`by-${heir}`))
     for (const waiter of all) t.equal(await statusOf(waiter, { 'x-waiter-token': `by-${heir}` }), 200)
   }
@@ -74,7 +74,7 @@ t.test('instances run on all hosts, outlive changes of the leader, and the loss 
   const others = all.filter(waiter => waiter !== lost)
   const [left = a] = others
   await lost.kill9()
-  t.same(idsOf(await instancesOf(left, serviceId)), idsOf(first), 'what nobody manages any more still serves')
+  t.strictSame(idsOf(await instancesOf(left, serviceId)), idsOf(first), 'what nobody manages any more still serves')
   for (const waiter of others) t.equal(await statusOf(waiter), 200)
   const replaced = await untilHealthy(left, serviceId, 4)
   t.equal(replaced.filter(({ host }) => host === lostHost).length, 1, 'it may be of use')

@@ -25,7 +25,7 @@ t.test('a token runs in a granted namespace, and its pod goes with its service',
   })
   t.match(await post(token), { status: 200 })
   const { text } = await waiter.request({ headers: { 'x-waiter-token': 'web' } })
-  t.same(
+  t.strictSame(
     cluster.pods('team').map(pod => pod.metadata.name),
     [text],
   )

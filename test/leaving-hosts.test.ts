@@ -54,7 +54,7 @@ t.test('a host leaves, its Waiter ends, and it does not come back by itself', as
     async () => (await membersOf(c)).filter(({ role }) => role === 'voter').length === 1 || undefined,
     'one of the two to be left as the only voter',
   )
-  t.same((await membersOf(a)).map(({ node }) => node).sort(), ['a-1', 'c-1'])
+  t.strictSame((await membersOf(a)).map(({ node }) => node).sort(), ['a-1', 'c-1'])
   await postToken(c, 'without-b', helloService('x'))
   const directory = hosts.directoryOf('b')
   const { code, stderr } = await runWaiter(['--json', '--port', '0', '--data-dir', directory])

@@ -11,7 +11,7 @@ const SEED = 20_261_223
 t.test('other readers of HTTP', { skip: missing('haproxy', 'nginx') }, async t => {
   t.test('Node, nginx and HAProxy find the same messages in what Waiter forwards of mutations', async t => {
     const result = await runMutations({ seed: SEED, first: 0, count: COUNT })
-    t.same(result.failures, [])
+    t.strictSame(result.failures, [])
     t.ok(result.requests > COUNT / 4 && result.responses > COUNT / 4, renderMutationResult(result, SEED))
   })
 
@@ -34,6 +34,6 @@ t.test('other readers of HTTP', { skip: missing('haproxy', 'nginx') }, async t =
     ]
     const noticed = new Set((await judgement.judge(requests, responses)).map(({ subject }) => subject))
     for (const subject of [...requests, ...responses]) t.ok(noticed.has(subject), JSON.stringify(subject.bytes))
-    t.same(await judgement.judge([request(`${get}\r\n\r\n`)], [response(`${ok}\r\n\r\nhello`)]), [])
+    t.strictSame(await judgement.judge([request(`${get}\r\n\r\n`)], [response(`${ok}\r\n\r\nhello`)]), [])
   })
 })

@@ -220,7 +220,7 @@ t.test('at the end of a node', async t => {
 
 t.test('nothing that is described was left out here', async t => {
   const described = Object.values(paths).flatMap(operations => Object.values(operations).map(one => one.operationId))
-  t.same(
+  t.strictSame(
     described.filter(id => !seen.has(id)),
     [],
   )

@@ -69,7 +69,7 @@ t.test('npm pack makes one file, with the build and without tests', { timeout },
   )
   const files = (await user.run(`tar -tf waiter-${version}.tgz`)).split('\n')
   for (const file of ['cli-main.js', 'LICENSES.txt']) t.ok(files.includes(`package/dist/${file}`), file)
-  t.same(
+  t.strictSame(
     files.filter(file => /\/(?:test|testkit|benchmarks|node_modules)\/|\.ts$/.test(file)),
     [],
   )
@@ -139,7 +139,7 @@ async function serveHello(t: Test, waiter: string): Promise<void> {
     await checkDashboard(t, Number(port))
   } finally {
     up.kill()
-    t.same(await ended, [0, null], 'it stops in order', { log: await log })
+    t.strictSame(await ended, [0, null], 'it stops in order', { log: await log })
     rmSync(data, { recursive: true, force: true })
   }
 }

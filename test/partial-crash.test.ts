@@ -23,7 +23,7 @@ t.test('kill -9 of the control process: no request fails, and scaling goes on af
   }, 'the router to attach again')
   const later = await hello(waiter, 'later')
   const statuses = await asking.stop()
-  t.same(new Set(statuses), new Set([200]), `all ${statuses.length} requests were served`)
+  t.strictSame(new Set(statuses), new Set([200]), `all ${statuses.length} requests were served`)
   t.equal(later.status, 200, 'what did not run is started by the new control process')
   t.ok(
     pids.every(pid => pidsOf(waiter).includes(pid)),
@@ -43,5 +43,5 @@ t.test('kill -9 of the router: it is back on its port, with the same instances',
   await eventually(() => !isRunning(router!.pid) || undefined, 'the router to be dead')
   await eventually(async () => (await waiter.request({ path: '/status' })).status === 200 || undefined, 'a new router')
   t.equal((await hello(waiter, 'one')).status, 200, 'slots of the dead router are free again')
-  t.same(pidsOf(waiter), pids)
+  t.strictSame(pidsOf(waiter), pids)
 })

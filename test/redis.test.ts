@@ -54,7 +54,11 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
     await t.resolves(untilStatus(east, 'paused', 503))
     t.equal(await statusOf(west, 'paused'), 200)
     const keys = (await redis.call('HKEYS', 'waiter:{store}:data')).split('\n').filter(field => field.startsWith('/'))
-    t.same(keys.sort(), ['/tokens/cold', '/tokens/paused', '/tokens/shop'], 'Redis has nothing of a single cluster')
+    t.strictSame(
+      keys.sort(),
+      ['/tokens/cold', '/tokens/paused', '/tokens/shop'],
+      'Redis has nothing of a single cluster',
+    )
   })
 
   await t.test('of two clusters that create one token, one succeeds', async t => {
@@ -62,14 +66,14 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
       const body = JSON.stringify(helloService(`race${at}`))
       return waiter.request({ method: 'POST', path: '/token?token=race', headers: { 'if-none-match': '*' }, body })
     }
-    t.same((await Promise.all([east, west].map(create))).map(({ status }) => status).sort(), [200, 412])
-    t.same(await east.api('/token?token=race'), await west.api('/token?token=race'))
+    t.strictSame((await Promise.all([east, west].map(create))).map(({ status }) => status).sort(), [200, 412])
+    t.strictSame(await east.api('/token?token=race'), await west.api('/token?token=race'))
   })
 
   await t.test('a snapshot moves tokens out', async t => {
     t.match(await post(alone, '/cluster/restore?force=true', await snapshotOf(west)), { status: 200 })
     const path = '/token?token=race&include=metadata'
-    t.same(await alone.api(path), await west.api(path))
+    t.strictSame(await alone.api(path), await west.api(path))
   })
 
   await t.test('a host that would use Redis cannot join a cluster that does not', async t => {
@@ -101,7 +105,7 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
     await postToken(west, 'after', helloService('shop'))
     await t.resolves(untilStatus(east, 'after', 200))
     await load.stop()
-    t.same([load.figures.succeeded, load.figures.failures], [load.figures.sent, []], 'no request has failed')
+    t.strictSame([load.figures.succeeded, load.figures.failures], [load.figures.sent, []], 'no request has failed')
   })
 
   await t.test('Redis is emptied while all processes of one cluster are dead', async t => {

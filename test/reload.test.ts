@@ -53,6 +53,6 @@ t.test('a reload keeps the instance and its running request; after a failed one 
   t.equal(JSON.parse((await request({ port, path: '/settings' })).text)['consent-expiry-days'], 7)
 
   supervisor.kill()
-  t.same(await ended, [0, null])
+  t.strictSame(await ended, [0, null])
   t.notOk(isRunning(Number(instance.split(' ')[1])), 'a stop ends the adopted instance')
 })

@@ -67,7 +67,7 @@ t.test('what a backend is told of a request, and what it is not', async t => {
   t.test('own cookies do not reach a backend, others do', async t => {
     const own = ['x-waiter-auth=a', 'x-auth-expires-at=1', 'x-waiter-oidc-challenge-0123=c', 'x-waiter-consent=k']
     const { told } = await ask({ cookie: ['first=1', ...own, 'last=2'].join('; ') })
-    t.same(told.cookies, ['first=1', 'last=2'])
-    t.same((await ask({ cookie: own.join('; ') })).told.cookies, [], 'no header is left of nothing')
+    t.strictSame(told.cookies, ['first=1', 'last=2'])
+    t.strictSame((await ask({ cookie: own.join('; ') })).told.cookies, [], 'no header is left of nothing')
   })
 })

@@ -49,7 +49,7 @@ t.test(
     await eventually(async () => (await left()) === 0 || undefined, 'a host whose nodes all drain to be left')
     t.equal((await drained.request({ method: 'POST', path: '/undrain' })).status, 200)
     const { failures, served } = await end()
-    t.same(failures, [])
+    t.strictSame(failures, [])
     t.ok(served > 100)
     // Nobody is left to whom anything could be moved.
     await Promise.all([...byName.values()].map(waiter => waiter.kill9()))

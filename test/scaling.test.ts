@@ -34,7 +34,7 @@ t.test(
       waiter.request({ headers: { ...headers, 'x-delay-ms': String(delayMs) } })
 
     const answers = await Promise.all(Array.from({ length: REQUESTS }, () => send(500)))
-    t.same(new Set(answers.map(({ status }) => status)), new Set([200]), 'all are served')
+    t.strictSame(new Set(answers.map(({ status }) => status)), new Set([200]), 'all are served')
     const servers = new Set(answers.map(({ text }) => text))
     t.ok(servers.size > INSTANCES_MIN, `more instances than the minimum took part: ${servers.size}`)
     const started = readWitnessReport(reportFile).started.length
@@ -60,10 +60,10 @@ t.test(
     isTrickling = false
     const statuses = await trickle
     t.ok(statuses.length > 0, `requests went on meanwhile: ${statuses.length}`)
-    t.same(new Set(statuses), new Set([200]), 'none of them failed')
+    t.strictSame(new Set(statuses), new Set([200]), 'none of them failed')
 
     const report = readWitnessReport(reportFile)
-    t.same(
+    t.strictSame(
       report.stopped.filter(({ serving }) => serving > 0),
       [],
       'every victim was idle when it was asked to stop',

@@ -23,7 +23,7 @@ t.test('three hosts become one cluster, lose the leading one, go on, and have it
   t.equal(await namesOfToken(a, 'written-at-c'), 'c')
 
   const router = await hosts.start('d', [b], ['--roles', 'router'])
-  t.same(router.nodes[0]?.roles, ['router'])
+  t.strictSame(router.nodes[0]?.roles, ['router'])
   t.equal(router.processes('control').length, 0)
   await postToken(router, 'written-at-d', helloService('d'))
   t.equal((await membersOf(router)).length, 3, 'it has no vote')

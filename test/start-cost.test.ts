@@ -13,7 +13,7 @@ for (const [program, unwanted] of [
   t.test(`${program} loads no module that it does not need`, async t => {
     const loaded = listModules(`./packages/${program}`)
     t.ok(loaded.includes('/packages/base/src/index.ts'))
-    t.same(
+    t.strictSame(
       loaded.filter(path => unwanted.test(path) || OPTIONAL.test(path)),
       [],
     )

@@ -40,7 +40,7 @@ t.test('--json prints one line on stdout, with what a program needs', async t =>
       const how = await waiter.interrupt()
       // npm has a code of its own for having been interrupted.
       if (!viaNpm) t.equal(how, 0, 'Ctrl-C ends it with exit code 0')
-      t.same(waiter.instanceProcesses(), [], 'and with everything that it started')
+      t.strictSame(waiter.instanceProcesses(), [], 'and with everything that it started')
       t.equal(
         waiter.stdout().split('\n').length,
         2,

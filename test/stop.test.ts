@@ -17,7 +17,7 @@ t.test('Ctrl-C lets a running request finish, then stops everything', async t =>
   const ended = waiter.interrupt()
   t.equal((await slow).status, 200)
   t.equal(await ended, 0)
-  t.same(pidsOf(waiter), [])
+  t.strictSame(pidsOf(waiter), [])
 })
 
 t.test('a request that waits for an instance is told to come again when Waiter stops, or its router', async t => {
@@ -53,7 +53,7 @@ t.test('Ctrl-C does not wait for an instance that ignores SIGTERM, nor leave its
   t.equal((await hello(waiter, 'stubborn')).status, 200)
   t.ok(pidsOf(waiter).length >= 4, 'a shell and its children')
   t.equal(await waiter.interrupt(), 0)
-  t.same(pidsOf(waiter), [])
+  t.strictSame(pidsOf(waiter), [])
 })
 
 t.test('Ctrl-C gives a service the time that it asks for, beyond that of Waiter', async t => {
@@ -67,7 +67,7 @@ t.test('Ctrl-C gives a service the time that it asks for, beyond that of Waiter'
   t.equal((await hello(waiter, 'saves')).status, 200)
   t.equal(await waiter.interrupt(), 0)
   t.ok(existsSync(saved))
-  t.same(pidsOf(waiter), [])
+  t.strictSame(pidsOf(waiter), [])
 })
 
 for (const signal of ['SIGTERM', 'SIGHUP'] as const) {
@@ -77,7 +77,7 @@ for (const signal of ['SIGTERM', 'SIGHUP'] as const) {
     t.equal((await hello(waiter, 'one')).status, 200)
     process.kill(waiter.pid, signal)
     await eventually(() => !isRunning(waiter.pid) || undefined, 'the end')
-    t.same(pidsOf(waiter), [])
+    t.strictSame(pidsOf(waiter), [])
     await waiter.interrupt() // gone already
   })
 }

@@ -75,7 +75,7 @@ t.test("a cold start continues the client's trace, and the instance continues Wa
     parentId: PARENT_ID,
     attributes: { 'url.path': '/request-info' },
   })
-  t.same(
+  t.strictSame(
     phases.map(({ name }) => name),
     ['queue', 'start', 'connect', 'response'],
   )
@@ -141,7 +141,7 @@ t.test('promtool accepts the metrics, the alerts and the queries of the dashboar
   const queries = JSON.stringify({ groups: [{ name: 'dashboards', rules }] })
   await promtool(['check', 'rules', join(t.testdir({ queries }), 'queries')])
   const exported = new Set(page.match(/^waiter_\w+/gm))
-  t.same(
+  t.strictSame(
     (queries + read('alerts.yaml')).match(/waiter_\w+/g)?.filter(name => !exported.has(name)),
     [],
     'they use only metrics that exist',

@@ -60,7 +60,7 @@ t.test('token bodies that are not right are refused with the reason, and never w
     })
   }
   t.equal((await waiter.request({ path: '/token?token=bad' })).status, 404, 'none of them made the token')
-  t.same(await waiter.api('/tokens'), [])
+  t.strictSame(await waiter.api('/tokens'), [])
 })
 
 t.test('token names that are not right are refused', async t => {
@@ -137,7 +137,7 @@ t.test('of many writers who have read the same version one wins', async t => {
     ),
   )
   const statuses = answers.map(({ status }) => status).sort()
-  t.same(statuses, [200, ...Array(19).fill(412)])
+  t.strictSame(statuses, [200, ...Array(19).fill(412)])
   const winner = answers.findIndex(({ status }) => status === 200)
   t.equal(JSON.parse((await waiter.request({ path: '/token?token=race' })).text).version, `v${winner}`)
 })

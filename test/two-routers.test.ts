@@ -15,7 +15,7 @@ t.test('two nodes are announced, and each has a router of its own', async t => {
   const ids = await Promise.all(waiter.ports.map(async port => (await waiter.api('/state', port))['router-id']))
   t.equal(new Set(ids).size, 2)
   const { routers } = await waiter.api('/state')
-  t.same(new Set(Object.keys(routers)), new Set(ids), 'the leader knows both')
+  t.strictSame(new Set(Object.keys(routers)), new Set(ids), 'the leader knows both')
 })
 
 t.test('a token written through one router serves through the other at once', async t => {
@@ -40,7 +40,7 @@ t.test('requests through both routers are all served, never more at once than co
   const answers = await Promise.all(
     Array.from({ length: 60 }, (_, index) => waiter.request({ port: index % 2 === 0 ? first : second, headers })),
   )
-  t.same(new Set(answers.map(({ status }) => status)), new Set([200]))
+  t.strictSame(new Set(answers.map(({ status }) => status)), new Set([200]))
   const report = readWitnessReport(reportFile)
   t.equal(report.servedMost, 1)
   t.ok(report.started.length <= 3)
@@ -53,7 +53,7 @@ t.test('with concurrency-level 3 as well, and the level is used', async t => {
   const answers = await Promise.all(
     Array.from({ length: 60 }, (_, index) => waiter.request({ port: index % 2 === 0 ? first : second, headers })),
   )
-  t.same(new Set(answers.map(({ status }) => status)), new Set([200]))
+  t.strictSame(new Set(answers.map(({ status }) => status)), new Set([200]))
   t.equal(readWitnessReport(reportFile).servedMost, 3)
 })
 
@@ -78,7 +78,7 @@ t.test('a router without a slot gets one while the other is busy, and keeps gett
   // The flood goes on until these are answered.
   for (let round = 0; round < 3; round++) t.equal((await waiter.request({ port: second, headers })).status, 200)
   isFlooding = false
-  t.same(new Set((await flood).flat()), new Set([200]))
+  t.strictSame(new Set((await flood).flat()), new Set([200]))
   t.equal(readWitnessReport(reportFile).servedMost, 1)
 
   t.equal((await waiter.request({ port: second, headers })).status, 200, 'the idle router hands the slot over')
@@ -87,5 +87,5 @@ t.test('a router without a slot gets one while the other is busy, and keeps gett
 t.test('a service without traffic at one router is known there by its state', async t => {
   const apps = await Promise.all(waiter.ports.map(async port => await waiter.api('/apps', port)))
   const ids = apps.map(list => list.map((app: Record<string, string>) => app['service-id']).sort())
-  t.same(ids[0], ids[1], 'both routers tell the same about the cluster')
+  t.strictSame(ids[0], ids[1], 'both routers tell the same about the cluster')
 })

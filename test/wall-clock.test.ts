@@ -72,7 +72,7 @@ t.test('a wall clock that is set, back and ahead, changes nothing', async t => {
       const busy = { 'x-waiter-token': `busy${id}`, 'x-delay-ms': '500' }
       await eventually(async () => {
         const answers = await Promise.all(Array.from({ length: 8 }, () => waiter.request({ headers: busy })))
-        t.same(new Set(answers.map(({ status }) => status)), new Set([200]))
+        t.strictSame(new Set(answers.map(({ status }) => status)), new Set([200]))
         return new Set(answers.map(({ text }) => text)).size > 1 || undefined
       }, 'more requests to start more instances')
 

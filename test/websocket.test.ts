@@ -69,7 +69,7 @@ t.test('an instance that is stopped under a WebSocket says goodbye first, when i
     const path = `/apps/${id}/instance/${instanceId}/kill?timeout=1500`
     t.equal((await waiter.request({ method: 'POST', path })).status, 200)
   }
-  t.same(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
+  t.strictSame(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
 })
 
 t.test('an instance that dies is an abnormal closure', async t => {
@@ -84,6 +84,6 @@ t.test('stopping Waiter says goodbye to every WebSocket, at once', async t => {
   await eventually(() => waiter.instanceProcesses().length > 0 || undefined, 'an instance')
   const closes = sockets.map(closeOf)
   const ended = waiter.interrupt()
-  t.same(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
+  t.strictSame(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
   t.equal(await ended, 0)
 })

@@ -17,7 +17,7 @@ t.test('one node, one port, two router processes, each a router of its own', asy
     const { routers } = await waiter.api('/state')
     return Object.keys(routers).length === 2 ? routers : undefined
   }, 'the leader to know both')
-  t.same(new Set(Object.values(routers)), new Set(waiter.ready.routers), 'under the same address')
+  t.strictSame(new Set(Object.values(routers)), new Set(waiter.ready.routers), 'under the same address')
 })
 
 t.test('connections are spread over both', async t => {
@@ -102,7 +102,7 @@ t.test('a service of one slot: whichever worker is asked, nobody waits for ever'
   const both = await Promise.all(
     connections.map(connection => ask(connection, '/', 'x-waiter-token: single', 'x-delay-ms: 100')),
   )
-  t.same(
+  t.strictSame(
     both.map(({ status }) => status),
     [200, 200],
     'asked by both at once, it serves one after the other',
@@ -149,7 +149,7 @@ t.test('kill -9 of a worker under load: only its own connections fail, and it is
     const endingsOfOne = endingsById.get(id) ?? new Set()
     endingsById.set(id, endingsOfOne.add(endings[index] as string))
   }
-  t.same(
+  t.strictSame(
     new Set([...endingsById.values()].map(set => [...set].join())),
     new Set(['fine', 'broken']),
     'all connections of one worker broke, and none of the other',

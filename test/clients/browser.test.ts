@@ -35,25 +35,25 @@ t.test('Chromium', { skip: missing('chromium') }, async t => {
     await t.test(`${scheme}: ${protocol}`, async t => {
       const found = JSON.parse(String(await browser.evaluate(`${scheme}://${HOST}/page`, 'run()')))
       const pieces = [0, 1, 2, 3, 4]
-      t.same(
+      t.strictSame(
         found.sse,
         pieces.map(n => `event ${n}`),
         'each event came before the next was sent',
       )
-      t.same(
+      t.strictSame(
         found.stream,
         pieces.map(n => `piece ${n}`),
         'so did each piece of a streamed answer',
       )
       t.equal(found.cut, 'TypeError', 'a cut answer is an error')
-      t.same(found.socket, {
+      t.strictSame(found.socket, {
         protocol: 'v2',
         echoed: 'hello',
         bytes: [1, 2, 3],
         closed: { code: 4001, reason: 'bye', wasClean: true },
       })
-      t.same(found.posts, [200_000, 200_000, 200_000])
-      t.same([found.connections.requests, found.connections.protocols], [10, [protocol]])
+      t.strictSame(found.posts, [200_000, 200_000, 200_000])
+      t.strictSame([found.connections.requests, found.connections.protocols], [10, [protocol]])
       t.ok(found.connections.connects <= 1, 'ten requests over one kept connection')
     })
   }

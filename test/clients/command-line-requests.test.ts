@@ -62,7 +62,7 @@ t.test('create, update, show, ping, maintenance, kill, delete', async t => {
 
   const listed = await ask('GET', `/tokens?owner=${encodeURIComponent(read.json.owner)}&include=metadata`)
   t.match(listed.json, [{ token: 'remote', owner: read.json.owner, etag: updated.etag, deleted: false }])
-  t.same((await ask('GET', '/apps?token=remote')).json, [], 'nothing runs yet')
+  t.strictSame((await ask('GET', '/apps?token=remote')).json, [], 'nothing runs yet')
 
   const ping = await ask('GET', '/waiter-ping', {
     headers: { 'x-waiter-token': 'remote', 'x-waiter-timeout': '60000' },

@@ -32,7 +32,7 @@ t.test('Python’s http.client', { skip: missing('python3') }, async t => {
   const run = await runProgram('python3', ['-c', SCRIPT, String(waiter.port)])
   t.equal(run.code, 0, run.stderr)
   const { results, isOneConnection } = JSON.parse(run.stdout)
-  t.same(results, [
+  t.strictSame(results, [
     [200, 'Hello World', 11, 11],
     [200, '', 0, 11],
     [200, 'posted', 6, 11],

@@ -42,7 +42,7 @@ t.test('`ws` talks through Waiter', async t => {
     socket.send('hello')
     t.equal(await next(), 'hello')
     socket.send(Buffer.from([0, 1, 255]))
-    t.same(await next(), Buffer.from([0, 1, 255]))
+    t.strictSame(await next(), Buffer.from([0, 1, 255]))
     const long = 'l'.repeat(1_000_000)
     socket.send(long)
     t.equal(await next(), long)
@@ -54,7 +54,7 @@ t.test('`ws` talks through Waiter', async t => {
     t.equal(String(payload), 'beat')
     socket.close(1000, 'done')
     const [code, reason] = await once(socket, 'close')
-    t.same([code, String(reason)], [1000, 'done'], 'the close comes back')
+    t.strictSame([code, String(reason)], [1000, 'done'], 'the close comes back')
   })
 
   await t.test('the first of several subprotocols that the backend takes', async t => {
@@ -66,14 +66,14 @@ t.test('`ws` talks through Waiter', async t => {
     const { socket, next } = await open(t)
     await next()
     socket.close(4321, 'of my own')
-    t.same((await once(socket, 'close')).map(String), ['4321', 'of my own'])
+    t.strictSame((await once(socket, 'close')).map(String), ['4321', 'of my own'])
   })
 
   await t.test('ten at once do not mix', async t => {
     const clients = await Promise.all(Array.from({ length: 10 }, () => open(t)))
     await Promise.all(clients.map(({ next }) => next()))
     for (const [index, { socket }] of clients.entries()) socket.send(`to ${index}`)
-    t.same(
+    t.strictSame(
       await Promise.all(clients.map(({ next }) => next())),
       clients.map((_, index) => `to ${index}`),
     )

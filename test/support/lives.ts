@@ -39,5 +39,5 @@ export async function expectNoOrphans(t: Test, waiter: StartedWaiter): Promise<v
     const seen = { known: known.sort(), running: [...new Set(sandboxes)].sort() }
     return JSON.stringify(seen.known) === JSON.stringify(seen.running) ? seen : undefined
   }, 'what runs to be what Waiter knows')
-  t.same(running, known, `no orphan among ${running.length}`)
+  t.strictSame(running, known, `no orphan among ${running.length}`)
 }

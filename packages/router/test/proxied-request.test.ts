@@ -22,7 +22,7 @@ t.test('with a free slot a request is forwarded before start returns', async t =
     },
   ])
   t.match(w.counts, { total: 1, outstanding: 1 })
-  t.same(w.needs, [])
+  t.strictSame(w.needs, [])
   fake.end(completed(200))
   t.match(w.counts, { total: 1, outstanding: 0, successful: 1 })
   t.equal(w.runtime.machine.slotsInUse, 0)
@@ -39,7 +39,7 @@ t.test('debug headers, whatever characters a path has', async t => {
 t.test('without a slot a request waits; the leader is asked when nothing is assigned', async t => {
   const w = world(t)
   const [first, second] = [w.request(), w.request()]
-  t.same(w.needs, [ID], 'once: the second adds nothing that the leader could not know')
+  t.strictSame(w.needs, [ID], 'once: the second adds nothing that the leader could not know')
   t.equal(first.isForwarding, false)
   w.assign({ a: 1 })
   t.equal(first.isForwarding, true, 'in order of arrival')
@@ -47,7 +47,7 @@ t.test('without a slot a request waits; the leader is asked when nothing is assi
   first.end(completed(200))
   t.equal(second.isForwarding, true)
   w.request()
-  t.same(w.needs, [ID], 'with an instance at hand the leader hears by the load')
+  t.strictSame(w.needs, [ID], 'with an instance at hand the leader hears by the load')
 })
 
 t.test('the leader is asked again after a while, and at once after slots came and went', async t => {
@@ -110,8 +110,8 @@ t.test('each ending is counted, answered and released once', async t => {
       'generic-error': 0,
       'instance-error': 0,
     }
-    t.same(w.counts, { ...expected, [count]: 1 }, `${name}: counters`)
-    t.same(
+    t.strictSame(w.counts, { ...expected, [count]: 1 }, `${name}: counters`)
+    t.strictSame(
       fake.answers.map(({ status }) => status),
       answer === undefined ? [] : [answer],
       `${name}: answer`,
@@ -119,7 +119,7 @@ t.test('each ending is counted, answered and released once', async t => {
     t.equal(w.runtime.machine.slotsInUse, 0, `${name}: the slot is free`)
     t.equal(w.runtime.machine.instanceStates()[0]?.consecutiveFailures, failures, `${name}: failures`)
     fake.leave()
-    t.same(w.counts, { ...expected, [count]: 1 }, `${name}: and what comes later changes nothing`)
+    t.strictSame(w.counts, { ...expected, [count]: 1 }, `${name}: and what comes later changes nothing`)
   }
 })
 
@@ -204,7 +204,7 @@ t.test('an instance that refuses a request unseen counts as busy, and another ge
   t.equal(fake.targets.length, 2)
   t.not(fake.targets[0]?.port, fake.targets[1]?.port)
   const failures = w.runtime.machine.instanceStates().map(state => state.consecutiveFailures)
-  t.same(failures.sort(), [0, 1])
+  t.strictSame(failures.sort(), [0, 1])
 })
 
 t.test(
@@ -332,7 +332,7 @@ t.test('queue time-out', async t => {
     message:
       'After 2 seconds, no instance available to handle request. Check that your service is able to start properly!',
   })
-  t.same(Object.keys(w.errors[0]?.error.details ?? {}), [
+  t.strictSame(Object.keys(w.errors[0]?.error.details ?? {}), [
     'code',
     'outstanding-requests',
     'requests-waiting-to-stream',
@@ -422,7 +422,7 @@ t.test('what the leader hears of use on instances that were taken away', async t
   const [first, second] = [w.request(), w.request()]
   w.assign({ b: 1 })
   t.match(w.table.collectUse([ID]), [{ instances: [{ instanceId: `${ID}.a`, inUse: 2 }] }])
-  t.same(w.table.collectSlots()[0]?.instances, [
+  t.strictSame(w.table.collectSlots()[0]?.instances, [
     { instanceId: `${ID}.a`, slots: 0, inUse: 2 },
     { instanceId: `${ID}.b`, slots: 1, inUse: 0 },
   ])
@@ -431,8 +431,8 @@ t.test('what the leader hears of use on instances that were taken away', async t
   t.match(w.table.collectReducedUse(), [{ instances: [{ instanceId: `${ID}.a`, inUse: 1 }] }])
   second.end(completed(200))
   t.equal(notes, 2)
-  t.same(w.table.collectReducedUse(), [{ serviceId: ID, instances: [] }])
-  t.same(w.table.collectReducedUse(), [], 'and then there is nothing more to say')
+  t.strictSame(w.table.collectReducedUse(), [{ serviceId: ID, instances: [] }])
+  t.strictSame(w.table.collectReducedUse(), [], 'and then there is nothing more to say')
   t.equal(w.table.collectLoads(false).length, 1)
   t.equal(w.table.collectLoads(false).length, 0, 'only what changed')
   t.equal(w.table.collectLoads(true).length, 1)
@@ -513,7 +513,7 @@ t.test('the load report names an instance for five minutes after an asynchronous
   w.runtime.endAsync(slot, 'success')
   t.match(w.runtime.loadRow().instances, [{ inUse: 0, asyncMs: 300_000 }])
   w.nowMs += 300_000
-  t.same(w.runtime.loadRow().instances, [])
+  t.strictSame(w.runtime.loadRow().instances, [])
 })
 
 t.test('an instance that sends a long body has not hung, whatever its health checks say', async t => {
@@ -531,7 +531,7 @@ t.test('an instance that sends a long body has not hung, whatever its health che
   w.nowMs += 60_000
   t.equal(silentMs(), 154_000, 'that was long ago')
   fake.end(completed(200))
-  t.same(w.runtime.loadRow().instances, [])
+  t.strictSame(w.runtime.loadRow().instances, [])
 })
 
 t.test('the request under which an instance was killed waits a moment for the reason', async t => {
@@ -542,7 +542,7 @@ t.test('the request under which an instance was killed waits a moment for the re
   fake.end(unanswered(false))
   t.equal(w.runtime.machine.slotsInUse, 0, 'its slot does not')
   await w.fire()
-  t.same(fake.answers, [])
+  t.strictSame(fake.answers, [])
   w.assign({}, { recentFailure })
   await w.fire()
   t.match(w.errors[0]?.error.details, { 'recent-failure': recentFailure })
@@ -554,7 +554,7 @@ t.test('a router without file descriptors does not blame the instance', async t 
   w.assign({ a: 1 })
   const fake = w.request()
   fake.end({ kind: 'not-sent', reason: 'refused', code: 'EMFILE' })
-  t.same(w.runtime.machine.counts().ejectedInstanceIds, [])
+  t.strictSame(w.runtime.machine.counts().ejectedInstanceIds, [])
   t.equal(fake.targets.length, 2, 'it is sent there again')
 })
 
@@ -638,7 +638,7 @@ t.test('a total time-out ends a request wherever it is', async t => {
     for (const callback of [...w.timers.keys()]) callback()
   }
   const waiting = w.request({ totalTimeoutMs: 50 })
-  t.same([...w.timers.values()], [50])
+  t.strictSame([...w.timers.values()], [50])
   expire()
   t.match(waiting.answers, [{ status: 504 }])
   t.match(w.errors[0]?.error.details, { code: 'WTR_TOTAL_TIMEOUT', 'timeout-ms': 50 })
@@ -653,7 +653,7 @@ t.test('a total time-out ends a request wherever it is', async t => {
   const streaming = w.request({ totalTimeoutMs: 50 })
   streaming.targets[0]?.onResponseHead?.(200, () => undefined, 0)
   expire()
-  t.same(streaming.answers, [])
+  t.strictSame(streaming.answers, [])
   t.ok(streaming.isAborted, 'a response that has begun is broken off')
   t.equal(w.runtime.machine.slotsInUse, 0)
 
@@ -671,7 +671,7 @@ t.test('a slot that comes to who waits: the leader hears that the instance is in
   const w = world(t)
   const report = () => w.table.collectLoads(false).flatMap(({ instances }) => instances)
   w.request()
-  t.same(report(), [], 'it waits')
+  t.strictSame(report(), [], 'it waits')
   const before = w.loadNotes
   w.assign({ a: 1 })
   t.ok(w.loadNotes > before, 'the leader is told at once')

@@ -28,7 +28,7 @@ t.test(
   async t => {
     t.match((await postToken(waiter, TOKEN, service('old', 'shell'))).text, 'use one of: local, remote')
     await client.underTraffic(async versions => {
-      t.same([...versions, marathon.running().length], ['old', 0])
+      t.strictSame([...versions, marathon.running().length], ['old', 0])
       const oldId = await serviceIdOf(waiter, { 'x-waiter-token': TOKEN })
       await postToken(waiter, TOKEN, service('new', 'remote'))
       await until('the new version', () => versions.has('new'))
@@ -68,10 +68,10 @@ t.test('a leader that starts during the outage serves both platforms, and no req
     const waiting = ask('late', 'remote')
     marathon.setDown(false)
     t.equal((await waiting).text, 'late')
-    t.same([...versions], ['new'])
+    t.strictSame([...versions], ['new'])
   })
   t.notMatch(await warnings(), 'Platform remote')
-  t.same(marathon.running().slice(0, -1), tasks)
+  t.strictSame(marathon.running().slice(0, -1), tasks)
 })
 
 t.test('an app that somebody deletes in Marathon starts again with the next request', async t => {

@@ -5,7 +5,7 @@ import { openCompositeDouble } from './double.ts'
 t.test('a token moves from Marathon to Kubernetes under traffic, although Waiter is killed on the way', async t => {
   await using platform = await openCompositeDouble()
   const reports = await runPlatformScenario(platform, { instances: 4, crashPoints: [{ step: 'switch', call: 1 }] })
-  t.same(
+  t.strictSame(
     reports.filter(report => report.crashedAfter !== undefined).map(({ step }) => step),
     ['switch'],
   )

@@ -42,7 +42,7 @@ t.test('the Job creates the Secret once', async t => {
 
   await t.rejects(runJob([]), /Cannot create the Secret waiter: 403/, 'a refusal fails the Job')
   const data = await runJob()
-  t.same(await runJob(), data, 'a second run changes nothing')
+  t.strictSame(await runJob(), data, 'a second run changes nothing')
   for (const [name, value] of Object.entries(data)) writeFileSync(join(directory, name), atob(value))
   adminKey = atob(data['admin-key'] ?? '')
 })

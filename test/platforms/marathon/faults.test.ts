@@ -40,7 +40,7 @@ t.test('a kill whose answer is lost lowers the count once, even if the next lead
   const next = elect()
   await repeat(() => next.scheduler.kill(orderFor(victim!), FENCE))
   t.equal(marathon.api.apps[0]?.definition.instances, 2)
-  t.same(marathon.running().sort(), others.map(taskOf).sort())
+  t.strictSame(marathon.running().sort(), others.map(taskOf).sort())
 })
 
 for (const seed of [1, 2, 3])
@@ -51,10 +51,10 @@ for (const seed of [1, 2, 3])
     await repeat(() => scheduler.scale('s', 6, FENCE))
     const all = await view.untilHealthy('s', 6)
     await Promise.all(all.slice(0, 4).map(victim => repeat(() => scheduler.kill(orderFor(victim), FENCE))))
-    t.same(marathon.running().sort(), all.slice(4).map(taskOf).sort())
+    t.strictSame(marathon.running().sort(), all.slice(4).map(taskOf).sort())
     t.equal(marathon.api.apps[0]?.definition.instances, 2)
     await repeat(() => scheduler.delete('s', FENCE))
-    t.same(marathon.api.visibleApps, [])
+    t.strictSame(marathon.api.visibleApps, [])
   })
 
 t.test('tasks survive failovers of Marathon and of Waiter, and the loss of their agent', async t => {
@@ -75,7 +75,7 @@ t.test('tasks survive failovers of Marathon and of Waiter, and the loss of their
   })
   marathon.reportTask(taskOf(first!), { state: 'TASK_RUNNING' })
   await next.view.until('the agent is back', () => next.view.instances('s').every(one => !one.hostContact))
-  t.same(next.view.instances('s').map(taskOf).sort(), marathon.running().sort())
+  t.strictSame(next.view.instances('s').map(taskOf).sort(), marathon.running().sort())
 })
 
 t.test('the periodic listing finds a failure whose events were lost', async t => {
@@ -94,7 +94,7 @@ t.test('a task gets its ports and variables, and its failure shows its output', 
   await scheduler.create(define({ ports: 2, env: { KEY: "it's $secret" } }, cmd), 1, FENCE)
   const failed = await view.until('a failure', () => view.inState('s', 'failed').find(one => one.stderrTail))
   t.match(failed, { exitCode: 7, stderrTail: /^(\d{4,5}) \1 \d{4,5} it's \$secret \[\]$/ })
-  t.same(marathon.api.apps[0]?.definition.labels, {
+  t.strictSame(marathon.api.apps[0]?.definition.labels, {
     source: 'waiter',
     user: 'nobody-in-particular',
     'waiter-cluster': 'waiter',
@@ -108,7 +108,7 @@ t.test('a service that cannot start says why', async t => {
   await scheduler.create(define({ cpus: 30 }), 1, FENCE)
   const trouble = await view.until('the reason', () => view.services.get('s')?.startTrouble ?? undefined)
   t.equal(trouble, 'Marathon finds no matching offer: InsufficientCpus')
-  t.same(view.services.get('s')?.noRoom, { place: 'agents', resources: ['cpus'] })
+  t.strictSame(view.services.get('s')?.noRoom, { place: 'agents', resources: ['cpus'] })
 })
 
 t.test('the apps of others are left alone', async t => {
@@ -118,7 +118,7 @@ t.test('the apps of others are left alone', async t => {
   await t.rejects(other.scheduler.create(define(), 1, FENCE), { message: /does not belong to this cluster/ })
   await other.scheduler.delete('s', FENCE)
   await other.view.until('a listing', () => other.view.listings > 0)
-  t.same([other.view.services.size, marathon.api.visibleApps.length], [0, 1])
+  t.strictSame([other.view.services.size, marathon.api.visibleApps.length], [0, 1])
 })
 
 t.test('a deployment that cannot stop an earlier app is cancelled after five minutes', async t => {
@@ -148,5 +148,5 @@ t.test('a token cannot choose root', async t => {
   const { effective, ...rest } = define()
   const asRoot = { ...rest, effective: { ...effective, 'run-as-user': 'root' } }
   await t.rejects(scheduler.create(asRoot, 1, FENCE), { code: 'WTR_UNSUPPORTED_SERVICE', message: /marathon.user/ })
-  t.same(marathon.api.visibleApps, [])
+  t.strictSame(marathon.api.visibleApps, [])
 })

@@ -10,7 +10,7 @@ t.test('a token scales from zero to 20 and back, although Waiter is killed after
   const steps = ['start', 'scale-up', 'kill', 'scale-down', 'stop'] as const
   const crashPoints = steps.map(step => ({ step, call: 2 + prng.below(2) }))
   const reports = await runPlatformScenario(platform, { crashPoints, onStep: report => t.comment(report) })
-  t.same(
+  t.strictSame(
     reports.filter(report => report.crashedAfter !== undefined).map(({ step }) => step),
     steps,
   )
