@@ -15,7 +15,7 @@ type Access =
   | 'open'
   /** Every user. */
   | 'user'
-  /** Every user; or any client when its ticket is of a token that disables authentication. */
+  /** Any user, or any client whose ticket belongs to a token that disables authentication. */
   | 'ticket'
   /** Every user; or any client when the token that the request names disables authentication. */
   | 'token'
@@ -25,11 +25,11 @@ const OPEN =
 /** Calls that only compute the id of a service. */
 export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
 const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
-/** It starts commands when its headers describe one. */
+/** A ping starts a command if its headers describe one. */
 const PING_PATH = '/waiter-ping'
-/** Its page is of the token's own host; it looks closer itself (`findConsentProblem`). */
+/** The consent page is served on the token's own host, and does its own origin check (`findConsentProblem`). */
 const CONSENT_PATH = '/waiter-consent'
-/** Only who was given one of these addresses knows it. */
+/** Paths that contain a ticket. Only a client that was given such a URL knows it. */
 const BY_TICKET = /^\/waiter-async\/v2\//
 
 export function accessOf(path: string): Access {
@@ -46,7 +46,7 @@ export type Entry =
       readonly answerHeaders: readonly HeaderPair[]
     }
 
-/** What a call must pass before its handler sees it: no foreign page, a user where one is needed. */
+/** Runs the checks that precede every handler: it refuses foreign pages, and authenticates the user where required. */
 export async function enterApi(
   parts: AccessParts,
   exchange: Exchange,
@@ -93,7 +93,7 @@ function refuseForeignCall(parts: AccessParts, exchange: Exchange, headers: Wait
   const { cors, foreignPages } = parts
   const origin = head.get('origin')
   const mayStart = head.path === PING_PATH && headers.size > 0
-  // A foreign page cannot know such an address, unless a service let it ask: the token's rules say what it may read.
+  // A foreign page knows such a URL only if a service allowed its request. The token's CORS rules limit what it reads.
   if (accessOf(head.path) === 'ticket') return undefined
   const isForeign = origin === undefined ? foreignPages.isForeignSite(exchange) : !cors.isAllowedInApi(exchange, origin)
   const isChange = head.method !== 'GET' && head.method !== 'HEAD'

@@ -38,13 +38,13 @@ import { addConsentRoutes } from './users/consent.ts'
 /** The running API. */
 export interface Api {
   serve(exchange: Exchange, context: RequestContext): Promise<void>
-  /** Ends what goes on by itself. */
+  /** Stops background work and open streams. */
   close(): void
 }
 
 /**
- * Waiter's REST API on the engine's own exchanges: a connection may carry API calls and proxied requests in
- * turn. Handlers are ordinary Hono handlers; whatever they throw becomes an error answer with a code.
+ * Serves Waiter's REST API on the proxy engine's exchanges, so one connection can carry both API calls and proxied
+ * requests. Handlers are ordinary Hono handlers. Anything that they throw becomes an error response with a code.
  */
 export function createApi(parts: ApiParts): Api {
   const app = new Hono<ApiEnvironment>()
@@ -67,7 +67,7 @@ export function createApi(parts: ApiParts): Api {
     parts.ownAnswers.answerError(exchange, context, shown, isShown ? { token } : {})
   }
 
-  /** Undefined: it has been answered already, or goes on by itself. */
+  /** Returns undefined if the handler has already responded or is streaming. */
   const answer = async (exchange: Exchange, plain: RequestContext): Promise<OwnResponse | undefined> => {
     const { request, waiterHeaders: given, refusal } = readRequest(exchange.head)
     const waiterHeaders = parts.foreignPages.withoutOwnToken(exchange, given)
@@ -142,7 +142,7 @@ function addEndpoints(
   addConsentRoutes(endpoints, parts)
   addTokenRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
-  // Before `/apps/:id`, which would take it for a service.
+  // Register this before `/apps/:id`, which would treat `instances` as a service id.
   addInstanceWatchRoutes(endpoints, parts, watch)
   addAppRoutes(endpoints, parts)
   addInstanceRoutes(endpoints, parts)
@@ -167,7 +167,7 @@ function addEndpoints(
   return endpoints
 }
 
-/** The token that a call is about, by its query or header, for the error that says so. */
+/** Returns the token that a call names in its query or header, for use in error responses. */
 function namedToken(head: RequestHead): { readonly token?: string } {
   const token = new URLSearchParams(head.query ?? '').get('token') ?? head.get('x-waiter-token')
   return token ? { token } : {}
@@ -175,12 +175,12 @@ function namedToken(head: RequestHead): { readonly token?: string } {
 
 interface ReadRequest {
   readonly request: Request
-  /** By name without prefix. */
+  /** The `x-waiter-` headers, keyed by name without the prefix. */
   readonly waiterHeaders: ReadonlyMap<string, string>
   readonly refusal: RequestError | undefined
 }
 
-/** The request as handlers take it, unless it is none that any of them could take. */
+/** Converts a request head for the handlers, or refuses a request that no handler could accept. */
 function readRequest(head: RequestHead): ReadRequest {
   const headers = new Headers()
   const waiterHeaders = new Map<string, string>()
@@ -192,14 +192,14 @@ function readRequest(head: RequestHead): ReadRequest {
     if (lower.startsWith('x-waiter-')) waiterHeaders.set(lower.slice('x-waiter-'.length), value)
   })
   const url = `http://waiter.invalid${head.path}${head.query === null ? '' : `?${head.query}`}`
-  // Who may call is decided by the path as it was sent, the handler by the path as URLs are read (`..` taken away, also
-  // when percent-encoded): a path that is not the same in both is none of ours.
+  // Access control uses the raw path, while routing uses the normalized one (`..` resolved, even if percent-encoded).
+  // Refuse a path for which the two differ.
   if (!URL.canParse(url) || !isSamePath(new URL(url).pathname, head.path)) return refuse(NOT_FOUND)
   const method = head.method === 'HEAD' ? 'GET' : head.method
   return { request: new Request(url, { method, headers }), waiterHeaders, refusal: undefined }
 }
 
-/** Up to characters that URLs only write in another way. */
+/** Compares two paths, ignoring differences in percent-encoding. */
 function isSamePath(one: string, other: string): boolean {
   if (one === other) return true
   try {
@@ -212,9 +212,9 @@ function isSamePath(one: string, other: string): boolean {
 const NO_REQUEST: Request = new Request('http://waiter.invalid/')
 const NOT_FOUND: RequestError = { status: 404, message: 'Not found' }
 const WRONG_METHOD: RequestError = { status: 405, message: 'Invalid request method' }
-/** What a `Request` can be made of; other methods (TRACE, CONNECT) no route takes anyway. */
+/** The methods that a `Request` accepts. No route uses the others (TRACE, CONNECT). */
 const METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'PATCH', 'OPTIONS'])
-/** Framing and connection belong to the engine. */
+/** The proxy engine sets the framing and connection headers itself. */
 const ENGINE_HEADERS: ReadonlySet<string> = new Set([
   'content-length',
   'transfer-encoding',

@@ -20,7 +20,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 const TAG = 'asynchronous requests'
 const DESCRIPTION = 'The address is what a service’s answer 202 had as `location`; it is sealed, and cannot be made up.'
 
-/** `/waiter-async/v2/…`: any router asks the instance that works on a request. */
+/** `/waiter-async/v2/…`: any router forwards these calls to the instance that works on the request. */
 export function addAsyncRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const { options, table } = parts
   const leader = () => leaderOf(parts)
@@ -141,12 +141,12 @@ async function serveCall(
   return takenOver()
 }
 
-/** Does the instance say that it works, as its own looker understands it (rule AS2)? */
+/** Checks whether the response means "still working", as the router's own status poll reads it (rule AS2). */
 function isWorking({ status }: CallAnswer): boolean {
   return status === 200 || status === 202
 }
 
-/** Authorized like every request of the service. */
+/** Authorizes the call in the same way as any request to the service. */
 function authorize(parts: ApiParts, call: ApiCall, ticket: AsyncTicket, { definition }: InstancePlace): void {
   const { isOpen: isAuthenticationDisabled, isPreauthorized, token } = ticket
   const needsLogin = !isAuthenticationDisabled && token !== undefined

@@ -20,9 +20,9 @@ import { pingHeaders } from './ping-headers.ts'
 
 const PING_TIMEOUT_MS = 300_000
 const PING_TIMEOUT_MS_MAX = 3_600_000
-/** Before every ordinary request. */
+/** Puts a ping ahead of every ordinary request in the queue. */
 const PING_PRIORITY = 1_000_000
-/** How servers refuse a host name that they do not know. */
+/** The statuses with which servers refuse an unknown host name. */
 const UNKNOWN_HOST_STATUSES: ReadonlySet<number> = new Set([400, 403, 421])
 
 /** The instance's health check page, or Waiter's error in its place. */
@@ -31,7 +31,7 @@ export type PingResult = {
   readonly instance?: { readonly id: string; readonly host: string; readonly port: number }
 } & (Page | { readonly error: RequestError })
 
-/** Takes a slot like any request, but before all others, and asks the instance how it is. */
+/** Takes a slot ahead of all other requests, and fetches the instance's health check page. */
 export async function pingService(
   parts: ApiParts,
   call: ApiCall,
@@ -119,7 +119,7 @@ interface PingDetails {
   readonly deadlineMs: number
   readonly timeoutMs: number
   readonly headers: Readonly<Record<string, string>>
-  /** As the caller wrote it. */
+  /** The host as the caller wrote it. */
   readonly host: string
 }
 
@@ -163,7 +163,7 @@ async function askInstance(
   }
 }
 
-/** A page with a port of its own may listen at any address of the machine, also where clients are not sent to. */
+/** Lists the addresses to try. A health page on its own port may listen on another local address than the service. */
 function pageHosts(host: string): readonly string[] {
   return host.startsWith('127.') || host === '::1' ? [...new Set([host, '127.0.0.1', '::1'])] : [host]
 }

@@ -8,9 +8,9 @@ import { pingSchema } from '../schemas/ping.ts'
 import { type PingResult, pingService } from './ping-service.ts'
 import { visibleDescription } from './visible-description.ts'
 
-/** After an answer, all routers get so long to agree about the service. */
+/** How long the routers get to agree on the service's state after the ping's response. */
 const AGREE_TIMEOUT_MS = 5_000
-/** A question needs a moment to get there and back. */
+/** Extra time for the round trip of a query to the routers. */
 const ROUND_TRIP_MS = 1_000
 
 const INCOMPLETE: ReadonlySet<DescriptorError['kind']> = new Set(['invalid-description', 'unknown-service'])
@@ -97,7 +97,7 @@ function redirect({ options }: ApiParts, call: ApiCall, error: RequestError, { t
 interface Pinged {
   readonly token: string | undefined
   readonly serviceId: string | null
-  /** The caller may see what instances write. */
+  /** True if the caller may see the output of instances. */
   readonly isInsider: boolean
 }
 
@@ -113,7 +113,7 @@ function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isIn
   return { ...rest, status, body, headers: { 'content-type': 'application/json' }, message, details }
 }
 
-/** What all routers say of the service; after an answer they get a moment to catch up. */
+/** Collects the service's state from all routers. After a response, they get a moment to catch up. */
 async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult): Promise<Record<string, unknown>> {
   const isSettled = ping.result === 'timed-out' || ping.result === 'waiter-response'
   const timeoutMs = isSettled ? 0 : AGREE_TIMEOUT_MS
@@ -124,7 +124,7 @@ async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult)
     : askRouters(link, 'await', { serviceId: runtime.id, goal, timeoutMs }, timeoutMs + ROUND_TRIP_MS).catch(
         () => undefined,
       ))
-  // Without a leader, this router speaks for itself.
+  // Without a leader, report only this router's view.
   const { exists, isHealthy } = parts.table.statusOf(runtime.id)
   const answers = asked === undefined ? [{ exists, isHealthy }] : [...asked.answers.values()]
   const allHealthy = answers.every(answer => answer.isHealthy)

@@ -6,7 +6,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
 import { sendPieces } from '../send-pieces.ts'
 
-/** Control nodes send each other no larger state. */
+/** The limit equals that of the state that control nodes send to each other. */
 export const SNAPSHOT_BYTES_MAX: number = 4 * 1024 ** 3
 
 /** `/cluster/snapshot`, `/cluster/restore`: the users' data, as a file. `/cluster/recover` needs no file. */

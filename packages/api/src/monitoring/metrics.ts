@@ -59,7 +59,7 @@ export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** Whichever worker of a node is scraped answers for all of them: they share a port. */
+/** Returns the metrics of all the node's workers, because they share a port and a scrape may reach any of them. */
 async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { measureControl } = await import('../reports/render-control.ts')
   const [own, siblings, control, showsNames] = await Promise.all([

@@ -11,13 +11,13 @@ import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from 
 
 type Json = Record<string, unknown>
 
-/** Routers answer within milliseconds, or they are not well. */
+/** Healthy routers respond within milliseconds. */
 const USAGE_TIMEOUT_MS = 2_000
-/** Hosts that are listed with their tokens; all are counted. */
+/** Limits the hosts that are listed with their tokens. The count includes all of them. */
 const COLLISIONS_MAX = 1_000
 
 export interface Section {
-  /** Values of `include` that it knows. */
+  /** The `include` values that the section supports. */
   readonly include: readonly string[]
   /** It has no `supported-include-params`, as in the original Waiter. */
   readonly hidesIncludes?: boolean
@@ -30,7 +30,7 @@ export interface Watches {
   readonly tokens: Pick<TokenWatchers, 'size'>
 }
 
-/** The sections of `/state` that have a counterpart here. */
+/** Builds the sections of the original Waiter's `/state` that have a counterpart here. */
 export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<string, Section> {
   const { options, table, tokens } = parts
   const plain = (read: Section['read']): Section => ({ include: [], read })
@@ -129,7 +129,7 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
   ])
 }
 
-/** The leader's view; without a leader, none. */
+/** Returns the leader's view, or an empty one without a leader. */
 async function viewOf(parts: ApiParts): Promise<ClusterView> {
   const view = await parts
     .leader()
@@ -138,7 +138,7 @@ async function viewOf(parts: ApiParts): Promise<ClusterView> {
   return view ?? { term: 0, leaderId: '', services: [], routers: [] }
 }
 
-/** The control nodes; without one that answers, none. */
+/** Reads the state of the control nodes. The result is empty if none responds. */
 async function readCluster({ options }: ApiParts): Promise<Json> {
   const view = await options.cluster?.members().catch(() => undefined)
   return view === undefined ? { members: [] } : renderMembers(view)
@@ -162,7 +162,7 @@ function availabilityOf({ table }: ApiParts): Json {
   }
 }
 
-/** Hosts that may mean tokens of several owners. */
+/** Lists the host names that match tokens of several owners. */
 function readHostNames({ tokens }: ApiParts): Json {
   const collisions = [...tokens.nameCollisions()]
   return {
@@ -185,7 +185,7 @@ function suspectsOf({ table }: ApiParts): Json {
   return Object.fromEntries(rows.filter(([, ids]) => ids.length > 0))
 }
 
-/** What the leader decided last about every service. */
+/** Reads the leader's latest scaling decision for every service. */
 async function readAutoscaler(parts: ApiParts): Promise<Json> {
   const { services } = await viewOf(parts)
   const by = (read: (service: ServiceView) => unknown): Json =>
@@ -217,7 +217,7 @@ export function countsOf({ instances }: ServiceView): Json {
   }
 }
 
-/** Slots lent and borrowed; `global-offers` is the original's way, in which a router is given slots unasked. */
+/** Reports lent and borrowed slots. `global-offers` refers to the original Waiter, which offers slots unrequested. */
 function readBorrowing({ table, options }: ApiParts): Json {
   const counts = table.exchangeCounts()
   const render = (uses: readonly BorrowedUse[] = []): Json[] =>
@@ -240,7 +240,7 @@ function readBorrowing({ table, options }: ApiParts): Json {
   }
 }
 
-/** The last decision under the original's names. */
+/** Renders the latest scaling decision with the original Waiter's field names. */
 export function scaleStateOf(scaling: ServiceView['scaling']): Json {
   return {
     'scale-amount': scaling['amount'] ?? 0,
@@ -337,7 +337,7 @@ function routerDetailsOf(routerId: string, httpUrl: string): Json {
   }
 }
 
-/** What every router counts of every service; asked for now, not synchronised. */
+/** Queries every router for its per-service counters. They are fetched on demand, not replicated. */
 async function readRouterMetrics(parts: ApiParts, request: SectionRequest): Promise<Json> {
   const { routerId } = parts.options
   const own: [string, Record<string, UsageRow>] = [routerId, usageOf(parts.table)]

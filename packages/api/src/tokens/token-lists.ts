@@ -21,7 +21,7 @@ import { flag, include, integer, text } from '../contract/query.ts'
 import { JsonStream } from './json-stream.ts'
 import { readJsonObject } from './read-json.ts'
 
-/** What a call to refresh or notify may carry. */
+/** Limits for the body of a refresh or notify call. */
 const NOTICE_LIMITS = { charsMax: 4_096, depthMax: 2, itemsMax: 16 }
 const HISTORY_LENGTH_MAX = 100
 
@@ -182,11 +182,11 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
   return watchers
 }
 
-/** The answer goes on by itself; what is returned only says so. */
+/** Starts a streaming response. The return value only signals that the response is being streamed. */
 function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers, parts: ApiParts): Response {
   const { exchange, context } = call.env
   let stop = (): void => undefined
-  // Headers are sent by the first message: a refusal must come before.
+  // The first message sends the headers, so any refusal must happen before it.
   let stream: JsonStream | undefined
   stop = watchers.add({
     query,

@@ -14,7 +14,7 @@ const FOUND = 302
 
 const openIdSchema = z.strictObject({ 'client-id': z.string(), enabled: z.boolean(), token: z.string().optional() })
 
-/** `/waiter-auth` and what pages ask about their login. */
+/** `/waiter-auth`, and the endpoints through which pages query their login. */
 export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.route(
     {
@@ -159,12 +159,12 @@ async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
   return done(outcome.identity)
 }
 
-/** Where a login in between comes back to. */
+/** Returns the URL to come back to if a login is needed first. */
 function doneTarget({ path, query }: RequestHead): string {
   return targetOf(path, query === null ? 'done=true' : `${query}&done=true`)
 }
 
-/** The service of the host's own token: there, a login is one to that service. */
+/** Returns the discovery only if it is of the host's own token. A login on that host is a login to its service. */
 function ofHost(discovery: Discovery | undefined): Discovery | undefined {
   return discovery?.source === 'host' ? discovery : undefined
 }

@@ -7,7 +7,7 @@ import { answerText, type ApiCall, type ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { renderConsent, renderInterstitial } from './pages.ts'
 
-/** Two short fields. */
+/** The form has only two short fields. */
 const FORM_BYTES_MAX = 16 * 1024
 
 /** `/waiter-consent`, `/waiter-consent-cookie` and `/waiter-interstitial`. */

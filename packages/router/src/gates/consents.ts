@@ -15,7 +15,7 @@ import type { IncomingRequest } from './admission.ts'
 
 export const CONSENT_COOKIE = 'x-waiter-consent'
 export const CONSENT_PATH = '/waiter-consent'
-/** Longest cookie value that is looked at. */
+/** Longer cookie values are ignored. */
 export const CONSENT_CHARS_MAX = 4_096
 const MS_PER_S = 1_000
 const SEE_OTHER = 303
@@ -51,7 +51,7 @@ export class Consents {
     return { status: FORBIDDEN, message, explanation, headers }
   }
 
-  /** What the requester's cookie says; undefined for another's. */
+  /** Reads the consent from the requester's cookie. Returns undefined if the cookie belongs to another user. */
   read({ head }: Exchange, { principal }: Identity): ConsentGrant | undefined {
     for (const value of findCookies(head.get('cookie') ?? '', CONSENT_COOKIE)) {
       const grant = readConsent(this.#options.box.open(value, principal))
@@ -60,7 +60,7 @@ export class Consents {
     return undefined
   }
 
-  /** A `set-cookie` field. */
+  /** Returns the `set-cookie` field that stores a consent. */
   issue(grant: ConsentGrant, { principal }: Identity, isHttps: boolean): readonly [name: string, value: string] {
     const { box, maxAgeSecs } = this.#options
     const content: ConsentContent = writeConsent(grant)
