@@ -38,7 +38,8 @@ async function deploy(t: Test, waiter: StartedWaiter, token: string): Promise<()
 
 /** Waits until the token's current version answers, and returns the headers in which it finds Waiter's password. */
 async function findCredentials(waiter: StartedWaiter, headers: Record<string, string>): Promise<string[]> {
-  const id = await serviceIdOf(waiter, headers)
+  // Without `latest`, the id is that of the former version until the current one has taken over.
+  const { text: id } = await waiter.request({ path: '/service-id?latest=true', headers })
   const seen = await eventually(async () => {
     const echo = JSON.parse((await waiter.request({ headers })).text)
     return echo.env.WAITER_SERVICE_ID === id ? echo : undefined
