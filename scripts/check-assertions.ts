@@ -10,12 +10,6 @@ const LOOSE = new Map([
 ])
 /** The second argument of these is a pattern, in which `[]` accepts any array and `{}` any object. */
 const TAKES_PATTERN = /^((match|notMatch|has|notHas)(Strict)?|throws|rejects|resolveMatch)$/
-/** These files may compare loosely until they have passed with strict comparisons. The first two need TEST_LONG=1. */
-const MAY_BE_LOOSE = new Set([
-  'test/one-server/scenario.ts',
-  'test/load-balancers.test.ts',
-  'test/differential.test.ts',
-])
 
 const files = process.argv.length > 2 ? process.argv.slice(2) : listSources()
 const problems = files.flatMap(findProblems)
@@ -39,7 +33,7 @@ function findProblems(file: string): string[] {
     if (ts.isCallExpression(node) && ts.isPropertyAccessExpression(node.expression)) {
       const method = node.expression.name.text
       const pattern = node.arguments[1]
-      if (pattern !== undefined && LOOSE.has(method) && !MAY_BE_LOOSE.has(file)) {
+      if (pattern !== undefined && LOOSE.has(method)) {
         report(node, `${method} compares loosely. Use ${LOOSE.get(method)}.`)
       }
       if (pattern !== undefined && TAKES_PATTERN.test(method)) {

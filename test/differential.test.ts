@@ -12,8 +12,8 @@ t.test(
   async t => {
     const result = await runDifferential({ cases: CASES, seed: 20_261_125 })
     t.ok(result.peers.includes('HAProxy'))
-    t.same(result.faults, [], 'Waiter does what a strict reading says, and its backend sees no malformed request')
-    t.same(renderUnexplained(result.findings), [])
+    t.strictSame(result.faults, [], 'Waiter does what a strict reading says, and its backend sees no malformed request')
+    t.strictSame(renderUnexplained(result.findings), [])
     t.ok(result.findings.length > CASES / 4, `${result.findings.length} differences were found at all`)
     t.ok(result.refusals.size > 10, `requests of ${result.refusals.size} kinds were refused`)
     t.match(renderReport(result), /\| a bare LF +\|/)

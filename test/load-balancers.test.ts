@@ -92,7 +92,7 @@ t.test(
       await Promise.all([waitForLine(haproxy.stderr, /routers\/west is UP/), startWest()])
       await reloadNginx(nginxConfig)
     })
-    t.same(Object.keys(answers), ['200'], JSON.stringify(answers))
+    t.strictSame(Object.keys(answers), ['200'], JSON.stringify(answers))
   },
 )
 

@@ -43,7 +43,7 @@ t.test('setup shows its plan, and carries it out only with --yes', { timeout }, 
   t.equal(await listChanges(), '')
   t.match(await shell(`umask 077; ${SETUP} --yes`), 'Waiter is running.')
   const complaints = await shell('systemd-analyze verify /etc/systemd/system/waiter* 2>&1')
-  t.same(
+  t.strictSame(
     complaints.split('\n').filter(line => line.includes('waiter') && !line.includes('DelegateSubgroup')),
     [],
   )
@@ -103,7 +103,7 @@ t.test('a reload that fails loses no request, and the old Waiter goes on', { tim
     }
   })
   writeFileSync(CONFIG, good)
-  t.same(Object.keys(answers), ['200'], JSON.stringify(answers))
+  t.strictSame(Object.keys(answers), ['200'], JSON.stringify(answers))
   t.equal((await visit()).text, instance)
 })
 
@@ -111,7 +111,7 @@ t.test('backups are rotated, and one can be restored', { timeout }, async t => {
   for (let day = 10; day < 30; day++) writeFileSync(`/var/backups/waiter/2001-01-${day}T000000Z.snapshot`, '')
   await shell('systemctl start waiter-backup.service')
   const files = readdirSync('/var/backups/waiter').sort()
-  t.same([files.length, files[0], files[14]], [15, '2001-01-17T000000Z.snapshot', 'cluster-secret'])
+  t.strictSame([files.length, files[0], files[14]], [15, '2001-01-17T000000Z.snapshot', 'cluster-secret'])
   await shell(`${ADMIN} update ${SITE} --permitted-user waiter --authentication standard`)
   await shell(`${ADMIN} cluster restore --force /var/backups/waiter/${files[13]}`)
   t.match(await shell(`${ADMIN} show ${SITE} --json --no-services`), /"authentication": ?"disabled"/)
@@ -132,13 +132,13 @@ t.test('an upgrade loses no request and keeps the instance', { timeout }, async 
       eventually(retires, 'the switch', { everyMs: 200, timeoutMs: timeout }).then(() => visit({ path: '/release' })),
     ])
   })
-  t.same(Object.keys(answers), ['200'], JSON.stringify(answers))
+  t.strictSame(Object.keys(answers), ['200'], JSON.stringify(answers))
   t.equal((await held).text, 'released')
   t.equal((await visit()).text, instance)
   t.match((await request({ port: 80, path: '/status' })).headers.server, 'waiter/99.0.0')
   t.equal(readlinkSync('/opt/waiter/previous'), first)
   const old = listProcesses().filter(({ words }) => words[0]?.includes(first))
-  t.same(
+  t.strictSame(
     old.map(({ words }) => words[2]),
     ['supervise'],
     'only the supervisor stays',
@@ -147,7 +147,7 @@ t.test('an upgrade loses no request and keeps the instance', { timeout }, async 
 
 t.test('undo stops everything, and keeps the data', { timeout }, async t => {
   await shell(`${WAITER} setup --undo --yes`)
-  t.same(
+  t.strictSame(
     listProcesses().filter(({ words }) => words[0]?.startsWith('/opt/waiter')),
     [],
   )
