@@ -153,7 +153,7 @@ async function askInstance(
     status = page.status === 503 ? 'instance-busy' : 'success'
     return { result: 'received-response', ...page, instance }
   } catch (error) {
-    parts.options.log.info({ err: error, instanceId: slot.instanceId }, 'a ping got no answer')
+    parts.options.log.info({ err: error, instanceId: slot.instanceId }, 'a ping got no response')
     const isTimeout = performance.now() >= deadlineMs
     return isTimeout
       ? { result: 'timed-out', error: responseTimeoutError(timeoutMs, runtime.id), instance }

@@ -74,7 +74,7 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
   const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.ownAnswers.headersOf(context)]
   const writer = exchange.respondStream({ status: 200, headers })
   void sendPieces(writer, renderPrometheus(showsNames ? pieces : pieces.map(withoutNames)))
-    .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'metrics could not be sent to their end'))
+    .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'a metrics response was interrupted'))
     .then(isSent => isSent === true || exchange.abort())
   return takenOver()
 }

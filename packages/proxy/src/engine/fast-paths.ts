@@ -40,10 +40,13 @@ export class FastPaths {
       if (writes === null) context.log.warn({}, 'this Node does not support direct writes; using socket.write')
     } else if (this.#retries < RETRIES_MAX) {
       const retryMs = RETRY_FIRST_MS * 2 ** this.#retries++
-      context.log.info({ retryMs }, 'the probe for fast socket I/O did not finish; retrying')
+      context.log.info({ retryMs }, 'the start-up self-test of socket optimizations timed out; retrying')
       this.#timer.arm(retryMs)
     } else {
-      context.log.warn({}, 'the probe for fast socket I/O never finished; check connections to 127.0.0.1')
+      context.log.warn(
+        {},
+        'the start-up self-test of socket optimizations keeps timing out; check connections to 127.0.0.1',
+      )
     }
   }
 }

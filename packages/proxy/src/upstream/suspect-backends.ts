@@ -104,7 +104,7 @@ class Suspect {
     this.end()
     this.#context.log.debug(
       { host: this.#host, port: this.#port },
-      'a backend did not answer a probe; its requests end',
+      'a backend failed a connection probe; aborting its requests',
     )
     for (const connection of this.#connections()) if (this.#watched.has(connection)) connection.breakOff()
   }

@@ -247,7 +247,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #onAssignment(assignment: Assignment): void {
     const isNewer = assignment.term === this.#term && assignment.version > (this.#uplink?.version ?? 0)
     if (!isNewer) {
-      this.#options.log.warn({ term: assignment.term, version: assignment.version }, 'refused an old assignment')
+      this.#options.log.warn({ term: assignment.term, version: assignment.version }, 'ignored a stale slot assignment')
       return
     }
     const change = joinAssignments(this.#pieces, toAssignmentChange(assignment, this.#definitions))

@@ -75,7 +75,7 @@ export class KnownDescriptions {
       const { answers } = await askRouters(link, 'description', { serviceId: id }, ASK_TIMEOUT_MS)
       return [...answers.values()].find(core => core !== null) ?? undefined
     } catch (error) {
-      this.#options.log.warn({ err: error, serviceId: id }, 'could not ask other routers for a description')
+      this.#options.log.warn({ err: error, serviceId: id }, 'could not fetch a service description from other routers')
       return undefined
     }
   }

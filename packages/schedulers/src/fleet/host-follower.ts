@@ -79,7 +79,7 @@ export class HostFollower {
       try {
         for await (const event of host.scheduler.watch(signal)) this.#hear(event)
       } catch (error) {
-        log.debug({ err: error, hostId: host.hostId }, 'the watch of a host failed')
+        log.debug({ err: error, hostId: host.hostId }, 'host watch failed')
       }
       if (signal.aborted) return
       this.#fallSilent()
