@@ -29,7 +29,8 @@ const GLOBALS_HEADING = 'Options of every command:'
  * Parses the command line and runs the command. Global flags go before the command. Their long forms may also follow
  * it; the short forms cannot, because some commands give them other meanings.
  *
- * @returns the exit code @throws WaiterError if the command fails
+ * @returns the exit code
+ * @throws WaiterError if the command fails
  */
 export async function runProgram(args: readonly string[], io: Io): Promise<number> {
   let exitCode: number = EXIT.ok

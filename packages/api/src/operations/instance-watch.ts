@@ -42,7 +42,8 @@ export class InstanceWatch {
   /**
    * Calls `listener` with the healthy instances as soon as they are known, and then with every change.
    *
-   * @returns a function that ends the watch @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
+   * @returns a function that ends the watch
+   * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
    */
   add(listener: (news: InstanceNews) => void): () => void {
     if (this.#listeners.size >= WATCHERS_MAX)

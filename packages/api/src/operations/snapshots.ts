@@ -60,8 +60,8 @@ export interface ReceivedSnapshot {
 /**
  * Receives a snapshot file. No part of it is used until all of it has arrived and been verified.
  *
- * @param send calls its argument with each chunk, and resolves after the last one @throws WaiterError
- * WTR_SNAPSHOT_CORRUPT, WTR_NO_SPACE, or the error with which `send` rejects
+ * @param send calls its argument with each chunk, and resolves after the last one
+ * @throws WaiterError WTR_SNAPSHOT_CORRUPT, WTR_NO_SPACE, or the error with which `send` rejects
  */
 export async function receiveSnapshot(
   send: (take: (piece: Uint8Array) => Promise<void>) => Promise<void>,

@@ -62,7 +62,7 @@ export class OwnTokens {
     return isOurs
   }
 
-  /** Returns the token's audiences that Waiter serves, or none if another issuer signed it. */
+  /** Returns the token's claimed audiences that Waiter serves, or none if it names another issuer. Verifies nothing. */
   #audiencesOf(token: string, host: string): readonly string[] {
     const { isIssuer, isServedHost } = this.#options
     let claims: JWTPayload

@@ -36,7 +36,8 @@ const BOOKKEEPING = ['cluster', 'last-update-time', 'last-update-user', 'previou
  * Plans how to sync one token. The most recently changed copy wins, unless it may be an unrelated token with the same
  * name, or its owner has opted out.
  *
- * @param readings by cluster @returns steps by cluster; the one whose copy wins has none
+ * @param readings by cluster
+ * @returns steps by cluster; the one whose copy wins has none
  */
 export function decideSync(readings: ReadonlyMap<string, Reading>, optOutName: string): ReadonlyMap<string, SyncStep> {
   const copies = [...readings].flatMap(([cluster, reading]) =>

@@ -16,7 +16,7 @@ export interface MembersFile {
   readonly 'first-term': number
   /** Always false. It is kept because earlier releases read it after a rollback. */
   readonly 'has-first-state': boolean
-  /** The lowest id that, as far as this host knows, has never been assigned. */
+  /** As far as this host knows, neither this id nor any higher one has ever been assigned. */
   readonly 'next-id': number
   /** The members on this host. */
   readonly members: readonly StoredMember[]

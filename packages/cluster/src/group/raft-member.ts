@@ -44,7 +44,7 @@ export interface RaftStart {
   readonly directory: string
   readonly firstMembers: readonly number[]
   readonly firstTerm: number
-  /** The lowest id that, as far as this host knows, has never been assigned. */
+  /** As far as this host knows, neither this id nor any higher one has ever been assigned. */
   readonly nextId: number
 }
 

@@ -159,7 +159,7 @@ export class Instance {
     return this.finished
   }
 
-  /** Stops the instance because it broke a limit. `findings` add details. */
+  /** Stops the instance as failed, for example after failed health checks. `findings` add details. */
   violate(
     flag: InstanceFlag | null,
     message: string,

@@ -51,7 +51,7 @@ import { StateFiles } from './state-files.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
 import { Turns } from './turns.ts'
 
-/** The delay before retrying a launch that failed for lack of ports or disk space. */
+/** The delay before retrying a launch that failed on this machine, for example for lack of ports or disk space. */
 const LAUNCH_RETRY_MS = 1000
 
 /**

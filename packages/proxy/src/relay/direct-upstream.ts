@@ -78,7 +78,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
   render(target: ForwardTarget | null): string {
     const { head } = this.connection!
     let lines = target === null ? '' : settleResponseLines(target, head)
-    // 426 is the only such response whose Upgrade field is forwarded to the client (RFC 9110 §15.5.22).
+    // Upgrade is a hop-by-hop field, but the client needs the one in a 426 response (RFC 9110 §15.5.22).
     if (head.status === UPGRADE_REQUIRED && head.upgradeProtocol !== '')
       lines += `connection: upgrade\r\nupgrade: ${head.upgradeProtocol}\r\n`
     return renderResponseHead(head, this.context.policy, lines)

@@ -7,8 +7,8 @@ const SLOT_COUNT = 1024
 const NEVER = -1
 
 /**
- * A timer on the wheel. Re-arming it costs one field write: the wheel checks the deadline only when it reaches the old
- * slot, and moves the timer if the deadline was extended.
+ * A timer on the wheel. Extending an armed timer costs one field write: the wheel checks the deadline only when it
+ * reaches the old slot, and then moves the timer.
  */
 export class WheelTimer {
   readonly #wheel: TimerWheel

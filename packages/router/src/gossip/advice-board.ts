@@ -19,8 +19,8 @@ export class AdviceBoard {
   /**
    * Replaces the ejections that one router has reported.
    *
-   * @param accuser shared by the routers of one node, because they have the same view of the network @returns the
-   * services whose ejections have changed
+   * @param accuser shared by the routers of one node, because they have the same view of the network
+   * @returns the services whose ejections have changed
    */
   receive(
     from: MemberId,

@@ -14,8 +14,8 @@ export function hasLocation(status: number): boolean {
  * their own port: `http://shop.example:10043/docs/`. Clients do not know that port, so the URL must mean the public
  * address.
  *
- * @param port the port of the responding instance @returns the location with the address that the client used, or
- * undefined if it points elsewhere
+ * @param port the port of the responding instance
+ * @returns the location with the address that the client used, or undefined if it points elsewhere
  */
 export function locationForClient(
   location: string | undefined,

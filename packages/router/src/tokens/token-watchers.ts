@@ -76,7 +76,8 @@ export class TokenWatchers {
   /**
    * Sends the current tokens, and then every change.
    *
-   * @returns a function that ends the watch @throws WaiterError 503 WTR_TOO_MANY_WATCHERS
+   * @returns a function that ends the watch
+   * @throws WaiterError 503 WTR_TOO_MANY_WATCHERS
    */
   add(watcher: TokenWatcher): () => void {
     if (this.#watchers.size >= TOKEN_WATCHERS_MAX)

@@ -40,7 +40,7 @@ export interface JudgeConfig {
   /** The median latency must exceed the predecessor's by this much, and be this many times as large. */
   readonly latencyMarginMs: number
   readonly latencyFactor: number
-  /** Stricter latency limits for when most requests have not ended, because their outcome is unknown. */
+  /** The margin and factor when most requests have not ended. They are higher, because the outcome is unknown. */
   readonly lingeringMarginMs: number
   readonly lingeringFactor: number
 }
