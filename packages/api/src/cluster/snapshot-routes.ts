@@ -30,7 +30,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const headers = [['content-type', 'application/octet-stream'] as const, ...parts.ownAnswers.headersOf(context)]
       const writer = exchange.respondStream({ status: 200, headers })
       void sendPieces(writer, snapshot.content)
-        .catch(error => log.warn({ err: error, cid: context.cid }, 'a snapshot could not be sent to its end'))
+        .catch(error => log.warn({ err: error, cid: context.cid }, 'a snapshot download was interrupted'))
         .then(isSent => isSent === true || exchange.abort())
         .finally(() => snapshot.close())
       return takenOver()

@@ -280,7 +280,10 @@ export class UpstreamConnection {
   #onRead(bytes: Buffer, length: number): void {
     if (this.#state === State.IDLE || this.#writer.hasDeferred) {
       // Unsolicited data must not become the response to the next request.
-      this.#context.log.debug({ host: this.host, port: this.port, length }, 'bytes on an idle upstream connection')
+      this.#context.log.debug(
+        { host: this.host, port: this.port, length },
+        'unexpected data on an idle upstream connection',
+      )
       this.#break({ kind: 'malformed', detail: 'bytes on an idle connection', syscall: '' })
       return
     }

@@ -201,7 +201,7 @@ export class LocalCopy {
     if (this.#lost === 0)
       this.#log.error(
         { count: keys.length, keys: keys.slice(0, KEYS_LOGGED_MAX) },
-        'Redis has lost tokens; requests use the copy of this cluster. Run `waiter cluster recover` to write them back',
+        'Redis has lost tokens; serving from the local copy. Run `waiter cluster recover` to write them back',
       )
     this.#lost = keys.length
     this.#missing = missing
