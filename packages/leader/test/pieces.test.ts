@@ -13,7 +13,7 @@ import type { Assignment, AttachResponse } from '../../protocol/src/generated/wa
 import { Subscriber } from '../src/services/subscriber.ts'
 import { RouterSession, type SessionSource } from '../src/state/router-session.ts'
 import { fillPiece, PIECE_SIZE } from '../../protocol/src/rpc/pieces.ts'
-import { openSeat } from '../../cluster/test/support/host-world.ts'
+import { openControl } from '../../cluster/test/support/host-world.ts'
 import { service } from './support/leader-world.ts'
 import { auth, clients, FakeHost, startLeader } from '../../protocol/test/support/rpc-world.ts'
 
@@ -138,13 +138,13 @@ t.test('a router that joins hears of everything at once, however large that is',
 })
 
 t.test('a leader hears of everything that runs on another host, however large that is', async t => {
-  const seat = await openSeat('a')
-  t.teardown(() => seat.close())
+  const control = await openControl('a')
+  t.teardown(() => control.close())
   const fence: Fence = { term: 1 }
   const scheduler = new MemoryScheduler()
   for (const definition of services) await scheduler.create(definition, 1, fence)
-  seat.kept = scheduler
-  const host = new RemoteHost({ hostId: 'a', term: 1, auth, addresses: [seat.address] })
+  control.kept = scheduler
+  const host = new RemoteHost({ hostId: 'a', term: 1, auth, addresses: [control.address] })
   t.teardown(() => host.close())
   const ending = new AbortController()
   let first: SchedulerEvent | undefined
