@@ -14,6 +14,8 @@ const NEXT_RELEASE = {
   environment: { NODE_OPTIONS: `--import=${new URL('support/next-release.mjs', import.meta.url)}` },
 }
 
+const PLACEMENTS_MAX = 10
+
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>
   (await waiter.request({ headers: { 'x-waiter-token': token } })).status
 
@@ -26,8 +28,16 @@ async function transferTo(t: Test, heir: StartedWaiter, leads: string): Promise<
   await untilLed(heir, term)
 }
 
-/** Instances start on hosts of both releases. */
+/** Instances start on hosts of both releases. A new leader may place its first services before it has reached every host. */
 async function expectScaling(t: Test, all: readonly StartedWaiter[], token: string, leads: string): Promise<void> {
+  let hostsUsed = 0
+  for (let attempt = 1; attempt <= PLACEMENTS_MAX && hostsUsed < all.length; attempt++)
+    hostsUsed = await countHostsUsed(t, all, `${token}-${attempt}`, leads)
+  t.equal(hostsUsed, all.length, `${leads}: instances run on every host`)
+}
+
+/** Starts a service with as many instances as there are hosts. */
+async function countHostsUsed(t: Test, all: readonly StartedWaiter[], token: string, leads: string): Promise<number> {
   const [first] = all as [StartedWaiter]
   await postToken(first, token, helloService(token, { 'min-instances': all.length, 'max-instances': all.length }))
   for (const waiter of all) t.equal(await statusOf(waiter, token), 200, `${leads}: every host serves a new token`)
@@ -37,7 +47,7 @@ async function expectScaling(t: Test, all: readonly StartedWaiter[], token: stri
     const healthy = instances.filter((instance: Record<string, unknown>) => instance['healthy?'])
     return healthy.length === all.length ? new Set(healthy.map(({ host }: { host: string }) => host)) : undefined
   }, `${leads}: as many instances as hosts`)
-  t.equal(hosts.size, all.length, `${leads}: instances run on every host`)
+  return hosts.size
 }
 
 /** A new router shows what runs, whichever release leads. */

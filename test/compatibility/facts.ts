@@ -53,7 +53,7 @@ export function describeJson(value: unknown, depth: Depth, path = ''): Facts {
     )
     return [key, `${key}: object`, ...children]
   }
-  const isCompared = depth === 'values' && !PROSE.test(path) && !UNSTABLE.test(path)
+  const isCompared = depth === 'values' && typeof value !== 'function' && !PROSE.test(path) && !UNSTABLE.test(path)
   return [key, `${key}: ${typeof value}`, ...(isCompared ? [`${key} = ${normalize(String(value))}`] : [])]
 }
 
