@@ -159,8 +159,8 @@ function serveWatch(
 }
 
 /**
- * A new service takes the leader some milliseconds. When very many are asked for at once, the first ones are started,
- * and their requests answered, before it has read the last.
+ * Adding a service costs the leader a few milliseconds. Limiting the start requests per event loop turn lets the first
+ * services of a burst start and serve before the last request has been read.
  */
 const NEEDS_PER_TURN_FIRST = 1
 
@@ -169,7 +169,7 @@ function takeNeed(leader: Leader, session: RouterSession, need: ServiceNeeded): 
   leader.need(definition, parseSourceTokens(need.sourceTokensJson), session)
 }
 
-/** Serves one router's stream: a hello first, then reports, needs and acknowledgements. */
+/** Serves one router's stream: a hello first, then load reports, start requests and acknowledgements. */
 function serveRouter(
   current: () => Leader,
   call: ServerDuplexStream<AttachRequest, AttachResponse>,

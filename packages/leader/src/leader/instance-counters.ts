@@ -2,7 +2,7 @@ import { createDurations, recordDuration, type ServiceId } from '@waiter/base'
 import type { FailureReason, InstanceCounts, StartReason } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 
-/** Counts outlive an idle service. Beyond this number, the least recently changed are dropped. */
+/** The limit on services with counters, which outlive an idle service. The least recently changed are dropped first. */
 export const COUNTED_SERVICES_MAX = 10_000
 const START_SECONDS = [0.1, 0.3, 1, 3, 10, 30, 100, 300]
 
@@ -51,7 +51,7 @@ export class InstanceCounters {
 }
 
 function takeStartReason(counted: Counted, known: Known): StartReason {
-  // The service was deleted after its failures.
+  // The service was deleted after its instances failed, so this start is not a replacement.
   if (known.size === 0) counted.unreplaced = 0
   if (counted.unreplaced > 0) {
     counted.unreplaced -= 1

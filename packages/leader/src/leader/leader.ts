@@ -110,7 +110,7 @@ export class Leader {
     this.#routers.ended(routerId)
   }
 
-  /** @param isComplete the router has no requests for any other service */
+  /** Applies a router's load report. @param isComplete true if the router has no requests for unlisted services */
   report(session: RouterSession, rows: readonly ServiceLoadRow[], isComplete = false): void {
     this.#reports.takeLoads(session, rows)
     if (isComplete) this.#reports.clearOtherLoads(session, rows)
@@ -126,7 +126,7 @@ export class Leader {
     this.#lifecycle.need(definition, sourceTokens, session)
   }
 
-  /** The definition of a known service. It saves parsing the one that a router sends. */
+  /** Returns the definition of a known service, so that the caller need not parse the copy that a router sends. */
   definitionOf(serviceId: ServiceId): ServiceDefinition | undefined {
     return this.#state.services.get(serviceId)?.definition
   }
@@ -148,7 +148,7 @@ export class Leader {
     this.#lifecycle.succeed(request, session)
   }
 
-  // -- people -------------------------------------------------------------------------------------------------------
+  // -- API calls ----------------------------------------------------------------------------------------------------
 
   view(serviceId?: ServiceId): ClusterView {
     const wanted = serviceId === undefined ? this.serviceIds : [serviceId]
@@ -160,7 +160,7 @@ export class Leader {
     return this.#lifecycle.status
   }
 
-  /** A new leader first reads which tokens its services have. Until then, every token would look idle. */
+  /** Waits until a new leader has loaded the tokens of its services. Before that, every token would appear idle. */
   async completeStatus(): Promise<StatusReporter> {
     await this.#lifecycle.restored
     if (this.#stopped.signal.aborted) throw notLeader('')
@@ -171,7 +171,7 @@ export class Leader {
     return [...this.#state.services.keys()]
   }
 
-  /** @param serviceId the id of a known service */
+  /** Builds the view of one service. Throws if the service is unknown. */
   viewService(serviceId: ServiceId): ServiceView {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) throw new RangeError(`the leader does not know the service ${serviceId}`)
@@ -200,7 +200,7 @@ export class Leader {
   async delete(serviceId: ServiceId): Promise<boolean> {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return false
-    // A user's deletion replaces that of an idle service, because a request could revoke the latter.
+    // Override a pending idle deletion, because a new request could cancel that one.
     if (service.deletion === undefined || (service.deletion.isRevocable && !service.deletion.isStarted))
       service.deletion = {
         reason: 'A user stopped the service.',
@@ -214,7 +214,7 @@ export class Leader {
     return true
   }
 
-  /** @returns false when no such instance runs */
+  /** Stops or replaces an instance at a user's request. @returns false if the instance is not running */
   signal(signal: InstanceSignal): boolean {
     return this.#instances.signal(signal)
   }
@@ -228,7 +228,7 @@ export class Leader {
     this.#questions.answered(session, questionId, answerJson)
   }
 
-  /** Applies the load that instances of bypass services report. @returns true if any report was new */
+  /** Applies the load that instances report if their clients bypass the routers. @returns true if any report was new */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): boolean {
     let isUsed = false
     for (const row of rows) {

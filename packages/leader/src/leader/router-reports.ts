@@ -79,7 +79,8 @@ export class RouterReports {
       if (version !== undefined && service.ledger.has(session.routerId)) {
         if (service.ledger.ack(session.routerId, version, inUse)) this.#state.touch(service)
       } else if (inUse.size > 0 || service.ledger.has(session.routerId)) {
-        // The router uses slots of a lender that is gone. They must stay counted when that lender is declared dead.
+        // The router still uses slots borrowed from a lost router. Count them, so that they are not reassigned when
+        // that router is declared dead.
         this.#subscriptions.follow(service, session.routerId)
         service.ledger.noteUse(session.routerId, inUse)
         this.#state.touch(service)

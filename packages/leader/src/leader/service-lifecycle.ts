@@ -21,7 +21,7 @@ import { StatusReporter } from '../status/status-reporter.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
 
-/** Adds services to the leader's state, keeps their definitions up to date, has them reviewed, and removes them. */
+/** Adds services to the leader's state, keeps their definitions up to date, reviews them, and removes them. */
 export class ServiceLifecycle implements ServiceCommands {
   readonly reviewer: ServiceReviewer
   readonly autoscaler: Autoscaler
@@ -68,7 +68,7 @@ export class ServiceLifecycle implements ServiceCommands {
     return this.#firstListing.promise
   }
 
-  /** Resolves when the services of the first listing have their tokens again. */
+  /** Resolves when the token references of the initially listed services have been restored from the store. */
   get restored(): Promise<void> {
     return this.#restored
   }
@@ -76,7 +76,7 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
     const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
-    // A running service may still have overrides that were dropped while there was no leader.
+    // A running service may still use overrides that were deleted while there was no leader.
     void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
     })
@@ -89,7 +89,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.status.stop()
   }
 
-  /** A request waits for this service. Makes sure that the service runs, and subscribes the request's router to it. */
+  /** Ensures that a service runs because a request is waiting for it, and subscribes the request's router to it. */
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {
     if (!this.#isListed) {
       this.#early.push({ definition, sourceTokens, session })
@@ -140,7 +140,7 @@ export class ServiceLifecycle implements ServiceCommands {
     }
   }
 
-  /** Takes the scheduler's latest record of an instance. */
+  /** Handles an update of an instance's record from the scheduler. */
   observe(service: ManagedService, record: InstanceRecord): void {
     this.#versions.observe(service, record)
     this.#busy.observe(record)
@@ -196,7 +196,7 @@ export class ServiceLifecycle implements ServiceCommands {
   chooseScaling(service: ManagedService): void {
     const { definition, scaler } = service
     const tokens = this.#versions.tokensOf(service)
-    // While its tokens are unknown or deleted, a service keeps the policy that it has.
+    // Keep the current scaling policy while the service's tokens are unknown or deleted.
     if (!this.#overrides.isSynced || (tokens === undefined && definition.effective['scaling-policy'] === undefined))
       return
     const overrides = this.#overrides.find(service.id)?.overrides
@@ -249,7 +249,7 @@ export class ServiceLifecycle implements ServiceCommands {
     }
   }
 
-  /** @returns when the next review is due */
+  /** Reviews one service. @returns when its next review is due */
   review(service: ManagedService, nowMs: Millis): Millis {
     service.reviewsLoadAbove = -1
     this.#busy.review(service, nowMs)

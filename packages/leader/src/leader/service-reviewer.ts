@@ -16,7 +16,7 @@ const MS_PER_SECOND = 1_000
 const REFUSED_RETRY_MS = 5_000
 /** How long the deletion of an idle service waits for routers to acknowledge. No requests are in flight by then. */
 const COLLECT_DRAIN_MS = 60_000
-/** Ongoing use is reported at least this often, well before the scheduler considers a service unused (30 s). */
+/** The scheduler is notified of ongoing use at this interval, well before it considers a service unused (30 s). */
 const USE_MS_MAX = 10_000
 /** WebSockets get a close frame this long before their instance is stopped, so that peers have time to reply. */
 const GOODBYE_MS = 3_000
@@ -57,7 +57,7 @@ export class ServiceReviewer {
         service.refusal = null
       } catch (error) {
         if (!(error instanceof WaiterError) || error.retryable) throw error
-        // The user has to change something. Every request for the service gets the reason.
+        // The refusal is permanent until the user changes something. Requests for the service fail with this reason.
         service.refusal = { key: error.code, message: error.message, details: error.details, sinceMs: clock.nowMs() }
       }
     })
@@ -79,7 +79,7 @@ export class ServiceReviewer {
     return Number.POSITIVE_INFINITY
   }
 
-  /** Queues a review for a load report. Most reports find one queued already. */
+  /** Schedules a review after a load report, unless an early enough review is already queued. */
   noteLoad(service: ManagedService, nowMs: number): void {
     if (service.loads.outstanding <= service.reviewsLoadAbove) return
     this.#state.reviews.touchBy(service, this.#loadReviewAtMs(service, nowMs), nowMs)
@@ -144,13 +144,13 @@ export class ServiceReviewer {
     this.#logFailure(service)
   }
 
-  /** Pings and the choice between versions need the state even at routers without requests. */
+  /** Sends a state change even to routers without requests, because they need it for pings and to choose versions. */
   #publishState(service: ManagedService): void {
-    // The last instances are about to stop, and then another state follows.
+    // The state is transient if the last instances are about to stop.
     const isPassing = service.requested > 0 && service.requested === service.pendingRemovals
     const others: RouterId[] = []
     for (const { routerId, wasSentAnything } of service.subscribers.all()) {
-      // A router that does not know the service asks for it when it needs to.
+      // A router that has never received this service asks for it on demand, so its update can wait.
       if (isPassing || !wasSentAnything) others.push(routerId)
       else this.#state.sessions.get(routerId)?.markDirty(service.id)
     }
@@ -166,7 +166,11 @@ export class ServiceReviewer {
       this.#state.log.warn({ serviceId: service.id, healthy, reason }, 'instances are failing to start')
   }
 
-  /** The scheduler checks unused services less often. @returns when to report ongoing use again */
+  /**
+   * Notifies the scheduler that the service is in use, because it health-checks unused services less often.
+   *
+   * @returns when the next notification is due
+   */
   #noteUse(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
     // Use the leader's clock, because the routers' clocks may differ.
@@ -177,7 +181,7 @@ export class ServiceReviewer {
   /**
    * Distributes the slots of healthy instances among the routers, and notifies routers whose share changed.
    *
-   * @returns when the lenders, or the instances on lost hosts, must be checked again
+   * @returns when the lender lists or the instances on lost hosts must be checked again
    */
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
@@ -243,7 +247,7 @@ export class ServiceReviewer {
     this.#state.publish(service)
   }
 
-  /** @returns when the service will have been idle or broken for long enough to be deleted */
+  /** Starts deleting a service that has been idle or broken for too long. @returns when to check again */
   #considerGarbage(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
     const { effective } = service.definition
@@ -314,7 +318,7 @@ export class ServiceReviewer {
   }
 }
 
-/** Returns the ledger's turn number, in seconds. Each service has its own offset, which spreads the reviews out. */
+/** Returns the turn number for rotating scarce slots. It advances every second, with a per-service offset. */
 function turnOf({ hash }: ManagedService, nowMs: number): number {
   const TURNS_SPREAD_MS = SMALL_LACK_TURNS * MS_PER_SECOND
   return Math.floor((nowMs + (hash % TURNS_SPREAD_MS)) / MS_PER_SECOND)

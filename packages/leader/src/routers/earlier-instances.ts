@@ -3,7 +3,7 @@ import type { InstanceRef } from '@waiter/schedulers'
 import type { LeaderState } from '../state/leader-state.ts'
 
 const CHECK_MS = 1_000
-/** A silent host is declared lost well within this many checks. */
+/** The limit on checks. An unresponsive host is declared lost well before it is reached. */
 const CHECKS_MAX = 30
 
 /**

@@ -1,19 +1,19 @@
 import type { RouterId } from '@waiter/base'
 
 /**
- * Deaths of routers that not all survivors have acknowledged. A dead router may have lent slots, and the borrowers keep
- * using them. So its slots are free only when every survivor has acknowledged the death and reported what it still runs
- * on them.
+ * Tracks router deaths that some survivors have not acknowledged yet. A dead router may have lent slots that the
+ * borrowers still use. So its slots are freed only when every survivor has acknowledged the death and reported the
+ * requests that it still runs on them.
  */
 export class PendingDeaths {
   /** For each dead router, the survivors that have not acknowledged yet. */
   readonly #waitingFor = new Map<RouterId, Set<RouterId>>()
 
   /**
-   * A router died. It no longer has to acknowledge other deaths.
+   * Records a router's death, and stops waiting for that router to acknowledge other deaths.
    *
    * @param survivors the routers that must acknowledge the death
-   * @returns dead routers whose death needs no more acknowledgements
+   * @returns the dead routers whose death needs no more acknowledgements
    */
   begin(deadId: RouterId, survivors: readonly RouterId[]): readonly RouterId[] {
     this.#waitingFor.set(deadId, new Set(survivors))
@@ -40,7 +40,7 @@ export class PendingDeaths {
     return this.#waitingFor.has(routerId)
   }
 
-  /** Deaths that a router has not acknowledged. They are sent again when it returns. */
+  /** Returns the deaths that a router has not acknowledged, so that they can be resent when it reconnects. */
   unacknowledgedBy(survivorId: RouterId): readonly RouterId[] {
     return [...this.#waitingFor].filter(([, waitingFor]) => waitingFor.has(survivorId)).map(([deadId]) => deadId)
   }

@@ -4,7 +4,7 @@ import { OPINION_MS_MAX } from './lost-routers.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import type { RouterSession } from '../state/router-session.ts'
 
-/** Whether any attached router reaches this one by gossip. Never rejects: no answer means false. */
+/** Returns true if any attached router can reach this router by gossip. Returns false on an error or timeout. */
 export async function isReachableByOthers(
   routerId: RouterId,
   questions: RouterQuestions,

@@ -20,7 +20,7 @@ export class RouterLifecycle implements SessionSource {
   readonly #lost: LostRouters
   readonly #deaths = new PendingDeaths()
   readonly #registry: RouterRegistry
-  /** Lost routers that had drained. Their death causes no warning. */
+  /** The routers that disconnected after draining. Their death is logged without a warning. */
   readonly #departed = new Set<RouterId>()
   #platforms: readonly PlatformStatus[] = []
 
@@ -35,8 +35,8 @@ export class RouterLifecycle implements SessionSource {
       clock,
       deadAfterMs: settings.routerDeadAfterMs,
       isReachable: routerId => isReachableByOthers(routerId, questions, sessions.values()),
-      // Only the current leader may declare a death, and the write to the store proves that. Until then the router can
-      // return.
+      // Only the current leader may declare a router dead, and a successful store write proves leadership. The router
+      // can still reconnect until the write succeeds.
       onDead: routerId => this.#registry.markDead(routerId, () => this.#declareDead(routerId)),
     })
     this.#registry = new RouterRegistry({ store, own: host ?? { hostId: '', startId: '' }, term, clock, log })
@@ -67,7 +67,7 @@ export class RouterLifecycle implements SessionSource {
 
   leasesFor(serviceId: ServiceId, routerId: RouterId): ReturnType<SessionSource['leasesFor']> {
     const service = this.#state.services.get(serviceId)
-    // The router has just joined. Without a review it would be told that it has no slots.
+    // The router has just subscribed. Review the service first, or the router would get an empty assignment.
     if (service?.subscribers.has(routerId) && service.ledger.assignmentOf(routerId) === undefined)
       this.#state.reviews.reviewNow(service)
     const subscriber = service?.subscribers.find(routerId)
@@ -85,7 +85,9 @@ export class RouterLifecycle implements SessionSource {
     return this.#state.reviews.isStrained
   }
 
-  /** Routers of an earlier leader may still use its assignments. They must attach or be declared dead first. */
+  /**
+   * Waits for the previous leader's routers to attach or be declared dead, because they may still use its assignments.
+   */
   async expectEarlier(signal: AbortSignal): Promise<void> {
     for (const router of await this.#registry.takeOver(signal)) {
       const isHere = [...this.#state.sessions.values()].some(session => isSameSeat(session, router))
@@ -117,11 +119,11 @@ export class RouterLifecycle implements SessionSource {
   }
 
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
-    // This leader was deposed and has no successor yet. Nothing would ever close a new session.
+    // This leader has stepped down, so nothing would ever close a new session.
     if (this.#state.isStopped) throw notLeader('')
     const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs: slotRows } = router
-    // Until all routers have acknowledged its death, they disagree about which of the slots lent to it are free. No
-    // assignment could be right for all of them, so the router keeps what it has and retries.
+    // Until all routers have acknowledged this router's death, they disagree about which of the slots lent to it are
+    // free. No assignment would be safe, so the router keeps its current slots and retries.
     if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
     const former = this.#state.sessions.get(routerId)
     if (former !== undefined) this.#close(former)
@@ -257,7 +259,10 @@ export class RouterLifecycle implements SessionSource {
     for (const deadId of this.#deaths.begin(routerId, survivors)) this.#freeSlots(deadId)
   }
 
-  /** All routers have acknowledged its death. If it is alive, no later leader may trust its report of slots. */
+  /**
+   * Frees a dead router's slots after all routers have acknowledged its death. Its record is removed first, so that no
+   * later leader trusts its slot report if it turns out to be alive.
+   */
   #freeSlots(deadId: RouterId): void {
     this.#registry.remove(deadId, () => this.#subscriptions.slotsFree(deadId))
   }

@@ -6,9 +6,9 @@ import type { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 
 /**
- * Tracks which routers follow which services. A subscriber gets the service's state and a share of its slots (rules H1,
- * H2 and L10 to L12). A few routers all follow everything. With many, the cost of a service must not grow with their
- * number.
+ * Tracks which routers subscribe to which services. A subscriber gets the service's state and a share of its slots
+ * (rules H1, H2 and L10 to L12). In a small cluster, every router subscribes to every service. In a large one, the cost
+ * of a service must not grow with the number of routers.
  */
 export class Subscriptions {
   /** Routers of an earlier leader that have not attached yet. */
@@ -21,7 +21,7 @@ export class Subscriptions {
     this.#state = state
   }
 
-  /** Notes a live router that may use running instances but has not attached. */
+  /** Registers a router that has not attached yet but may be using running instances. */
   expect(routerId: RouterId): void {
     this.expected.expect(routerId)
     this.#join(routerId)
@@ -32,9 +32,7 @@ export class Subscriptions {
     this.#settle(service)
   }
 
-  /**
-   * A router has attached, perhaps again, and reports all the slots that it has. After this it can get assignments.
-   */
+  /** Handles a router that has attached or reconnected, using its report of the slots that it holds. */
   attached(session: RouterSession, slotRows: readonly ServiceSlotsRow[]): void {
     const { services } = this.#state
     const { routerId } = session
@@ -56,7 +54,9 @@ export class Subscriptions {
     this.#stopExpecting(routerId)
   }
 
-  /** A router is dead, so its services get other homes. Its slots stay taken until `slotsFree`. */
+  /**
+   * Chooses new home routers for the services of a dead router. Its slots stay reserved until `slotsFree` is called.
+   */
   died(routerId: RouterId): void {
     const at = this.#routers.findIndex(router => router.routerId === routerId)
     if (at < 0) return
@@ -66,7 +66,7 @@ export class Subscriptions {
       if (isFew || service.subscribers.homes.includes(routerId)) this.#settle(service)
   }
 
-  /** All routers have acknowledged the death of this one. */
+  /** Frees the slots of a dead router after all other routers have acknowledged its death. */
   slotsFree(routerId: RouterId): void {
     for (const service of this.#state.services.values()) {
       if (!service.ledger.has(routerId) && !service.subscribers.has(routerId)) continue
@@ -123,7 +123,7 @@ export class Subscriptions {
       if (!isOften || this.#isPreferred(service, router.hash)) this.#settle(service)
   }
 
-  /** Might this router be a home of the service? */
+  /** Returns true if the router ranks high enough to become a home router of the service. */
   #isPreferred(service: ManagedService, routerHash: number): boolean {
     const preference = preferenceOf(service.hash, routerHash)
     return service.subscribers.homes.some(home => preference >= preferenceOf(service.hash, hashText(home)))
@@ -141,7 +141,7 @@ export class Subscriptions {
   }
 
   #welcome(service: ManagedService, routerId: RouterId): void {
-    // A router that joins gets its assignment from the review (rule L6).
+    // A newly subscribed router gets its first assignment from the next review (rule L6).
     if (service.ledger.has(routerId)) this.#state.sessions.get(routerId)?.markDirty(service.id)
     else service.ledger.routerJoined(routerId)
     this.#leaveOutIfDraining(service, routerId)

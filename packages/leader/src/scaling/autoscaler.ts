@@ -13,10 +13,10 @@ import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
 import { ScalingHistory } from './scaling-history.ts'
 import { snapshotOf } from './snapshot-of.ts'
 
-/** An announced request, such as that of a browser on the interstitial page, may come this long after the start. */
+/** How long to wait after a start for an expected request, such as that of a browser on the interstitial page. */
 const EXPECT_REQUEST_MS = 30_000
 
-/** Gives each service's policy its inputs, limits the answer to the service's fair share, and has it carried out. */
+/** Runs each service's scaling policy, limits the result to the service's fair share, and applies it. */
 export class Autoscaler {
   readonly demand: DemandRecorder
   readonly #history: ScalingHistory
@@ -43,13 +43,13 @@ export class Autoscaler {
     return decision.scaleTo
   }
 
-  /** The scheduler has listed the service. */
+  /** Starts autoscaling a service that the scheduler has listed as running. */
   adopt(service: ManagedService): void {
     this.#report(service, this.#shares?.grant(service, service.requested).shortage ?? null)
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
-  /** A router needs an instance. Its load report may come later, or never. */
+  /** Keeps one instance for a router that has asked for it, even if its load report arrives late or never. */
   expectRequest({ scaler, definition }: ManagedService): void {
     const startMs = definition.effective['grace-period-secs'] * 1_000
     scaler.expectsRequestUntilMs = this.#state.clock.nowMs() + startMs + EXPECT_REQUEST_MS
@@ -67,7 +67,9 @@ export class Autoscaler {
   }
 
   /**
-   * @param floor the instances that the service needs in order to take over from another version
+   * Makes and applies a scaling decision if one is due.
+   *
+   * @param floor the number of instances that the service needs to take over from another version
    * @returns when the next decision is due
    */
   decide(service: ManagedService, expired: ReadonlySet<InstanceId>, nowMs: Millis, floor: number): Millis {
@@ -83,7 +85,8 @@ export class Autoscaler {
     // Read this before the bounds, so that no change is missed between the two reads.
     const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
     const spec = scaleSpecFor(service, floor, clock)
-    // After a change of leader, a policy without history would take a service at zero for a new one, and start it.
+    // After a leader change, a policy without history would mistake a scaled-to-zero service for a new one and start
+    // it.
     if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.shortage === null)
       return Number.POSITIVE_INFINITY
     const wish = scaler.decide(spec, snapshot, traffic, nowMs)
@@ -111,7 +114,8 @@ export class Autoscaler {
   #prepareMemory(service: ManagedService, floor: number, nowMs: Millis): void {
     const { scaler } = service
     if (scaler.isBlank) scaler.restart(this.#history.find(service), nowMs)
-    // The policy has seen no load yet. It would stop the instances just when the traffic moves to them.
+    // The takeover has ended, but the policy has seen no load yet. Without a reset it would stop the instances just as
+    // the traffic moves to them.
     else if (scaler.isTakingOver && floor === 0)
       scaler.restart({ learned: scaler.learned() ?? [], idleSeconds: 0 }, nowMs)
   }
@@ -124,7 +128,7 @@ export class Autoscaler {
       this.demand.record(service, traffic, nowMs)
       if (scaler.policyName === 'adaptive') this.#history.noteChange(service, nowMs)
     }
-    // Routers do not see the requests of a bypass service.
+    // Routers cannot measure the traffic of a service whose clients bypass them.
     return isBypassService(definition.effective) ? undefined : traffic
   }
 

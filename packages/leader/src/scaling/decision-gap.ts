@@ -2,14 +2,16 @@ import type { Millis } from '@waiter/base'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderSettings } from '../state/leader-settings.ts'
 
-/** Up to ten routers, the default floor of 100 ms applies. */
+/**
+ * The time between decisions grows by this much per router. Up to ten routers, the default minimum of 100 ms applies.
+ */
 const GAP_MS_PER_ROUTER = 10
-/** Requests per slot. Above this, the load has risen by more than its noise. */
+/** The number of requests per slot above which the load counts as a surge rather than noise. */
 const SURGE_LOAD = 1.25
 
 /**
- * The usual time between two decisions. The load of a service with many routers changes with every report, and each
- * decision may change many assignments. So such a service is decided less often, except in a surge.
+ * Returns the time between two scaling decisions. With many routers, the load changes with every report, and each
+ * decision may change many assignments. So decisions are less frequent then, except during a surge.
  */
 export function decisionGapMs(service: ManagedService, settings: LeaderSettings): number {
   const { decisionFloorMs, decisionIntervalMs } = settings
@@ -19,8 +21,8 @@ export function decisionGapMs(service: ManagedService, settings: LeaderSettings)
 }
 
 /**
- * When the next decision may be made. With a long gap, each service has its own moments. Otherwise all services that
- * were once decided together would stay together, and wait for each other every time.
+ * Returns the earliest time of the next decision. Long intervals get a per-service offset. Otherwise services that were
+ * once evaluated together would stay synchronized and delay each other every time.
  */
 export function nextDecisionAtMs(service: ManagedService, lastMs: Millis, settings: LeaderSettings): Millis {
   const gapMs = decisionGapMs(service, settings)
@@ -29,7 +31,7 @@ export function nextDecisionAtMs(service: ManagedService, lastMs: Millis, settin
   return Math.max(earliestMs, (Math.floor((lastMs + service.hash) / gapMs) + 1) * gapMs - service.hash)
 }
 
-/** More outstanding requests than these are a surge. */
+/** Returns the highest number of outstanding requests that does not count as a surge. */
 export function calmLoadMaxOf({ requested, definition }: ManagedService): number {
   return Math.floor(requested * definition.effective['concurrency-level'] * SURGE_LOAD)
 }

@@ -8,18 +8,18 @@ export const DEMAND_LIMITS = {
   hours: 24,
   tokens: 10_000,
   intervalsPerToken: 8_192,
-  /** The limit for all tokens together, about 25 MB. */
+  /** The limit on intervals for all tokens together (about 25 MB). */
   intervals: 1_000_000,
 } as const
 const KEPT_MS = DEMAND_LIMITS.hours * 3_600_000
-/** Every series is trimmed about this often, one at a time, so that quiet tokens release their memory too. */
+/** Every series is trimmed about this often, one at a time, so that idle tokens also release their memory. */
 const SWEEP_MS = 600_000
 
 /** Records the recent demand for each token in the leader's memory, for `waiter simulate --recorded`. */
 export class DemandRecorder {
   readonly #clocks: Clocks
   readonly #startedAtMs: Millis
-  /** Ordered by the time of the last sweep, oldest first. */
+  /** The series by token, least recently trimmed first. */
   readonly #series = new Map<string, DemandSeries>()
   #sweptAtMs: Millis = 0
 
@@ -28,7 +28,9 @@ export class DemandRecorder {
     this.#startedAtMs = clocks.nowMs()
   }
 
-  /** Routers count by service, so tokens that share a service each get all of its traffic. */
+  /**
+   * Records a service's traffic. Routers count per service, so tokens that share a service each get all its traffic.
+   */
   record({ references, loads, scaler }: ManagedService, traffic: MeteredTraffic, nowMs: Millis): void {
     if (nowMs >= this.#sweptAtMs + SWEEP_MS / this.#series.size) this.#sweep(nowMs)
     for (const token of references.tokenNames) {
@@ -38,7 +40,7 @@ export class DemandRecorder {
       if (series === undefined) continue
       series.add(traffic, loads, nowMs)
       series.startSeconds = scaler.lastStartSeconds ?? series.startSeconds
-      // The margin keeps the next update from trimming again.
+      // Trim to 90 % of the limit, so that the next update does not have to trim again.
       if (series.length > this.#lengthMax) series.trim(nowMs - KEPT_MS, this.#lengthMax * 0.9)
     }
   }

@@ -3,14 +3,14 @@ import type { RecordedDemand } from '@waiter/protocol'
 import type { MeteredTraffic } from '../services/traffic-meter.ts'
 
 export const FINEST_INTERVAL_MS = 1_000
-/** Answers are matched with arrivals at most this many intervals back, which limits the cost of one update. */
+/** Responses are matched with arrivals at most this many intervals back, which limits the cost of one update. */
 const LOOK_BACK_MAX = 128
 
-/** The requests of one token per interval. Intervals without arrivals take no room. Times are by the leader's clock. */
+/** A time series of one token's requests, on the leader's clock. Intervals without requests are not stored. */
 export class DemandSeries {
   intervalMs: number = FINEST_INTERVAL_MS
   startSeconds: number | null = null
-  /** Columns, because an object per interval would take four times the memory. */
+  /** The intervals are stored in parallel arrays, because one object per interval would take four times the memory. */
   #startsMs: Millis[] = []
   #arrivals: number[] = []
   #busyMs: number[] = []
@@ -29,13 +29,13 @@ export class DemandSeries {
     if (arrivals > 0) this.#append(nowMs, arrivals, 0)
     this.#unfinishedMs += busySeconds * 1_000
     if (answers === 0) return
-    // Running requests are half done on average.
+    // Assume that running requests are half finished on average.
     const eachMs = this.#unfinishedMs / (answers + (load.outstanding - load.waiting) / 2)
     this.#unfinishedMs = Math.max(0, this.#unfinishedMs - answers * eachMs)
     this.#credit(answers, eachMs, load.outstanding)
   }
 
-  /** Drops old intervals. Then it doubles the length of an interval until at most `lengthMax` remain. */
+  /** Drops old intervals, then doubles the interval length until at most `lengthMax` intervals remain. */
   trim(sinceMs: Millis, lengthMax: number): void {
     if ((this.#startsMs[0] ?? sinceMs) < sinceMs) this.#rebuild(sinceMs, this.intervalMs)
     while (this.length > lengthMax) this.#rebuild(sinceMs, this.intervalMs * 2)

@@ -5,7 +5,7 @@ import { countRunning, type Grant, isIdle, priorityOf, rebalanceMsFor } from './
 
 type Account = { -readonly [Key in keyof Claim]: Claim[Key] } & {
   readonly quota: UserBudget
-  /** The most instances that it may have; `Infinity` if the last computation gave it all that it wanted. */
+  /** The service's instance limit, or `Infinity` if the last computation granted all requested instances. */
   share: number
 }
 
@@ -15,8 +15,8 @@ interface UserBudget {
 }
 
 /**
- * Keeps services within the cluster's capacity and their users' quotas. Free room is granted at once. Only when a service
- * finds none are fair shares computed, and services above theirs must shrink.
+ * Keeps services within the cluster's capacity and their users' quotas. Free capacity is granted immediately. Fair
+ * shares are computed only when capacity runs out, and services above their share must then scale down.
  */
 export class FairShares {
   readonly #state: LeaderState
@@ -33,9 +33,9 @@ export class FairShares {
   }
 
   /**
-   * Reserves room.
+   * Reserves capacity for up to `wanted` instances.
    *
-   * @param isReplacing an expired instance needs a replacement; one may start beyond the share, or none ever could
+   * @param isReplacing allows one instance above the share, because an expired instance could not be replaced otherwise
    */
   grant(service: ManagedService, wanted: number, isReplacing = false): Grant {
     const account = this.#accounts.get(service) ?? this.#open(service)

@@ -6,7 +6,7 @@ import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './share-inputs.ts'
 
-/** Room is made for as long as instances may drain, and this much longer. */
+/** Freeing capacity for a service may take the drain timeout plus this long. */
 const ROUND_MS_AFTER_DRAIN = 300_000
 
 const NAMES: Readonly<Record<PlatformResource, string>> = {
@@ -19,7 +19,7 @@ const NAMES: Readonly<Record<PlatformResource, string>> = {
 
 type Place = FullPlatform<ManagedService, PlatformResource>
 
-/** Shares a platform that is full between the services that it refuses. It needs no configured capacity. */
+/** Shares a full platform fairly among the services whose instances it rejects. No configured capacity is needed. */
 export class PlatformShares {
   readonly #state: LeaderState
   readonly #places = new Map<string, Place>()
@@ -31,7 +31,7 @@ export class PlatformShares {
     this.#state = state
   }
 
-  /** @returns undefined if no platform limits the service */
+  /** Limits a service to its share of full platforms. @returns undefined if no platform limits the service */
   limit(service: ManagedService, wanted: number): Grant | undefined {
     const noRoom = noRoomOf(service)
     if (noRoom === undefined && !this.#wanted.has(service)) return undefined
@@ -72,7 +72,7 @@ export class PlatformShares {
       wanted: service.deletion === undefined ? (this.#wanted.get(service) ?? 0) : 0,
       held: countPlaced(service),
       isIdle: isIdle(service, nowMs),
-      // A host of a later release may name other resources.
+      // Ignore unknown resources, which a host that runs a later release may report.
       lacks: noRoom?.place === place ? noRoom.resources.filter(resource => resource in NAMES) : [],
       stopMs: killGraceMsOf(service.definition, this.#state.settings),
     }

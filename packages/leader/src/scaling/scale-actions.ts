@@ -26,7 +26,7 @@ export function carryOut(
   const { settings, clock, startedAtMs } = state
   const nowMs = clock.nowMs()
   if (decision.amount < 0 && nowMs < startedAtMs + settings.settleMs) return
-  // The instances that wait for room go first. Otherwise they would take the room of those that stop.
+  // Cancel pending instances first. Otherwise they would take the capacity that the stopped instances free.
   if (decision.amount < 0 && service.shortage !== null && noRoomOf(service) !== undefined) {
     const placed = countPlaced(service) - service.pendingRemovals
     lowerRequest(state, service, Math.max(decision.scaleTo, placed), decision.reason)
@@ -76,7 +76,7 @@ function lowerRequest(state: LeaderState, service: ManagedService, to: number, r
   })
 }
 
-/** Takes instances away from the routers. They are stopped once every router has released them. */
+/** Removes instances from the routers' assignments. They are stopped once every router has released them. */
 function remove(
   { clock, log }: LeaderState,
   service: ManagedService,
@@ -102,7 +102,7 @@ function remove(
   for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, ...patience })
 }
 
-/** Policies that stop idle instances within seconds must not lose the results of asynchronous requests. */
+/** Excludes instances with pending asynchronous requests, whose results a fast scale-down would lose. */
 function withoutAsync(
   service: ManagedService,
   instances: readonly VictimCandidate[],

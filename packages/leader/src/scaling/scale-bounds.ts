@@ -3,8 +3,9 @@ import { limitFailingStarts, type ScaleSpec, scaleSpecOf } from '@waiter/scaling
 import type { ManagedService } from '../services/managed-service.ts'
 
 /**
- * The current limits for scaling a service. A successor grows to the size that it needs (`floor`). A predecessor keeps its
- * size for a while, in case the traffic returns. A withdrawn version keeps one instance for debugging.
+ * Returns the current scaling limits of a service. A new version grows to the size that it needs (`floor`). The
+ * previous version keeps its size for a while in case of a rollback. A withdrawn version keeps one instance for
+ * debugging.
  */
 export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clocks): ScaleSpec {
   const isStale = service.staleness !== undefined
@@ -16,12 +17,12 @@ export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clo
   const held = clocks.nowMs() < service.hold.untilMs ? service.hold.size : 0
   const left = floor === 0 && held === 0 ? countLeftAfterExit(service, clocks) : undefined
   if (left !== undefined) return { ...spec, minInstances: 0, maxInstances: Math.min(spec.maxInstances, left) }
-  // A draining host waits for all replacements, so they start at once.
+  // A draining host waits until all its instances are replaced, so start all replacements at once.
   const rate = service.isAnyEvacuating ? { expiredInstanceRestartRate: 1 } : {}
   return { ...spec, ...rate, minInstances: Math.min(spec.maxInstances, Math.max(least, floor, held)) }
 }
 
-/** Returns when these limits next change without any event. */
+/** Returns when the scaling limits next change through the passage of time alone. */
 export function nextBoundsChangeMs({ scaler, hold }: ManagedService, nowMs: Millis, wallMs: Millis): Millis {
   const ahead = (atMs: Millis): Millis => (atMs > nowMs ? atMs : Number.POSITIVE_INFINITY)
   const rolloutEndMs = nowMs + scaler.choice.keepsOneUntilMs - wallMs
@@ -32,9 +33,9 @@ function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   const { scaler } = service
   if (scaler.isChosen && !scaler.choice.scalesToZero) return false
   if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
-  // The reasons below keep an instance, but start none.
+  // The conditions below can keep a running instance, but must not start one.
   if (service.requested <= service.pendingRemovals) return true
-  // A start goes on if its client gives up. Otherwise a slow or failing service would never become healthy.
+  // Let a start continue after its client disconnects. Otherwise a slow or failing service would never become healthy.
   return service.healthyCount > 0 && mayLoseLast(service, clocks)
 }
 

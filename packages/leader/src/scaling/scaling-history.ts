@@ -4,12 +4,12 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { Restored } from '../services/service-scaler.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
-/** Service id → `HistoryRecord`. Leaders of release 0.1.0 ignore these keys. */
+/** The key prefix under which each service's `HistoryRecord` is stored. Leaders of release 0.1.0 ignore these keys. */
 const PREFIX = 'scaling-history/'
 export const HISTORIES_MAX = 10_000
-/** A history changes slowly, so a new leader can do without its last minute. */
+/** The delay before a history is saved. Histories change slowly, so losing the last minute is harmless. */
 const SAVE_AFTER_MS = 60_000
-/** Each write goes through Raft, and writes of tokens must not wait behind many. */
+/** The pause between history writes. Each goes through Raft, and a burst of them would delay token writes. */
 const WRITE_PAUSE_MS = 50
 const RETRY_MS = 5_000
 
@@ -19,7 +19,7 @@ interface HistoryRecord {
   readonly 'used-at': Millis
 }
 
-/** Keeps what policies have learned in the store, for the next leader and for services that come back. */
+/** Persists what scaling policies have learned, for the next leader and for services that are started again. */
 export class ScalingHistory {
   readonly #state: LeaderState
   readonly #store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
@@ -27,7 +27,7 @@ export class ScalingHistory {
   readonly #stored = new Map<ServiceId, { readonly value: string; readonly version: number }>()
   /** The services with unsaved history and when each write is due, earliest first. */
   readonly #unsaved = new Map<ManagedService, Millis>()
-  /** Nothing is written before the store has been read, or during another write. */
+  /** Blocks writes until the histories have been loaded, and while another write is in progress. */
   #isBusy = true
   #loading: Promise<void> | undefined
 
@@ -66,7 +66,7 @@ export class ScalingHistory {
     return { learned: record.learned, idleSeconds: Math.max(0, idleMs) / 1_000 }
   }
 
-  /** The service had traffic, so its policy has learned something. */
+  /** Schedules a save of the service's history after it has had traffic. */
   noteChange(service: ManagedService, nowMs: Millis): void {
     if (this.#unsaved.has(service) || this.#unsaved.size >= HISTORIES_MAX) return
     this.#unsaved.set(service, nowMs + SAVE_AFTER_MS)
@@ -101,7 +101,7 @@ export class ScalingHistory {
     await this.#write(id, JSON.stringify(record))
   }
 
-  /** A conflict loses this write. The next one knows the right version. */
+  /** Writes one history. On a conflict the write is dropped, and the next write uses the current version. */
   async #write(id: ServiceId, value: string | undefined): Promise<void> {
     const outcome = await this.#store.compareAndSet(PREFIX + id, this.#stored.get(id)?.version ?? 0, value)
     const entry = outcome.kind === 'written' ? { value, version: outcome.version } : outcome.current
@@ -110,7 +110,7 @@ export class ScalingHistory {
   }
 }
 
-/** A damaged record counts as none. The policy checks the numbers. */
+/** Parses a stored history. Returns undefined if it is corrupt. The policy validates the numbers. */
 function parseRecord(text: string | undefined): HistoryRecord | undefined {
   if (text === undefined) return undefined
   try {

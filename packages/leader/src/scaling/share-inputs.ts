@@ -1,13 +1,13 @@
-/** What fair sharing needs to know about a service, whether the limit is configured or comes from a platform. */
+/** The per-service inputs for fair sharing, both of configured capacity and of full platforms. */
 import type { Millis } from '@waiter/base'
 import type { NoRoom } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 
-/** During a shortage, shares are computed this often. With many services the pause grows, to limit the CPU time. */
+/** The interval for recomputing shares during a shortage. It grows with the number of services to limit CPU use. */
 const REBALANCE_MS = 250
 const REBALANCE_MS_PER_SERVICE = 0.2
-/** A service without a request for this long gives way to all others. */
+/** A service that has had no request for this long yields its capacity to all other services. */
 const IDLE_AFTER_MS = 10_000
 
 /** How many instances a service may have now. */
@@ -30,19 +30,21 @@ export function isIdle(service: ManagedService, nowMs: Millis): boolean {
   return service.usage().outstanding === 0 && service.lastModifiedMs < nowMs - IDLE_AFTER_MS
 }
 
-/** An instance takes room until it has ended. */
+/** Counts the instances that use capacity: those that have not ended and whose host has not been declared dead. */
 export function countRunning({ instances }: ManagedService): number {
   let count = 0
   for (const record of instances.values()) if (!isEnded(record) && record.hostContact !== 'given-up') count += 1
   return count
 }
 
-/** A pod takes room while its image is pulled, before it is an instance. */
+/** Counts the instances that use platform capacity, including pods that are still pulling their image. */
 export function countPlaced(service: ManagedService): number {
   return Math.max(countRunning(service), service.placed)
 }
 
-/** A scheduler may go on reporting its last refusal when no instance is missing any more. */
+/**
+ * Returns the platform's capacity error, but only while instances are missing, because the scheduler's may be stale.
+ */
 export function noRoomOf(service: ManagedService): NoRoom | undefined {
   return service.noRoom !== undefined && countPlaced(service) < service.requested ? service.noRoom : undefined
 }

@@ -3,7 +3,7 @@ import type { ScaleSnapshot } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** The service as its policy sees it. Instances on a host that was given up do not count. */
+/** Builds the scaling policy's input for a service. Instances on hosts that were declared dead are excluded. */
 export function snapshotOf(service: ManagedService, expired: ReadonlySet<InstanceId>): ScaleSnapshot {
   const all = service.staying()
   const isAnyAway = service.reachable().length < all.length

@@ -5,7 +5,7 @@ import type { ManagedService } from '../services/managed-service.ts'
 
 /** A busy instance is reported again when its busy time has grown by this much. */
 const NEWS_MS = 1_000
-/** It is also reported again after this long, because a report may be lost. */
+/** A busy instance is also reported again after this long, because a report may be lost. */
 const AGAIN_MS = 5_000
 
 /** When an instance's requests end, its remaining busy time is capped at this, so that a hung instance is detected. */
@@ -20,12 +20,12 @@ interface Sent {
 const NOTHING: Sent = { untilMs: 0, atMs: 0 }
 
 /**
- * Tells the scheduler which instances miss health checks because they are busy with requests. The scheduler runs the
- * checks, but only routers know about requests. Instances that respond to checks are not reported.
+ * Notifies the scheduler of instances that miss health checks because they are busy with requests. The scheduler runs
+ * the checks, but only routers know about requests. Instances that respond to checks are not reported.
  */
 export class BusyInstances {
   readonly #scheduler: Scheduler
-  /** Instances whose latest health check was not answered in time, and the last report about each. */
+  /** The instances whose latest health check timed out, and the last report about each. */
   readonly #silent = new Map<ServiceId, Map<InstanceId, Sent>>()
 
   constructor(scheduler: Scheduler) {
@@ -45,7 +45,7 @@ export class BusyInstances {
     this.#silent.delete(serviceId)
   }
 
-  /** Call this whenever the service's load or instances have changed. */
+  /** Reports busy instances to the scheduler. Call it whenever the service's load or instances have changed. */
   review({ id: serviceId, loads }: ManagedService, nowMs: Millis): void {
     const silent = this.#silent.get(serviceId)
     if (silent === undefined) return

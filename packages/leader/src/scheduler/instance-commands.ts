@@ -5,7 +5,7 @@ import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { mergeOutput } from './merge-output.ts'
 
-/** Hosts answer within milliseconds. A slower log must not delay the others of a probe. */
+/** The timeout for probing a log. Hosts respond within milliseconds, and one slow log must not delay the others. */
 const PROBE_MS_MAX = 250
 
 /** Handles user commands for single instances: stopping them and reading their output. */
@@ -16,7 +16,7 @@ export class InstanceCommands {
     this.#state = state
   }
 
-  /** @returns false when no such instance runs */
+  /** Stops or replaces an instance. @returns false if the instance is not running */
   signal({ serviceId, instanceId, kind, drainTimeoutMs }: InstanceSignal): boolean {
     const { services, clock, log } = this.#state
     const service = services.get(serviceId)
@@ -53,7 +53,10 @@ export class InstanceCommands {
     return mergeOutput((await this.#state.scheduler.readOutput?.(query)) ?? [], query)
   }
 
-  /** Answers the queries that quickly find no line. The others get null, and have to be read one by one. */
+  /**
+   * Checks several logs for new lines. Returns null for each query that has lines, fails or times out; the caller must
+   * read those individually.
+   */
   async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
     const late = Promise.withResolvers<null>()
     const cancel = this.#state.clock.schedule(PROBE_MS_MAX, () => late.resolve(null))

@@ -1,13 +1,13 @@
 import type { MergedOutput } from '@waiter/protocol'
 import type { OutputAnswer, OutputChunk, OutputPage, OutputQuery } from '@waiter/schedulers'
 
-/** The chunks of one source that have not been taken yet. The next one is the last of the array. */
+/** The remaining chunks of one output source, stored so that `pop` returns the next one. */
 interface Queue {
   readonly page: OutputPage
   readonly rest: OutputChunk[]
 }
 
-/** Merges the answers of all sources by time. Each source keeps its own order, so clocks that differ lose no line. */
+/** Merges the output of all sources by time. Each source keeps its own order, so clock skew loses no lines. */
 export function mergeOutput(answers: readonly OutputAnswer[], query: OutputQuery): MergedOutput {
   const isTail = query.after === null
   const warnings = answers.flatMap(answer => ('warning' in answer ? [answer.warning] : []))
@@ -21,7 +21,7 @@ export function mergeOutput(answers: readonly OutputAnswer[], query: OutputQuery
     if (isTail || !hasMore(queue)) return [page.source, page.end]
     return [page.source, page.chunks.at(-rest.length - 1)?.position ?? query.after?.[page.source] ?? 0]
   })
-  // A source that did not answer keeps its position. The sources that did come last.
+  // A source that did not respond keeps its previous position. Sources that responded are listed last.
   const answered = new Set(queues.map(({ page }) => page.source))
   const silent = Object.entries(query.after ?? {}).filter(([source]) => !answered.has(source))
   const positions = [...silent, ...reached].filter(([, position]) => position > 0)

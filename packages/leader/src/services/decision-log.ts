@@ -3,7 +3,7 @@ import type { PolicyName, ScaleDecision, ScaleLabel } from '@waiter/scaling'
 
 export const DECISIONS_MAX = 100
 
-/** A scaling decision with its time, by the leader's clock. Its reason is rendered only when it is read or kept. */
+/** A scaling decision with its time on the leader's clock. Its reason is formatted only when it is read or stored. */
 export class LoggedDecision {
   readonly atMs: Millis
   readonly policy: PolicyName
@@ -27,7 +27,7 @@ export class LoggedDecision {
     return this.render()
   }
 
-  /** Replaces the policy's numbers by their sentence, which takes less memory. */
+  /** Formats the reason and drops the original decision, because the text takes less memory. */
   render(): string {
     if (typeof this.#source !== 'string') this.#source = this.#source.reason
     return this.#source
@@ -47,7 +47,7 @@ export class DecisionLog {
   add(decision: LoggedDecision): void {
     const last = this.#last
     this.#last = decision
-    // A decision is repeated until it has been carried out.
+    // The policy repeats a decision until it has been applied, so log it only once.
     const isRepeated = last !== undefined && last.to === decision.to && last.label === decision.label
     if (decision.from === decision.to || isRepeated) return
     decision.render()
@@ -60,7 +60,7 @@ export class DecisionLog {
   }
 }
 
-/** A decision that the leader makes itself, not a policy. */
+/** Creates a scaling decision that comes from the leader itself rather than from a policy. */
 export function decisionOf(from: number, to: number, reason: string): ScaleDecision {
   const label = to > from ? 'scale-up' : 'scale-down'
   return { target: to, scaleTo: to, amount: to - from, label: to === from ? 'stable' : label, reason }

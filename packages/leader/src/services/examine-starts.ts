@@ -29,17 +29,17 @@ export interface ExamineStartsInput {
 
 /** The diagnosis of a service's instance starts. */
 export interface StartReview {
-  /** Set if no instance can start. */
+  /** The reason why no instance can start, or null. */
   readonly problem: ServiceProblem | null
   /** Describes the progress while no instance is healthy yet. */
   readonly progress: string | null
-  /** The reason why further instances fail to start while some are running. */
+  /** The reason why additional instances fail to start while others are running. */
   readonly failing: string | null
   /** The most relevant output line of a failed instance. */
   readonly output: string | null
   /** Describes the recent failure of an instance that had been serving. */
   readonly recentFailure: string | null
-  /** When this diagnosis next changes without any event. */
+  /** When this diagnosis next changes through the passage of time alone. */
   readonly nextMs: Millis
 }
 
@@ -62,7 +62,7 @@ export function examineStarts(input: ExamineStartsInput): StartReview {
   return { ...NOTHING_KNOWN, ...starts, recentFailure, nextMs: Math.min(starts.nextMs, untilMs) }
 }
 
-/** Nothing has failed, and no first instance is starting. */
+/** Returns true if there is nothing to diagnose: no failures, and no cold start in progress. */
 function isUneventful({ instances, staying, healthy, refusal, startError }: ExamineStartsInput): boolean {
   if (refusal !== null || startError !== null || (healthy === 0 && staying.length > 0)) return false
   for (const { state } of instances.values()) if (state === 'failed') return false

@@ -3,7 +3,7 @@ import type { ExternalMetricsRow } from '@waiter/protocol'
 import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
-/** Reports that arrive out of order are delayed by at most this long. */
+/** The maximum delay of a load report that arrives out of order. */
 const FUTURE_REPORT_MS = 60_000
 
 /** Applies an instance's own load report. @returns false if the report is stale or the instance is not running */
@@ -12,7 +12,8 @@ export function applyExternalMetrics(service: ManagedService, row: ExternalMetri
   if (record === undefined || isEnded(record)) return false
   const before = service.externalMetrics.get(row.instanceId)
   const wallMs = clocks.wallMs()
-  // The reporter's clock may be ahead, or a clock was set back since. Such a report is the newest only for a while.
+  // The previous report is dated in the future if the sender's clock is ahead or a clock was set back. Such a report
+  // blocks later ones only for a limited time.
   const isMisdated =
     before !== undefined &&
     before.updatedAtMs > wallMs &&

@@ -1,6 +1,6 @@
 import type { EffectiveDescription } from '@waiter/services'
 
-/** The order of the parameters does not matter. */
+/** Compares two descriptions, ignoring the order of their parameters. */
 export function isSameDescription(a: EffectiveDescription, b: EffectiveDescription): boolean {
   return a === b || (isPartOf(a, b) && isPartOf(b, a))
 }

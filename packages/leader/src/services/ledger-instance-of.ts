@@ -3,7 +3,7 @@ import type { TrackedInstance } from './tracked-instance.ts'
 
 /** Converts an instance for the slot ledger. Reuses the ledger's object if it is unchanged. */
 export function ledgerInstanceOf(
-  // Routers get the same start time from every leader.
+  // Use the host's own start time, so that routers get the same value from every leader.
   { instanceId, host, port, reported: { startedAtMs } }: TrackedInstance,
   facts: {
     readonly slots: number

@@ -6,7 +6,7 @@ import type { Subscribers } from './subscribers.ts'
 const HOLDERS_FLOOR_MS = 1_000
 const NOBODY: readonly RouterId[] = []
 
-/** The lenders that each subscriber of a service was given (rules L10, P12). */
+/** Tracks which routers each subscriber of a service may borrow slots from (rules L10, P12). */
 export class LenderLists {
   readonly #ledger: SlotLedger
   readonly #subscribers: Subscribers
@@ -36,8 +36,8 @@ export class LenderLists {
   }
 
   /**
-   * Finds the routers that have slots, or soon will. If there are many, this runs once a second, because each borrower
-   * asks only a few.
+   * Updates the lender lists from the routers that hold slots or soon will. With many such routers, the update runs
+   * only once a second, because each borrower asks only a few of them.
    *
    * @returns the routers whose list has changed
    */
@@ -71,7 +71,10 @@ export class LenderLists {
   }
 }
 
-/** Full lists stay as they are while no holder leaves. Both arguments are sorted. */
+/**
+ * Returns true if the lender lists can stay: no slot holder has left, and the lists are full or no holder has joined.
+ * Both arguments must be sorted.
+ */
 function keepsLists(before: readonly RouterId[], now: readonly RouterId[]): boolean {
   if (before.length <= LENDERS_MAX + 1 && now.length !== before.length) return false
   let found = 0

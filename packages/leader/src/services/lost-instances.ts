@@ -3,15 +3,15 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceLoads } from './service-loads.ts'
 import { isEnded } from './tracked-instance.ts'
 
-/** The wait for a request on a host that was given up is twice the slowest recent request, within these limits. */
+/** Requests on a host that was declared dead get twice the slowest recent request's duration, within these bounds. */
 const PATIENCE_MS_MIN = 5_000
 const PATIENCE_MS_MAX = 30_000
-/** Routers do not report that a request is still unanswered, so the leader looks again at this interval. */
+/** The polling interval. It is needed because routers send no event while a request is waiting for its response. */
 const REVIEW_MS = 1_000
 
 interface Lost {
   record: InstanceRecord
-  /** True if requests to the instance have failed or gone unanswered. It gets no more until its host is back. */
+  /** True if requests to the instance have failed or timed out. It gets no more requests until its host reconnects. */
   isFailing: boolean
   /** When the instance was removed from the assignments. Undefined while it is still assigned. */
   withdrawnAtMs: Millis | undefined
@@ -31,7 +31,7 @@ export class LostInstances {
     return this.#lost.size === 0
   }
 
-  /** Takes the scheduler's latest record of an instance. */
+  /** Handles an update of an instance's record from the scheduler. */
   observe(record: InstanceRecord): void {
     const { instanceId, hostContact } = record
     const known = this.#lost.get(instanceId)
@@ -50,8 +50,8 @@ export class LostInstances {
   }
 
   /**
-   * Chooses the healthy instances that get requests. One on a lost host gets some only while the reachable ones have too
-   * few slots, and one on a host that was given up only while there is no reachable one.
+   * Chooses the healthy instances that get requests. An instance on a lost host is used only while the reachable ones
+   * have too few slots. An instance on a host that was declared dead is used only while none is reachable.
    */
   choose<Record extends InstanceRecord>(
     healthy: readonly Record[],
@@ -65,8 +65,7 @@ export class LostInstances {
     const patienceMs = Math.min(PATIENCE_MS_MAX, Math.max(PATIENCE_MS_MIN, 2 * loads.slowestSuccessMs))
     for (const [instanceId, lost] of this.#lost) {
       const { hostContact, isStillChecked, state, healthCheckStatus } = lost.record
-      // Health checks are more reliable than requests, so requests count as evidence only where the checks have
-      // stopped.
+      // Health checks are more reliable than requests, so requests count as evidence only if the checks have stopped.
       const isGivenUp = hostContact === 'given-up' && !isStillChecked
       const isSilent = isGivenUp && (loads.unansweredMs(instanceId, nowMs) ?? 0) >= patienceMs
       lost.isFailing ||= isSilent || (!isStillChecked && hasFailed(instanceId, loads))
@@ -82,18 +81,18 @@ export class LostInstances {
     return healthy.filter(({ instanceId }) => this.#lost.get(instanceId)?.withdrawnAtMs === undefined)
   }
 
-  /** Returns when the result of `choose` may next change without any event. */
+  /** Returns when the result of `choose` may next change through the passage of time alone. */
   nextReviewMs({ outstanding }: ServiceLoads, nowMs: Millis): Millis {
     const isOpen = outstanding > 0 && !this.isEmpty && [...this.#lost.values()].some(lost => !lost.isUnreachable)
     return isOpen ? nowMs + REVIEW_MS : Number.POSITIVE_INFINITY
   }
 
-  /** Whether the requests on this instance must end. */
+  /** Returns true if the requests on this instance must be aborted. */
   isUnreachable(record: InstanceRecord): boolean {
     return hasEndedOutOfReach(record) || this.#lost.get(record.instanceId)?.isUnreachable === true
   }
 
-  /** The instances that have become unreachable since the last call. */
+  /** Returns the instances that have become unreachable since the last call. */
   takeUnreachable(): ReadonlySet<InstanceId> {
     const ids = this.#unannounced
     this.#unannounced = NO_MEMBERS

@@ -67,9 +67,9 @@ export class ManagedService {
   #definition: ServiceDefinition
   #isBypass: boolean
   #queueLengthMax: number
-  /** The overrides with which this leader computed its definition. Null if it has not yet. */
+  /** The overrides that this leader last applied to the definition, or null before it has applied any. */
   appliedOverrides: ServiceOverrides | undefined | null = null
-  /** A review for load reports is queued. Only more outstanding requests than these can move it forward. */
+  /** A review is already queued for load reports. Only a load above this value can bring that review forward. */
   reviewsLoadAbove = -1
   /** `hashText` of the id. */
   readonly hash: number
@@ -77,21 +77,21 @@ export class ManagedService {
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
   readonly lost: LostInstances = new LostInstances()
-  /** The lenders that each router was given. */
+  /** The routers from which each subscriber may borrow slots. */
   readonly lenders: LenderLists
   #instances = new Map<InstanceId, TrackedInstance>()
   #removals: ReadonlyMap<InstanceId, Removal> = NO_ENTRIES
   /** Instances that started under this leader, so no earlier leader has assigned them. */
   #fresh: ReadonlySet<InstanceId> = NO_MEMBERS
   #expireRequests: ReadonlySet<InstanceId> = NO_MEMBERS
-  /** The load that each instance of a bypass service has reported. */
+  /** The load reported by each instance of a service whose clients bypass the routers. */
   externalMetrics: ReadonlyMap<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = NO_ENTRIES
   readonly references: ServiceReferences = new ServiceReferences()
   readonly journal: ServiceJournal = new ServiceJournal()
   /** Set by the leader when no token refers to the service any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
-  /** When it began to start, or last lost a healthy instance, by the wall clock. 0 while it is scaled to zero. */
+  /** The wall-clock time at which the service began starting or last lost a healthy instance; 0 if scaled to zero. */
   startingSinceMs: Millis = 0
   /** True once the current series of failed starts has been logged. */
   isFailureLogged = false
@@ -111,30 +111,30 @@ export class ManagedService {
   lastUsedMs: Millis = 0
   /** The diagnosis of instance starts from the last review. */
   #starts: StartReview = NOTHING_KNOWN
-  /** The scheduler knows the service: it listed it, or `create` succeeded. Until then it cannot be scaled. */
+  /** True once the scheduler has listed or created the service. The service cannot be scaled before that. */
   isCreated = false
   /** The scheduler's reason for refusing the service, such as an unsupported image, and the time of the refusal. */
   #refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null = null
-  /** Why the scheduler cannot start instances at present, though it keeps trying. */
+  /** The reason why the scheduler currently cannot start instances. The scheduler keeps retrying. */
   #startTrouble: string | null = null
   #startError: StartError | null = null
-  /** What the platform lacks for the missing instances. */
+  /** The resources that the platform lacks to start the missing instances. */
   noRoom: NoRoom | undefined
-  /** The instances that have room on the platform, if the scheduler knows of more than run. */
+  /** The number of instances that the platform has placed, if the scheduler reports more than are running. */
   placed = 0
   #isGettingRoom = false
-  /** A call to the scheduler that changes the requested count is under way: the next decision waits for it. */
+  /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
-  /** Set from the decision to delete until the scheduler has done it. */
+  /** The pending deletion. It is set from the decision to delete until the scheduler has deleted the service. */
   #deletion: Deletion | undefined
-  /** A request arrived during the deletion, so the service is recreated as soon as it is deleted. */
+  /** True if a request arrived during the deletion. The service is then recreated as soon as it is deleted. */
   isWantedAgain = false
   #hadHealthyAtMs: Millis = 0
   /** Since when the service has had only failures, and the highest number of hosts with failures. */
   #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
   readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
-  /** These grow with each change of the instances, and of anything that routers get. Caches depend on them. */
+  /** Revision counters that invalidate caches: one for the instances, and one for all data that is sent to routers. */
   #instancesRevision = 0
   #revision = 0
   #reviewedRevision = -1
@@ -211,7 +211,7 @@ export class ManagedService {
     this.#shortage = shortage
   }
 
-  /** Other services are making room for it, so its requests should wait. */
+  /** True while other services are freeing platform capacity for this one, so its requests should keep waiting. */
   get isGettingRoom(): boolean {
     return this.#isGettingRoom
   }
@@ -239,7 +239,7 @@ export class ManagedService {
     this.#change()
   }
 
-  /** Keeps a service that was about to be deleted as unused. @returns false if it is deleted nevertheless */
+  /** Cancels the pending deletion of an idle service. @returns false if the deletion cannot be cancelled */
   revokeDeletion(): boolean {
     if (this.deletion?.isRevocable && !this.deletion.isStarted) this.deletion = undefined
     return this.deletion === undefined
@@ -269,7 +269,7 @@ export class ManagedService {
     this.#revision += 1
   }
 
-  /** Records that the instances or their pending removals have changed, which routers must also be told. */
+  /** Records a change of the instances or their pending removals. Routers must be notified of it too. */
   #change(): void {
     this.#changeFigures()
     this.#instancesRevision += 1
@@ -293,7 +293,7 @@ export class ManagedService {
     this.lastUsedMs = nowMs
   }
 
-  /** Requests that have begun on an instance, and those that have ended, as reported to this leader. */
+  /** Returns how many requests have been sent to an instance and how many have ended, as reported to this leader. */
   progress(): { readonly begun: number; readonly ended: number } {
     const { total, outstanding, waiting } = this.usage()
     return { begun: total - waiting, ended: total - outstanding }
@@ -316,7 +316,7 @@ export class ManagedService {
     this.lost.keepOnly(this.#instances)
   }
 
-  /** Takes an instance's latest record. `isFresh`: it started under this leader, and no other leader knows it. */
+  /** Applies an instance's latest record. @param isFresh true if it started under this leader, unknown to any other */
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh = withMember(this.#fresh, record.instanceId)
     const before = this.#instances.get(record.instanceId)
@@ -400,8 +400,8 @@ export class ManagedService {
   }
 
   /**
-   * Routers need each other's queue lengths for `max-queue-length`. They get them while the queues together are at
-   * least half full, and once more afterwards. @returns whether to send them
+   * Returns true if routers must be sent each other's queue lengths to enforce `max-queue-length`. That is the case
+   * while the combined queue is at least half full, and once more afterwards.
    */
   observeWaiting(): boolean {
     const wasNearlyFull = this.#isQueueNearlyFull
@@ -417,7 +417,7 @@ export class ManagedService {
     const { waiting, total } = this.loads
     let { outstanding, lastRequestMs } = this.loads
     if (this.#isBypass) {
-      // Requests of a bypass service do not pass through routers, except those that wait for it to start.
+      // The clients of this service bypass the routers, which see only the requests that wait for it to start.
       outstanding = waiting
       for (const row of this.externalMetrics.values()) {
         outstanding += row.activeRequests
@@ -478,7 +478,7 @@ export class ManagedService {
     this.ledger.setInstances(shared.map(rowOf))
   }
 
-  /** Looks for a reason why instances do not start. @returns when routers need a new summary */
+  /** Diagnoses why instances fail to start. @returns how urgently routers need a new summary */
   reviewProblem(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
     if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return 'none'
     this.#reviewedRevision = this.#revision
@@ -511,12 +511,12 @@ export class ManagedService {
     return problem === null ? failing : [problem.message, problem.details.cause].filter(Boolean).join(': ')
   }
 
-  /** Some of its instances run, and all further ones fail to start. */
+  /** True if some instances are running but all additional ones fail to start. */
   get hasFailingStarts(): boolean {
     return this.#starts.failing !== null
   }
 
-  /** When a postponed summary is due, or the summary changes by time alone. */
+  /** When a postponed summary is due, or when the summary changes through the passage of time alone. */
   get nextPublishMs(): Millis {
     return this.#nextPublishMs
   }

@@ -8,12 +8,12 @@ type InstanceLoad = { -readonly [Key in keyof InstanceLoadRow]: InstanceLoadRow[
 
 const NONE: never[] = []
 const UNUSED = { inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined }
-/** A list keeps at most this many unused entries for later reports. */
+/** The limit on unused instance entries that are kept for reuse by later reports. */
 const UNUSED_MAX = 4
 
 /**
- * What one router last reported of one service. It is changed in place: a replaced object has usually become old
- * garbage, which is expensive to collect.
+ * One router's latest load report for one service. It is updated in place, because a replaced object has usually
+ * reached the old generation, where garbage collection is expensive.
  */
 export class RouterLoad implements LoadFigures {
   outstanding = 0
@@ -26,7 +26,7 @@ export class RouterLoad implements LoadFigures {
   slowestSuccessMs = 0
   reportedAtMs: Millis = 0
   latencyCounts: number[] = NONE
-  /** An instance may be listed again, without use or failures. */
+  /** The load per instance. The array may contain stale duplicates, which show no requests and no failures. */
   instances: readonly InstanceLoad[] = NONE
 
   update(row: LoadFigures, nowMs: Millis): void {
@@ -64,7 +64,7 @@ export class RouterLoad implements LoadFigures {
   }
 }
 
-/** Whether the router has requests for the service, or has lent slots to other routers. */
+/** Returns true if the router has requests for the service, or has lent slots to other routers. */
 export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
   return outstanding > 0 || instances.some(({ inUse }) => inUse > 0)
 }

@@ -50,8 +50,8 @@ export class ServiceLoads {
   }
 
   /**
-   * Returns how long an instance has had requests without sending any part of a response, or undefined if it has none.
-   * A router that borrows a slot reports no request in use there, but it does report the responses.
+   * Returns how long an instance has had requests without sending any response data, or undefined if it has no
+   * requests. A router that borrows a slot does not report the slot as in use, but it does report the responses.
    */
   unansweredMs(instanceId: InstanceId, nowMs: Millis): number | undefined {
     let longestMs: number | undefined
@@ -78,7 +78,7 @@ export class ServiceLoads {
     return this.#rows.entries()
   }
 
-  /** Applies a router's latest row. Updates the object returned by `of` in place, because rows are too many to keep. */
+  /** Applies a router's latest load report. The object that `of` returns is updated in place to avoid garbage. */
   set(routerId: RouterId, row: Omit<ServiceLoadRow, 'serviceId'>, clocks: Clocks): void {
     const nowMs = clocks.nowMs()
     const known = this.#rows.get(routerId)
@@ -88,7 +88,7 @@ export class ServiceLoads {
     this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
     this.#waiting += row.waiting - (known?.waiting ?? 0)
     this.#total += row.total - (known?.total ?? 0)
-    // A time in the future was reported before the clock was set back.
+    // Clamp to the present, because a time reported before the clock was set back may lie in the future.
     this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
     const load = known ?? new RouterLoad()
     if (known === undefined) this.#rows.set(routerId, load)
@@ -96,7 +96,7 @@ export class ServiceLoads {
     this.#noteFailing(routerId, isAnyFailing(row))
   }
 
-  /** The traffic since the last call. */
+  /** Returns the traffic since the last call. */
   takeTraffic(nowMs: Millis): MeteredTraffic {
     return this.#meter.take(this, nowMs)
   }
@@ -111,7 +111,7 @@ export class ServiceLoads {
     this.#noteFailing(routerId, false)
   }
 
-  /** Requests in flight by instance, as routers reported last. */
+  /** Returns the number of in-flight requests per instance, as last reported by the routers. */
   inUseByInstance(): ReadonlyMap<InstanceId, number> {
     const inUseByInstance = new Map<InstanceId, number>()
     for (const { instances } of this.#rows.values())
@@ -120,7 +120,7 @@ export class ServiceLoads {
     return inUseByInstance
   }
 
-  /** Instances that clients may still ask about asynchronous requests. */
+  /** Returns the instances that clients may still poll for the results of asynchronous requests. */
   asyncInstances(nowMs: Millis): ReadonlySet<InstanceId> {
     const ids = new Set<InstanceId>()
     for (const { instances, reportedAtMs } of this.#rows.values())

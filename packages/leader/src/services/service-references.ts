@@ -7,7 +7,7 @@ import {
   type TokenSets,
 } from '@waiter/services'
 
-/** The ways in which requests have reached a service: through tokens, or on the fly. */
+/** Records how requests have reached a service: through tokens, or on the fly (described by headers). */
 export class ServiceReferences {
   readonly #sourceTokens = new Map<string, readonly SourceToken[]>()
   #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
@@ -15,8 +15,8 @@ export class ServiceReferences {
   /** True if a request has reached the service without a token. */
   isOnTheFly = false
   /**
-   * Tokens of earlier runs, and the service's own id. They are only shown: if they counted for staleness, an old version
-   * that a user starts by its id would be stopped at once.
+   * References from earlier runs and by service id, for display only. If they counted for staleness, an old version
+   * that a user starts by its id would be stopped immediately.
    */
   others: TokenSets | undefined
 
@@ -30,7 +30,7 @@ export class ServiceReferences {
     return this.#tokenNames
   }
 
-  /** @returns true when this way of reaching the service is new */
+  /** Adds a reference. @returns true if it is new */
   add(tokens: readonly SourceToken[]): boolean {
     if (tokens.length === 0) {
       const isNew = !this.isOnTheFly

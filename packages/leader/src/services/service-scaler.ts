@@ -11,18 +11,18 @@ import {
 import { type ScalingChoice, WAITER_SCALING } from '@waiter/services'
 import type { TrackedInstance } from './tracked-instance.ts'
 
-/** The clocks of hosts may differ from the leader's by this much. */
+/** The tolerated clock skew between a host and the leader. */
 const CLOCK_SKEW_MS = 1_000
 
 export type Restored = PolicyInput<unknown>['restored']
 
-/** The scaling policy of one service, with what it keeps between decisions. */
+/** Holds the scaling policy of one service and the policy's state between decisions. */
 export class ServiceScaler {
-  /** A router has announced a request that has not come yet. One instance runs until this time. */
+  /** One instance is kept until this time, because a router has announced a request that has not arrived yet. */
   expectsRequestUntilMs: Millis = 0
-  /** When the policy wants to decide again if nothing changes. */
+  /** When the policy's next decision is due if nothing changes. */
   nextDecisionMs: Millis = Number.POSITIVE_INFINITY
-  /** The service grows in order to take over from another version. */
+  /** True while the service is scaling up to take over from another version. */
   isTakingOver = false
   lastStartSeconds: number | undefined
   #choice: ScalingChoice | undefined
@@ -51,12 +51,12 @@ export class ServiceScaler {
     return this.#choice !== undefined
   }
 
-  /** The policy knows nothing about the service yet. */
+  /** True if the policy has neither state nor restored history for the service. */
   get isBlank(): boolean {
     return this.#memory === undefined && this.#restored === undefined
   }
 
-  /** The policy will start or stop an instance later, and no `idle-timeout-mins` of the user overrules it. */
+  /** True if the policy plans to start or stop an instance later, and the user has not set `idle-timeout-mins`. */
   get hasPlan(): boolean {
     return !this.choice.hasIdleTimeout && this.nextDecisionMs !== Number.POSITIVE_INFINITY
   }
@@ -66,7 +66,7 @@ export class ServiceScaler {
     this.#choice = choice
   }
 
-  /** The next decision starts from the instances that are requested then. */
+  /** Resets the policy's state, so that the next decision starts from the requested instance count. */
   restart(restored: Restored, nowMs: Millis): void {
     this.#memory = undefined
     this.#restored = restored
@@ -78,7 +78,7 @@ export class ServiceScaler {
     return this.#memory === undefined ? undefined : POLICIES[this.policyName].learned?.(this.#memory)
   }
 
-  /** Measures the start of an instance that has become healthy. An adopted one may have been healthy for days. */
+  /** Records the start duration of an instance that has become healthy. Instances adopted from earlier are ignored. */
   noteStarted({ startedAtMs, reported }: TrackedInstance): void {
     if (reported.healthyAtMs === null || startedAtMs < this.#createdAtMs - CLOCK_SKEW_MS) return
     this.lastStartSeconds = Math.max(0, reported.healthyAtMs - reported.startedAtMs) / 1_000
@@ -90,7 +90,7 @@ export class ServiceScaler {
     const { decision, memory, nextSeconds } = POLICIES[this.policyName].decide({
       spec,
       snapshot,
-      // The memory of `waiter` is its smoothed target.
+      // The state of the `waiter` policy is its smoothed target, which starts at the requested count.
       memory: this.#memory ?? (this.policyName === 'waiter' ? snapshot.requested : undefined),
       elapsedSeconds: (nowMs - this.#decidedAtMs) / 1_000,
       traffic,

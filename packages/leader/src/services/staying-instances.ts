@@ -4,10 +4,10 @@ import { isEnded, isOutOfReach, type TrackedInstance } from './tracked-instance.
 /** The running instances of a service that are not being removed. */
 export interface Staying {
   readonly all: readonly TrackedInstance[]
-  /** Only these can be stopped. It is `all` itself if every host answers. */
+  /** The instances that can be reached, and therefore stopped. This is the same array as `all` if all are reachable. */
   readonly reachable: readonly TrackedInstance[]
   readonly healthy: number
-  /** Some instance's host is about to stop. */
+  /** True if any instance runs on a draining host. */
   readonly isAnyEvacuating: boolean
 }
 

@@ -6,11 +6,11 @@ interface SentVersion {
   readonly version: number
 }
 
-/** One router that follows one service, and what it was sent. A large cluster has 100,000 of these, so they are flat. */
+/** One router's subscription to one service. Its fields are flat to save memory, as a large cluster has 100,000. */
 export class Subscriber {
   readonly routerId: RouterId
   interestedAtMs: Millis
-  /** Undefined until they have been chosen. */
+  /** The routers from which this router may borrow slots. Undefined until they have been chosen. */
   lenderIds: readonly RouterId[] | undefined
   /** The session to which the following fields refer. */
   #session: symbol | undefined
@@ -30,7 +30,7 @@ export class Subscriber {
     return this.#session !== undefined
   }
 
-  /** A definition is sent only once per session. */
+  /** Returns true if this definition was already sent in this session, so that it need not be sent again. */
   knows(session: symbol, definition: ServiceDefinition): boolean {
     return this.#session === session && this.#definition === definition
   }

@@ -1,22 +1,22 @@
 import type { Millis, RouterId } from '@waiter/base'
 import { Subscriber } from './subscriber.ts'
 
-/** A router follows a service for about this long after its last request for it. */
+/** A router stays subscribed to a service for about this long after its last request for the service. */
 export const INTEREST_MS = 300_000
 
 const RENEWAL_MS = 20_000
 
-/** Routers report several times a second. Only the first report in each period renews the subscription. */
+/** Returns true for the first load report of each renewal period. Routers report several times a second. */
 export function isRenewalDue(lastReportMs: Millis, nowMs: Millis): boolean {
   return Math.floor(lastReportMs / RENEWAL_MS) !== Math.floor(nowMs / RENEWAL_MS)
 }
 
 /**
- * The routers that follow one service: its homes (`chooseHomes`), and routers with recent requests for it. This class
- * only holds state; `Subscriptions` acts on it.
+ * The routers that subscribe to one service: its home routers (`chooseHomes`), and routers with recent requests for it.
+ * This class only holds state; `Subscriptions` acts on it.
  */
 export class Subscribers {
-  /** Grows with each new subscriber. */
+  /** A counter that is incremented for each new subscriber. */
   arrivals = 0
   #homes: readonly RouterId[] = []
   readonly #byRouter = new Map<RouterId, Subscriber>()

@@ -14,21 +14,21 @@ import type { ManagedService } from './managed-service.ts'
 export interface SuccessionSettings {
   readonly takeover: TakeoverConfig
   readonly judge: JudgeConfig
-  /** For this long after a takeover, the new version is compared with its predecessor. */
+  /** The probation period: how long after a takeover the new version is compared with its predecessor. */
   readonly probationMs: number
-  /** For this long, the predecessor keeps its size in case of a rollback. */
+  /** How long the predecessor keeps its size in case of a rollback. */
   readonly holdMs: number
 }
 
-/** What the store keeps of a version on probation, for the next leader. */
+/** The stored record of a new version that is still being evaluated, so that the next leader can continue. */
 export interface Takeover extends Omit<SuccessionRequest, 'definition'> {
-  /** By the wall clock. */
+  /** The wall-clock time of the takeover. */
   readonly atMs: Millis
 }
 
-/** A version that is pending or on probation is reviewed at least this often. */
+/** A new version that is starting or being evaluated is reviewed at least this often. */
 const LOOK_EVERY_MS = 250
-/** Samples of begun requests: enough to look back for two minutes. */
+/** The limit on samples of the request count. It covers two minutes. */
 const SAMPLES_MAX = 512
 
 /**
@@ -45,13 +45,13 @@ export class Succession {
   #startedAtMs: Millis
   #healthySinceMs: Millis | null = null
   #readyAtMs: Millis = 0
-  /** Until then, routers may still report requests from before this leader. */
+  /** Until this time, routers may still report requests that were made under the previous leader. */
   #settledAtMs: Millis = Number.NEGATIVE_INFINITY
   /** When the successor took over, by the wall clock. */
   tookOverAtMs: Millis = 0
-  /** The predecessor's figures while it carried the load. */
+  /** The predecessor's traffic statistics from the time when it served the load. */
   #baseline: TrafficFigures
-  /** The successor's figures when it took over. */
+  /** The successor's traffic statistics at the time of the takeover. */
   #before: { readonly figures: TrafficFigures; readonly begun: number; readonly ended: number }
   readonly #samples: { readonly atMs: Millis; readonly begun: number }[] = []
 
@@ -133,7 +133,7 @@ export class Succession {
     return this.#kind === 'ready' && nowMs >= this.#readyAtMs + settings.probationMs
   }
 
-  /** Until when the predecessor keeps its size. */
+  /** Returns the time until which the predecessor keeps its size. */
   holdsPredecessorUntilMs(settings: SuccessionSettings): Millis {
     return this.#kind === 'ready' && this.request.withdrawIfBad ? this.#readyAtMs + settings.holdMs : 0
   }
@@ -171,7 +171,7 @@ export class Succession {
   }
 
   #reviewPending(settings: SuccessionSettings, nowMs: Millis): boolean {
-    // A version without an open port can take over only from another one without.
+    // If the predecessor accepts connections, count only the successor's instances that also do.
     const healthy = countListening(this.predecessor) > 0 ? countListening(this.successor) : this.successor.healthyCount
     this.#baseline = this.predecessor.traffic.recent(settings.judge.samplesMin)
     this.#healthySinceMs = healthy === 0 ? null : (this.#healthySinceMs ?? nowMs)
@@ -204,7 +204,7 @@ export class Succession {
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift()
   }
 
-  /** Returns a lower bound on the old requests that are still running. It is unknown which requests have ended. */
+  /** Returns a lower bound on the long-running requests. It is a bound because routers report only counts. */
   #lingering(config: JudgeConfig, nowMs: Millis) {
     const afterMs = lingeringAfterMs(this.#baseline, config)
     const sample = afterMs === undefined ? undefined : this.#samples.findLast(({ atMs }) => atMs <= nowMs - afterMs)
@@ -217,7 +217,7 @@ export class Succession {
 
 const NO_TRAFFIC: TrafficFigures = { finished: 0, failed: 0, latencyCounts: [] }
 
-/** Counts the healthy instances that accept connections. One whose health page has its own port may not do so yet. */
+/** Counts the healthy instances that accept connections. One with a separate health check port may not do so yet. */
 function countListening(service: ManagedService): number {
   if (service.definition.effective['health-check-port-index'] === 0) return service.healthyCount
   return service

@@ -5,13 +5,13 @@ import { EVERYBODY_MAX, LARGE_CROWD } from '@waiter/slots'
 /** With many routers, changed counts are sent at most this often. Routers need exact counts only for their metrics. */
 const INTERVAL_MS_MIN = 1_000
 const INTERVAL_MS_PER_SUBSCRIBER = 150
-/** In a large crowd, a change by less than this share of the instances waits this many intervals. */
+/** With many subscribers, a change of less than this share of the instances is delayed by this many intervals. */
 const SMALL_CHANGE = { share: 0.1, intervals: 4 }
 
 /** `soon` means that the update may be batched with the next message to the same router. */
 export type Urgency = 'now' | 'soon' | 'none'
 
-/** Decides when routers get a service's summary: a new state at once, new counts of instances at a limited rate. */
+/** Decides when routers get a service's summary: state changes immediately, instance counts at a limited rate. */
 export class SummaryThrottle {
   #trouble = ''
   #status = ''
@@ -20,7 +20,7 @@ export class SummaryThrottle {
   #requested = 0
   #sentAtMs: Millis = 0
 
-  /** A summary that is due counts as sent. */
+  /** Returns how urgently a summary must be sent. Unless the result is `none`, the summary is recorded as sent. */
   offer(
     summary: ServiceSummary,
     { routers, subscribers }: { readonly routers: number; readonly subscribers: number },

@@ -9,11 +9,11 @@ type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
  * change on this or other hosts.
  */
 export interface TrackedInstance extends InstanceRecord {
-  /** The record with the times of its host, for display. */
+  /** The original record with the host's own timestamps, for display. */
   readonly reported: InstanceRecord
 }
 
-/** @param known the previous state of the instance; changes since then are dated to the present */
+/** Converts a record to the leader's clock. @param known the previous state; changes since then get the current time */
 export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: TrackedInstance): TrackedInstance {
   if (known?.reported === record) return known
   const { startedAtMs, healthyAtMs, endedAtMs } = record
@@ -39,7 +39,7 @@ export function isEnded(record: InstanceRecord): boolean {
   return record.state === 'failed' || record.state === 'killed'
 }
 
-/** An instance cannot be stopped while its host or its platform is unreachable. */
+/** Returns true if the instance cannot be stopped because its host or platform is unreachable. */
 export function isOutOfReach(record: InstanceRecord | undefined): boolean {
   return (record?.hostContact !== undefined && !record.isRemovable) || record?.isPlatformDown === true
 }

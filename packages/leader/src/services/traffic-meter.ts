@@ -2,9 +2,9 @@ import type { Millis } from '@waiter/base'
 import type { Traffic } from '@waiter/scaling'
 import type { LoadFigures } from './router-load.ts'
 
-/** A report normally arrives within this time. Only that much of an overestimate is deducted from later traffic. */
+/** The usual maximum delay of a load report. It limits how much of an overestimate is deducted from later traffic. */
 const REPORT_DELAY_MS = 100
-/** A router's first report counts its latest request if that is no older than this. */
+/** The latest request in a router's first report counts as an arrival if it is no older than this. */
 const RECENT_MS = 1_000
 
 export interface MeteredTraffic extends Traffic {
@@ -12,7 +12,7 @@ export interface MeteredTraffic extends Traffic {
   readonly busySeconds: number
 }
 
-/** Sums over all routers. */
+/** The request counts of a service, summed over all routers. */
 interface Load {
   readonly outstanding: number
   readonly waiting: number
@@ -29,26 +29,28 @@ export class TrafficMeter {
   #arrivals = 0
   #outstandingBefore = 0
 
-  /** Counts the time up to now. Call it before the load changes. */
+  /** Accumulates request time up to now. Call it before the load changes. */
   advance({ outstanding, waiting }: Load, nowMs: Millis): void {
     this.#outstandingMs += outstanding * (nowMs - this.#atMs)
     this.#waitingMs += waiting * (nowMs - this.#atMs)
     this.#atMs = nowMs
   }
 
-  /** The totals of a first report are only a baseline, because they may include days under other leaders. */
+  /**
+   * Handles a router's first report. Its totals are only a baseline, because they may span days under other leaders.
+   */
   addFirst(row: LoadFigures & { readonly lastRequestMs: Millis }, wallMs: Millis): void {
     this.#arrivals += Math.max(row.outstanding, Math.abs(wallMs - row.lastRequestMs) < RECENT_MS ? 1 : 0)
   }
 
   add(before: LoadFigures, row: LoadFigures, elapsedMs: number): void {
-    // The totals start again if the router has forgotten the service in between.
+    // The totals restart at zero if the router has dropped the service since its last report.
     this.#arrivals += row.total < before.total ? row.total : row.total - before.total
     const countedMs = (row.outstandingMs ?? 0) - (before.outstandingMs ?? 0)
     if (countedMs > 0) this.#outstandingMs += countedMs - before.outstanding * elapsedMs
   }
 
-  /** The traffic since the last call. */
+  /** Returns the traffic since the last call. */
   take(load: Load, nowMs: Millis): MeteredTraffic {
     this.advance(load, nowMs)
     const traffic = {

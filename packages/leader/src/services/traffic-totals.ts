@@ -6,14 +6,14 @@ import type { LoadFigures } from './router-load.ts'
 /** Traffic snapshots are taken at this interval. Their retention defines "recent" when versions are compared. */
 const SNAPSHOT_EVERY_MS = 5_000
 const SNAPSHOTS_MAX = 12
-/** Shared until the first latency is counted. */
+/** The empty histogram that all services share until their first latency is recorded. */
 const NO_LATENCIES = new Array<number>(LATENCY_BUCKETS).fill(0)
 
 /** Cumulative request outcomes of a service, summed over all routers. */
 export class TrafficTotals implements TrafficFigures {
   finished = 0
   failed = 0
-  /** Since when most requests have failed, if they do. It moves on with each snapshot after which most succeeded. */
+  /** Since when most requests have been failing. It advances with every snapshot while most requests succeed. */
   failingSinceMs: Millis = 0
   #isFailing = false
   #refused = 0
@@ -21,12 +21,12 @@ export class TrafficTotals implements TrafficFigures {
   #nextSnapshotMs: Millis = Number.NEGATIVE_INFINITY
   #snapshots: readonly { readonly atMs: Millis; readonly figures: TrafficFigures; readonly refused: number }[] = []
 
-  /** Requests that failed or got no instance. */
+  /** The number of requests that failed or were rejected without reaching an instance. */
   get errors(): number {
     return this.failed + this.#refused
   }
 
-  /** Adds the difference between a router's new row and its previous row. */
+  /** Adds the difference between a router's new load report and its previous one. */
   absorb(before: LoadFigures | undefined, row: LoadFigures, nowMs: Millis): void {
     if (nowMs >= this.#nextSnapshotMs) this.#takeSnapshot(nowMs)
     this.finished += Math.max(0, row.finished - (before?.finished ?? 0))
@@ -66,7 +66,7 @@ export class TrafficTotals implements TrafficFigures {
     }
   }
 
-  /** The requests that ended since a moment within the last minute. */
+  /** Summarizes the requests that have ended since `sinceMs`, which must be within the last minute. */
   summarize(sinceMs: Millis): RecentTraffic {
     const first = this.#snapshots.find(({ atMs }) => atMs >= sinceMs)
     const refused = first === undefined ? 0 : this.#refused - first.refused
@@ -81,7 +81,7 @@ export class TrafficTotals implements TrafficFigures {
     }
   }
 
-  /** About the last minute of traffic; everything that is known, if that minute had fewer than `samplesMin` requests. */
+  /** Returns about the last minute of traffic, or all traffic if that minute had fewer than `samplesMin` requests. */
   recent(samplesMin: number): TrafficFigures {
     const oldest = this.#snapshots[0]
     const recent = oldest === undefined ? this.copy() : this.since(oldest.figures)

@@ -11,7 +11,7 @@ export function victimCandidatesOf(
 ): VictimCandidate[] {
   const inUseByInstance = service.loads.inUseByInstance()
   return service.reachable().map(record => {
-    // A draining host cannot wait for an idle moment. Running requests may finish, and no new ones come.
+    // Treat an instance on a draining host as idle, so that it is removed now. Its running requests may still finish.
     const inUse = record.hostDrains ? 0 : (inUseByInstance.get(record.instanceId) ?? 0)
     return {
       instanceId: record.instanceId,

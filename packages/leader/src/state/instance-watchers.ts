@@ -2,7 +2,7 @@ import { type ServiceId, WaiterError } from '@waiter/base'
 import { fillPiece, type InstancesChange, PIECE_SIZE, WHOLE_SIZE } from '@waiter/protocol'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** One watcher per router is enough; more are refused. */
+/** The limit on watchers. Each router needs only one. */
 const WATCHERS_MAX = 1_000
 
 type ServiceInstances = InstancesChange['services'][number]
@@ -22,14 +22,14 @@ export interface InstanceWatcher {
 interface Watching {
   readonly watcher: InstanceWatcher
   readonly dirty: Set<ServiceId>
-  /** It has not received the full list yet. */
+  /** True until the watcher has received the full list. */
   isNew: boolean
   isBlocked: boolean
 }
 
 /**
- * Tells watchers which instances are healthy. Events only mark services as changed. Once per turn, each watcher gets
- * the latest state of the marked services, so a slow reader gets fewer updates instead of a backlog.
+ * Notifies watchers of the healthy instances. Events only mark services as changed. Once per event loop turn, each
+ * watcher gets the latest state of the marked services, so a slow reader gets fewer updates instead of a backlog.
  */
 export class InstanceWatchers {
   readonly #services: ReadonlyMap<ServiceId, ManagedService>
@@ -44,7 +44,7 @@ export class InstanceWatchers {
     this.#soon = soon
   }
 
-  /** @returns a function that ends the watch */
+  /** Adds a watcher. @returns a function that ends the watch */
   add(watcher: InstanceWatcher): () => void {
     if (this.#watching.size >= WATCHERS_MAX)
       throw new WaiterError('too many watches of instances', { code: 'WTR_TOO_MANY_WATCHERS', status: 503 })
@@ -57,7 +57,7 @@ export class InstanceWatchers {
     }
   }
 
-  /** Something about this service's instances may have changed. This costs nothing without watchers. */
+  /** Marks a service whose instances may have changed. Does nothing if there are no watchers. */
   mark(serviceId: ServiceId): void {
     if (this.#watching.size === 0) return
     this.#marked.add(serviceId)

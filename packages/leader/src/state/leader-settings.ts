@@ -13,16 +13,16 @@ export interface LeaderSettings {
   readonly routerDeadAfterMs: number
   /** A removed instance may finish its requests for this long. */
   readonly drainTimeoutMs: number
-  /** A new leader stops no instance for this long, so that live routers have time to report. */
+  /** A new leader does not stop any instance for this long, so that live routers have time to report. */
   readonly settleMs: number
   /** The minimum time from SIGTERM to SIGKILL. A service may ask for more with `termination-grace-period-secs`. */
   readonly killGraceMsMin: number
-  /** Failures in a row after which an instance is replaced. */
+  /** The number of consecutive failures after which an instance is replaced. */
   readonly suspectAfterFailures: number
   readonly deploymentError: DeploymentErrorConfig
   readonly brokenService: BrokenServiceConfig
   readonly limits: ScaleLimits
-  /** Absent: the leader starts whatever policies ask for. */
+  /** The cluster's capacity and quotas. If absent, the leader starts as many instances as the policies request. */
   readonly capacity?: CapacityConfig | undefined
   readonly succession: SuccessionSettings
 }

@@ -8,13 +8,13 @@ import {
   withoutMember,
 } from '@waiter/base'
 
-/** `counts`: only the numbers of instances have changed. `routing`: a request would need the change. */
+/** The kind of a postponed change: `counts` affects only instance counts, and `routing` affects requests. */
 export type PostponedChange = 'counts' | 'routing'
 
 /** The services whose changes have not been sent to one router yet. Each is either due or postponed. */
 export class PendingServices {
   #due: ReadonlySet<ServiceId> = NO_MEMBERS
-  /** The oldest first. */
+  /** The postponed changes, oldest first. */
   #postponed: ReadonlyMap<ServiceId, PostponedChange> = NO_ENTRIES
 
   get due(): ReadonlySet<ServiceId> {

@@ -4,25 +4,25 @@ import type { ManagedService } from '../services/managed-service.ts'
 
 /** The limit on services per call, so that a call does not delay the leader's other work. */
 const PAGE_ROWS_MAX = 1_000
-/** Services whose figures alone have changed take turns at this rate. It bounds the cost of a busy cluster. */
+/** The update rate for services of which only the statistics have changed. It bounds the cost in a busy cluster. */
 export const FIGURE_ROWS_PER_SECOND = 200
 /** The lower update rate for calm services: those with steady load, no queue and no new errors. */
 export const CALM_ROWS_PER_SECOND = 20
-/** A row of this age is not calm any more, because its figures are those of the last minute. */
+/** A row of this age is refreshed at the normal rate, because its statistics cover only the last minute. */
 const CALM_MS_MAX = 60_000
 const FIGURE_ROWS_MIN = 20
-/** The pause between two searches for changes grows with their cost: a second for 10,000 services. */
+/** The pause between two scans for changes grows with the number of services: one second for 10,000. */
 const PAUSE_MS_PER_SERVICE = 0.1
-/** The last minute's figures age in steps of this length, even without traffic. */
+/** The statistics of the last minute are refreshed at this interval, even without traffic. */
 const AGING_MS = 5_000
-/** After so many removals a new feed begins, because each one leaves an entry. */
+/** The feed is replaced after this many removals, because each removal leaves a tombstone entry. */
 const REMOVALS_MAX = 10_000
 const MS_PER_SECOND = 1_000
 
 interface Entry {
   readonly id: ServiceId
   readonly revision: number
-  /** Undefined: the service was removed. */
+  /** The serialized status, or undefined if the service was removed. */
   readonly json: string | undefined
   /** The service's event count when this entry was rendered. */
   readonly events: number | undefined
@@ -30,19 +30,19 @@ interface Entry {
   readonly sources: unknown
   readonly atMs: Millis
   readonly agesAtMs: Millis
-  /** The result of `outlineOf` when the entry was rendered. Undefined unless the service was calm. */
+  /** The result of `outlineOf` when the entry was rendered. Undefined unless the service was running steadily. */
   readonly outline: string | undefined
 }
 
-/** Numbers the changes of services' statuses. A change is rendered once, however many routers read it. */
+/** Assigns revisions to changes of service status. Each change is serialized once, however many routers read it. */
 export class StatusFeed {
   readonly #epoch: string
   readonly #services: ReadonlyMap<ServiceId, ManagedService>
   readonly #describe: (id: ServiceId) => ServiceStatus | undefined
-  /** In the order of their revisions. */
+  /** The entries, ordered by revision. */
   readonly #entries = new Map<ServiceId, Entry>()
   readonly #due: Set<ServiceId>
-  /** Services with new figures, in the order of their turns. */
+  /** The services with changed statistics, in the order in which they will be updated. */
   readonly #queued = new Set<ServiceId>()
   readonly #calm = new Set<ServiceId>()
   #revision = 0
@@ -70,7 +70,7 @@ export class StatusFeed {
     this.#due.add(id)
   }
 
-  /** @returns JSON of `StatusChanges` */
+  /** Returns the changes after the cursor, as JSON of `StatusChanges`. */
   read(cursor: StatusCursor, nowMs: Millis): string {
     if (nowMs >= this.#searchedAtMs + this.#services.size * PAUSE_MS_PER_SERVICE) this.#search(nowMs)
     for (const id of take(this.#due, PAGE_ROWS_MAX)) this.#update(id, nowMs)
@@ -139,7 +139,7 @@ function outlineOf({ requested, loads, traffic, successions }: ManagedService): 
   return `${requested} ${loads.waiting} ${Math.clz32(loads.outstanding >> 1)} ${traffic.errors} ${successions.size}`
 }
 
-/** Removes the first ids from the set. */
+/** Removes and returns the first `count` ids of the set. */
 function take(ids: Set<ServiceId>, count: number): readonly ServiceId[] {
   const taken: ServiceId[] = []
   for (const id of ids) {

@@ -15,7 +15,7 @@ const FEED_UNUSED_MS = 60_000
 const RECENT_MS = 60_000
 const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
 
-/** Tells routers what runs and why, also for services that have stopped. It describes services only when it is asked. */
+/** Reports the status of running and stopped services to routers. Statuses are computed only on demand. */
 export class StatusReporter {
   readonly #state: LeaderState
   readonly #stopped = new Map<ServiceId, ServiceStatus>()
@@ -28,7 +28,7 @@ export class StatusReporter {
     this.#state = state
   }
 
-  /** @returns JSON of `StatusChanges` */
+  /** Returns the changes after the cursor, as JSON of `StatusChanges`. */
   read(cursor: StatusCursor): string {
     const { services, options, clock } = this.#state
     if (this.#feed === undefined || this.#feed.isWornOut) {
@@ -40,7 +40,7 @@ export class StatusReporter {
     return this.#feed.read(cursor, clock.nowMs())
   }
 
-  /** Unknown services are left out. */
+  /** Returns the status, instances and history of the given services. Unknown services are omitted. */
   explain(serviceIds: readonly ServiceId[]): readonly ServiceDetails[] {
     const { services, clock } = this.#state
     return serviceIds.flatMap(id => {
@@ -51,7 +51,7 @@ export class StatusReporter {
     })
   }
 
-  /** Records what a review has found. */
+  /** Records the result of a review in the service's journal. */
   reviewed(service: ManagedService, nowMs: Millis): void {
     const { journal, healthyCount, lastDecision } = service
     const state = stateOf(healthyCount, service.requested, service.problem !== null)
@@ -70,7 +70,7 @@ export class StatusReporter {
     const cause = asSentence(service.deletion?.reason ?? 'The platform no longer has it')
     service.journal.note('service-stopped', cause, clock)
     const last = this.#describe(service)
-    // Unless a user has dealt with it, its next start will probably fail, too.
+    // A failing service that was deleted automatically will probably fail again, so it still needs attention.
     const hasFailed = service.problem !== null && service.deletion?.isRevocable === true
     const status: ServiceStatus = {
       ...last,

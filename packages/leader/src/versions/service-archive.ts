@@ -5,7 +5,7 @@ import type { KeyValueStore } from '@waiter/store'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Takeover } from '../services/succession.ts'
 
-/** Where service definitions live in the store. */
+/** The key prefix of service definitions in the store. */
 export const SERVICE_PREFIX = 'services/'
 
 /** The stored record of a service. It adds what the scheduler does not keep: the tokens that refer to the service. */
@@ -18,8 +18,8 @@ interface ArchivedService {
 }
 
 /**
- * Writes service definitions to the store, in the background: starting an instance never waits for it, since the
- * scheduler keeps what it needs itself.
+ * Writes service definitions to the store in the background. Instance starts never wait for these writes, because the
+ * scheduler stores the data that it needs.
  */
 export class ServiceArchive {
   readonly #store: KeyValueStore

@@ -16,7 +16,7 @@ import { TokenKnowledge } from './token-knowledge.ts'
  */
 export class ServiceVersions {
   readonly successions: SuccessionController
-  /** Tokens of services that do not run. */
+  /** The token references of services that are not running. */
   readonly history: ReferenceHistory = new ReferenceHistory()
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
@@ -46,7 +46,7 @@ export class ServiceVersions {
     this.successions = new SuccessionController(state, this.#knowledge, this.#archive)
   }
 
-  /** Follows tokens and withdrawals until `stop`. */
+  /** Watches tokens and withdrawals until `stop` is called. */
   async run(): Promise<void> {
     void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())
     await Promise.all([this.#knowledge.run(), this.#statusPages.run()])
@@ -62,7 +62,9 @@ export class ServiceVersions {
     return this.#statusPages.find(service)
   }
 
-  /** The live tokens that lead to a service: none if it is used on the fly, undefined if none is known. */
+  /**
+   * Returns the existing tokens that refer to a service: empty if it is used on the fly, undefined if none is known.
+   */
   tokensOf({ references }: ManagedService): readonly TokenRecord[] | undefined {
     if (references.isOnTheFly) return []
     const tokens = references.tokenNames.flatMap(name => this.#knowledge.findLive(name) ?? [])
@@ -79,7 +81,7 @@ export class ServiceVersions {
     this.#statusPages.stop()
   }
 
-  /** A service was reached through these tokens, or on the fly. */
+  /** Records that a request has reached a service through these tokens, or on the fly. */
   addReference(service: ManagedService, sourceTokens: readonly SourceToken[], isNewService: boolean): void {
     if (isNewService) service.references.addOthers(this.history.take(service.id))
     const isNews = service.references.add(sourceTokens)
@@ -96,7 +98,7 @@ export class ServiceVersions {
     })
   }
 
-  /** @returns how many instances the successor needs */
+  /** Starts or continues a rollout. @returns how many instances the successor needs */
   want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService): number {
     return this.successions.want(request, successor, predecessor, this.#state.clock.nowMs())
   }

@@ -42,7 +42,7 @@ export class StalenessTracker {
     return this.#servicesByToken.get(token) ?? []
   }
 
-  /** A token has changed. @returns services that are to be reviewed */
+  /** Handles a token change. @returns the services that must be reviewed */
   tokenChanged(token: string): readonly ManagedService[] {
     const services = [...(this.#servicesByToken.get(token) ?? [])]
     for (const service of services) if (!this.#dueAt.has(service)) this.#dueAt.set(service, 0)
@@ -85,7 +85,7 @@ export class StalenessTracker {
 export function wantsSuccessor(service: ManagedService, nowMs: Millis): boolean {
   if (service.staleness === undefined || service.isWithdrawn) return false
   if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
-  // A version's last requests fall between two checks. They must not start an idle successor at a much later review.
+  // Ignore requests that arrived just after the last check. They must not start an idle successor much later.
   const isCovered = service.succeededAtMs > 0 && service.lastUsedMs < service.succeededAtMs + SUCCESSOR_EVERY_MS
   if (isCovered) return false
   service.succeededAtMs = nowMs

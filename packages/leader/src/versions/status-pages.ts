@@ -15,7 +15,7 @@ import { changeRecord } from './change-record.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** The result is written later, so that the write does not delay the first request. */
+/** The delay before a detection result is stored, so that the write does not slow down the first request. */
 const LEARN_DELAY_MS = 1_000
 /** The limit on services whose result is kept in memory, independently of a token. */
 const SHOWN_MAX = 1_000

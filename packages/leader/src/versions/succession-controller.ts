@@ -33,7 +33,7 @@ export class SuccessionController {
   want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService, nowMs: Millis): number {
     const { log } = this.#state
     const known = successor.successions.get(predecessor.id)
-    // A newer version of the token that describes the withdrawn service again is a new try.
+    // Reuse the rollout only for the same token version. A newer version retries even a withdrawn service.
     if (known !== undefined && known.request.version === request.version) {
       known.restart(this.#state.settings.succession, nowMs)
       this.#state.touch(successor)
@@ -55,7 +55,10 @@ export class SuccessionController {
     return wanted
   }
 
-  /** Continues a probation of an earlier leader. A new succession would send requests back to the predecessor first. */
+  /**
+   * Resumes an earlier leader's evaluation of a new version. A new rollout would first send requests back to the
+   * predecessor.
+   */
   resume(successor: ManagedService, { atMs, ...request }: Takeover): void {
     const { services, clock, settings, startedAtMs } = this.#state
     const predecessor = services.get(request.predecessorId)
@@ -112,7 +115,7 @@ export class SuccessionController {
     this.#state.publish(service)
   }
 
-  /** @returns true when the version was withdrawn */
+  /** Withdraws the new version if it performs badly. @returns true if the version is withdrawn */
   #judge(service: ManagedService, succession: Succession, nowMs: Millis): boolean {
     if (succession.isWithdrawn || !succession.request.withdrawIfBad) return succession.isWithdrawn
     const verdict = succession.judge(this.#state.settings.succession, nowMs)

@@ -27,7 +27,7 @@ export interface TokenKnowledgeOptions {
   readonly log: Logger
 }
 
-/** What the leader knows of tokens: their records, and which of their versions were withdrawn. */
+/** The leader's cache of token records and of their withdrawn versions. */
 export class TokenKnowledge {
   readonly #options: TokenKnowledgeOptions
   readonly #tokens: StoreMirror<() => TokenRecord | undefined>
