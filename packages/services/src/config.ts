@@ -5,15 +5,15 @@ import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from
  * parameter.
  */
 export interface ServicesConfig {
-  /** This cluster's name: `root` of tokens created here, `WAITER_CLUSTER` of instances. */
+  /** This cluster's name. It is the `root` of tokens created here, and `WAITER_CLUSTER` in instances. */
   readonly clusterName: string
-  /** What every service id begins with, for example `waiter-service-`. */
+  /** The prefix of every service id, for example `waiter-service-`. */
   readonly servicePrefix: string
-  /** Lower-case host names under which Waiter's own API answers; none of them can be a token. */
+  /** The lower-case host names of Waiter's own API. They cannot be used as token names. */
   readonly waiterHostnames: readonly string[]
   /**
-   * The machine's lower-case name, if it is not in `waiterHostnames`. Waiter's API also answers under this name, unless
-   * a token already has it. Other programs share the name.
+   * The machine's lower-case name, if it is not in `waiterHostnames`. Waiter's API is also served under this name,
+   * unless a token already has it. Other programs share the name.
    */
   readonly machineHostname?: string | undefined
   readonly defaults: DefaultedParameters
@@ -23,14 +23,14 @@ export interface ServicesConfig {
   readonly chosenDefaults?: readonly string[]
   /** The upper limit of each parameter: a number's value, or a string's length in characters. */
   readonly constraints: Readonly<Partial<Record<ParameterName, { readonly max: number }>>>
-  /** Named sets of defaults, chosen with the parameter `profile`. May hold token metadata defaults as well. */
+  /** Named sets of defaults, selected with the parameter `profile`. They may include defaults for token metadata. */
   readonly profiles: Readonly<Record<string, Profile>>
   /** The first mapping whose pattern matches the whole service name gives the metric group. */
   readonly metricGroupMappings: readonly MetricGroupMapping[]
   readonly token: TokenConfig
-  /** `x-waiter-*` headers (without the prefix) that end a request with 400. */
+  /** The `x-waiter-*` headers (without the prefix) for which a request is rejected with 400. */
   readonly unsupportedHeaders: readonly string[]
-  /** Services may name a `namespace` that is not their user's; the scheduler says which ones they may use. */
+  /** If true, services may use a `namespace` other than their user's. The scheduler decides which ones are allowed. */
   readonly hasSharedNamespaces?: boolean
   /** The names that the parameter `scheduler` can select. Default: `process`. */
   readonly platforms?: readonly string[]
@@ -48,18 +48,18 @@ export interface MetricGroupMapping {
 export interface TokenConfig {
   /** How many former versions a token keeps. */
   readonly historyLengthMax: number
-  /** Live tokens one owner may have. */
+  /** The maximum number of live (not deleted) tokens per owner. */
   readonly liveTokensPerOwnerMax: number
-  /** Bytes that all tokens of one owner may have in the store, former versions included. */
+  /** The maximum stored size of all tokens of one owner, including their former versions. */
   readonly storedBytesPerOwnerMax: number
   /** Tokens updated after this moment with `service-mapping: default` are treated as `exclusive` (ms since the epoch). */
   readonly exclusivePromotionStartTimeMs: number
-  /** Which cluster a token created through this request host belongs to; other hosts: `clusterName`. */
+  /** Maps a request's host to the cluster of tokens created through it. Other hosts use `clusterName`. */
   readonly clusterByHost: Readonly<Record<string, string>>
   readonly defaults: TokenDefaults
 }
 
-/** Token metadata that applies when neither token nor profile says otherwise. */
+/** The token metadata that applies if neither the token nor its profile sets a value. */
 export interface TokenDefaults {
   readonly 'fallback-period-secs': number
   readonly 'https-redirect': boolean

@@ -12,8 +12,11 @@ export const STORE_PREFIXES = {
   statusPages: 'status-pages/',
 } as const
 
-/** Host name → the tokens that were created last for it. It is written together with a token, and is in no snapshot. */
+/**
+ * Maps a host name to the tokens most recently created for it. The key is written together with a token, and is not
+ * included in snapshots.
+ */
 export const TOKEN_GATE_PREFIX = 'token-gates/'
 
-/** What clusters share if they keep their tokens in Redis. All other keys belong to one cluster. */
+/** The key prefixes that clusters share if they keep their tokens in Redis. All other keys belong to one cluster. */
 export const SHARED_PREFIXES: readonly string[] = [STORE_PREFIXES.tokens, TOKEN_GATE_PREFIX]

@@ -8,10 +8,10 @@ import { listed } from './values/map-checks.ts'
 import { compilePattern } from './values/pattern.ts'
 
 /**
- * Judges a deployment's configuration once, at the start: defaults, profiles, metric groups, history length. Everything else in
- * this package relies on it.
+ * Validates the configuration once at startup: defaults, profiles, metric groups and history length. The rest of this
+ * package assumes a valid configuration.
  *
- * @returns every problem as a sentence that names the place in the configuration
+ * @returns a sentence for each problem, which names its place in the configuration
  */
 export function validateServicesConfig(config: ServicesConfig): Result<undefined, readonly string[]> {
   const problems = [
@@ -30,7 +30,7 @@ export function validateServicesConfig(config: ServicesConfig): Result<undefined
   return problems.length === 0 ? ok(undefined) : err(problems)
 }
 
-/** A token's value holds its whole history, and values of the store are bounded. */
+/** The history is limited because it is stored inside the token's value, and the store limits the size of values. */
 export const HISTORY_LENGTH_MAX = 10
 
 function findDefaultsProblems(config: ServicesConfig): string[] {

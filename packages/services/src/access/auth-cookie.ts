@@ -7,7 +7,9 @@ export interface AuthCookie {
   readonly webToken: string | undefined
   /** How the user authenticated. Undefined if release 0.1.0 issued the cookie. */
   readonly proof: string | undefined
-  /** The token's host on which a browser got the cookie. It is valid only there. Undefined: it is valid on every host. */
+  /**
+   * The token host on which a browser received the cookie; the cookie is valid only there. Undefined means any host.
+   */
   readonly host: string | undefined
 }
 
@@ -74,12 +76,12 @@ function isTime(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }
 
-/** The value of a cookie in a `cookie` header; of several with the name, the first. */
+/** Returns the value of the first cookie with this name in a `cookie` header. */
 export function findCookie(header: string, name: string): string | undefined {
   return findCookies(header, name).next().value
 }
 
-/** All values of cookies with this name: browsers send those of parent domains and of other paths as well. */
+/** Yields all values of cookies with this name. Browsers also send the cookies of parent domains and other paths. */
 export function* findCookies(header: string, name: string): Generator<string, undefined> {
   for (let at = header.indexOf(name); at >= 0; at = header.indexOf(name, at + 1)) {
     const equals = skipBlanks(header, at + name.length, 1)

@@ -3,16 +3,16 @@ import type { Discovery } from '../request/descriptor.ts'
 import { datesFromFirstRelease, isOfFirstRelease } from '../tokens/token.ts'
 
 /**
- * Whose credentials a service finds in `authorization`: Waiter's, the client's, or the client's if there are any and
- * otherwise Waiter's.
+ * Whose credentials a service receives in `authorization`: Waiter's, the client's, or the client's with Waiter's as the
+ * fallback.
  */
 export type AuthorizationMode = 'waiter' | 'client' | 'client-or-waiter'
 
 /**
- * Chooses what a service finds in `authorization` (rule V1). Release 0.1.0 always sent Waiter's credentials there, so a
- * service that may have been written for it still gets them in place of a missing header.
+ * Chooses which credentials a service receives in `authorization` (rule V1). Release 0.1.0 always sent Waiter's
+ * credentials there, so a service that may have been written for it still gets them in place of a missing header.
  *
- * @param header `x-waiter-forward-authorization`, which counts only for a service without tokens
+ * @param header `x-waiter-forward-authorization`, which applies only to a service without tokens
  */
 export function chooseAuthorizationMode(
   { metadata, records }: Pick<Discovery, 'metadata' | 'records'>,

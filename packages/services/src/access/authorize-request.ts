@@ -6,7 +6,7 @@ import { actsAsOwner, type DescriptionSource } from './env-access.ts'
 const ADMINISTRATOR_ADVICE =
   'To name another user in x-waiter-run-as-user, set entitlement-config.simple.administrators-act-for-others.'
 
-/** May the requester start and use this service? Refusals are 403 with the reason. */
+/** Checks that the requester may start and use this service. A refusal is a 403 with the reason. */
 export function authorizeRequest(
   descriptor: Pick<Descriptor, 'isAuthenticationDisabled' | 'isPreauthorized' | 'effective'> &
     Partial<Pick<Descriptor, 'runAsUserSource' | 'discovery'>>,
@@ -33,8 +33,8 @@ export function authorizeRequest(
 }
 
 /**
- * Headers and other tokens can replace the users that a token names, so each token must also admit the requester by
- * itself. That holds for its editor and for administrators, too. Only its owner may always build on it.
+ * Checks that one token admits the requester on its own, because headers and other tokens can replace the users that it
+ * names. The check also applies to the token's editor and to administrators. Only the owner is exempt.
  */
 function refuseSource(
   source: DescriptionSource,

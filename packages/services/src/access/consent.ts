@@ -17,7 +17,7 @@ export function writeConsent(grant: ConsentGrant): ConsentContent {
     : ['token', grant.issuedAtMs, grant.token, grant.owner]
 }
 
-/** @returns undefined for anything that `writeConsent` did not make */
+/** Parses the content of a consent cookie. Returns undefined unless it has the format of `writeConsent`. */
 export function readConsent(content: unknown): ConsentGrant | undefined {
   if (!Array.isArray(content)) return undefined
   const [mode, issuedAtMs, name, owner] = content as readonly unknown[]
@@ -28,7 +28,7 @@ export function readConsent(content: unknown): ConsentGrant | undefined {
   return undefined
 }
 
-/** Does the grant cover this service of this token, now? */
+/** Returns true if the grant covers this service of this token and has not expired. */
 export function isConsentGiven(
   grant: ConsentGrant,
   request: {
@@ -56,7 +56,7 @@ export interface ConsentPost {
   readonly requestedWith: string | undefined
   readonly mode: string | undefined
   readonly serviceId: string | undefined
-  /** The service as it would be computed now; undefined when the host names no token. */
+  /** The id of the service that the host currently resolves to. Undefined if the host names no token. */
   readonly expectedServiceId: string | undefined
 }
 

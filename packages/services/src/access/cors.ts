@@ -5,24 +5,24 @@ import type { CorsRule } from '../tokens/token.ts'
 export type CorsPolicy =
   | { readonly kind: 'allow-all' }
   | { readonly kind: 'deny-all' }
-  /** The same origin, and origins that match one of the patterns as a whole. */
+  /** Allows the same origin, and origins that fully match one of the patterns. */
   | { readonly kind: 'patterns'; readonly allowedOrigins: readonly string[] }
-  /** The same origin, and what the token's `cors-rules` allow. */
+  /** Allows the same origin, and requests that match the token's `cors-rules`. */
   | { readonly kind: 'token-parameter' }
 
-/** A request that a browser sent from a page of some origin. */
+/** A browser request, with the fields that the CORS check needs. */
 export interface CorsRequest {
   readonly origin: string
   /** The scheme of the request itself: `http` or `https`. */
   readonly scheme: string
-  /** Host with port, as sent. */
+  /** The host and port, as the client sent them. */
   readonly authority: string
   readonly path: string
   /** The request's method. For a preflight, this is the requested method. */
   readonly method: string
   /** The `cors-rules` of the token that the request names. */
   readonly rules: readonly CorsRule[] | undefined
-  /** `sec-fetch-site`: what the browser itself says of the page. No page can set it. */
+  /** The `sec-fetch-site` header, which the browser sets and a page cannot forge. */
   readonly fetchSite?: string | undefined
 }
 
@@ -33,7 +33,7 @@ export type CorsVerdict =
 const ALL_METHODS = ['CONNECT', 'DELETE', 'GET', 'HEAD', 'OPTIONS', 'PATCH', 'POST', 'PUT', 'TRACE']
 const ALLOWED: CorsVerdict = { isAllowed: true, methods: ALL_METHODS }
 
-/** May a page of this origin send this request? */
+/** Decides whether the CORS policy allows this request. */
 export function judgeCors(policy: CorsPolicy, request: CorsRequest): CorsVerdict {
   switch (policy.kind) {
     case 'allow-all':
@@ -51,8 +51,8 @@ export function judgeCors(policy: CorsPolicy, request: CorsRequest): CorsVerdict
 }
 
 /**
- * May a browser go from a page of another origin to this one, by a form that it posts? Logins (SAML, OpenID's `form_post`)
- * and payments come back like that. The page that posts cannot read the answer.
+ * Returns true if a page of another origin may submit a form to this one. Logins (SAML, OpenID's `form_post`) and
+ * payments return to the application this way. The submitting page cannot read the response.
  *
  * @param isOpen the token disables authentication, so the service gets no identity
  */
@@ -60,7 +60,7 @@ export function allowsFormPost(policy: CorsPolicy, request: CorsRequest, isOpen:
   return policy.kind !== 'deny-all' && (isOpen || judgeByRules(request).isAllowed)
 }
 
-/** The rule that would allow this request, and no other path or method; for a path that is too long, every path. */
+/** Builds a rule that allows only this origin, path and method. If the path is too long, the rule allows every path. */
 export function ruleFor({ origin, path, method }: Pick<CorsRequest, 'origin' | 'path' | 'method'>): CorsRule {
   const target = escapePattern(path)
   const isPattern = compilePattern(target).ok

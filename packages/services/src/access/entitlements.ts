@@ -1,6 +1,6 @@
 /**
- * Who may do what. A subject is a principal (`alice@example.com`) or the name that tokens call a user (`alice`); owners
- * and users that something runs as are such names.
+ * Decides what each user may do. A subject is a principal (`alice@example.com`) or a user name as tokens spell it
+ * (`alice`). Owners and run-as users are user names.
  */
 export interface Entitlements {
   /** Returns the user name by which descriptions and tokens refer to a subject. */
@@ -14,16 +14,16 @@ export interface Entitlements {
   mayAdminister(subject: string): boolean
 }
 
-/** Any principal could use this name before an `@`, but on a host this account has every privilege. */
+/** Anyone could have a principal such as `root@example.com`, but on a host this account has every privilege. */
 const SUPERUSER = 'root'
 /** In descriptions this name means every user, but `*@example.com` is a valid address. */
 const EVERY_USER = '*'
 
 /**
- * Names users by their principals.
+ * Creates a function that maps a principal to a user name.
  *
- * @param domain its users are named without it; others keep their domain. If undefined, every domain is dropped, unless
- *   the name would become root.
+ * @param domain the trusted domain, which is stripped from its users' names; other users keep their domain. If
+ * undefined, every domain is stripped, unless the name would become root.
  */
 export function createUserNames(domain: string | undefined): (principal: string) => string {
   const trusted = domain?.toLowerCase()
@@ -38,9 +38,10 @@ export function createUserNames(domain: string | undefined): (principal: string)
 }
 
 /**
- * Users manage and run as themselves; administrators manage and start everybody's services.
+ * Creates entitlements in which users manage and run only their own services, and administrators manage and start
+ * everybody's.
  *
- * @param administrators principals; one without a domain is also who has this name in the trusted domain
+ * @param administrators principals; an entry without a domain also matches that name in the trusted domain
  */
 export function createSimpleEntitlements(
   administrators: readonly string[] = [],

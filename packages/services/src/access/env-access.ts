@@ -13,14 +13,14 @@ export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'scheduler']
 /** Parameters that give a pod credentials. They follow the same rule as `env`. */
 const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-account'] as const
-/** What changes a pod's program or its node. Even an empty value does, because it replaces the token's value. */
+/** The parameters that change a pod's program or node. Even an empty value counts, as it replaces the token's value. */
 const WHAT_PODS_RUN = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
 
 /** A token or service that contributes to a request's description. */
 export interface DescriptionSource {
   /** A token as it is stored, or the core description of a service that is named by its id. */
   readonly description: PreviousToken
-  /** Absent for a service. */
+  /** The token's owner. Absent if the source is a service. */
   readonly owner?: string | undefined
 }
 
@@ -30,14 +30,14 @@ export interface SourceHeaders {
   readonly params: JsonObject
 }
 
-/** Who asks for a service, and as whom it would run. */
+/** The user who requests a service, and the user that the service would run as. */
 export interface Recipient {
   readonly requester: string | undefined
   readonly runAsUser: unknown
   readonly entitlements: Entitlements
 }
 
-/** May a user read the values of a token's variables? Every user who can change its command may. */
+/** Returns true if a user may read the values of a token's variables. Anyone who can change its command may. */
 export function mayReadTokenEnv(
   subject: string | undefined,
   token: PreviousToken & { readonly owner?: string },
@@ -49,7 +49,7 @@ export function mayReadTokenEnv(
   return token['run-as-user'] === entitlements.nameOf(subject)
 }
 
-/** May a user look inside a service: the values of its variables, what its instances write? */
+/** Returns true if a user may inspect a service, that is, read its variables and the output of its instances. */
 export function mayInspect(
   subject: string | undefined,
   description: PreviousToken,
@@ -63,8 +63,8 @@ export function mayInspect(
 }
 
 /**
- * Removes the `env` and the pod credentials of those sources that do not give them to this service. What the headers
- * set stays as it is.
+ * Removes the `env` and pod credentials of every source that must not share its secrets with this service. Values set
+ * by headers are kept.
  *
  * @param merged the parameters of all sources and of the headers
  */
@@ -86,7 +86,10 @@ export function withholdSecrets(
   return given
 }
 
-/** Secrets are meant for the program and the account that their owner chose. Only the owner may take them to another account. */
+/**
+ * Returns true if a source shares its secrets with this service. Secrets are meant for the program and the account that
+ * their owner chose. Only the owner may use them with another account.
+ */
 function givesSecrets(source: DescriptionSource, isOverridden: boolean, recipient: Recipient): boolean {
   const { requester, runAsUser, entitlements } = recipient
   const named = source.description['run-as-user'] ?? '*'
@@ -98,7 +101,10 @@ function givesSecrets(source: DescriptionSource, isOverridden: boolean, recipien
   return isOwnAccount && actsAsOwner(requester, source, entitlements)
 }
 
-/** Does a user own this source? An administrator who acts for others, as the user of `one-user` does, counts as its owner. */
+/**
+ * Returns true if a user owns this source. An administrator who acts for others, such as the user in `one-user` mode,
+ * counts as its owner.
+ */
 export function actsAsOwner(
   subject: string | undefined,
   source: DescriptionSource,
@@ -159,7 +165,7 @@ function ownerOf({ description, owner }: DescriptionSource): string | undefined 
   return owner ?? description['run-as-user']
 }
 
-/** The other users whose variables a service has. */
+/** Lists the users, other than the run-as user, who own variables of this service. */
 export function envOwnersOf({ env }: PreviousToken): readonly string[] {
   const owners = env?.[ENV_OWNER_VARIABLE]
   return owners === undefined ? [] : owners.split(',')

@@ -1,23 +1,24 @@
 /**
- * What a request may name under which host name. Two kinds of pages are the threat. A page on a token's host belongs to
- * the token's owner, but the browser adds its visitor's login. A page whose name an attacker has pointed to Waiter (DNS
- * rebinding) is same-origin with whatever Waiter answers under that name.
+ * The kind of host name that a request was sent to, which limits the tokens and services that it may name. This defends
+ * against two kinds of pages. A page on a token's host is written by the token's owner, but the browser adds the
+ * visitor's login. A page whose name an attacker has pointed at Waiter (DNS rebinding) is same-origin with everything
+ * that Waiter serves under that name.
  */
 
 export type HostKind =
-  /** One of Waiter's own names, or an address. */
+  /** One of Waiter's own host names, or an IP address. */
   | 'waiter'
-  /** The host of a token, also of a deleted one: its pages may still be open. */
+  /** The host of a token. Deleted tokens count too, because their pages may still be open in a browser. */
   | 'token'
   | 'other'
 
 /** The kinds of things that a request can name besides the token of its host. */
 export type Naming =
-  /** A service by `x-waiter-token`, or only the id of a service. */
+  /** The request selects a service with `x-waiter-token`, or asks only for a service id. */
   | 'service'
-  /** A service that its headers describe or change. */
+  /** The request's headers describe or modify a service. */
   | 'description'
-  /** A token that it wants to read. */
+  /** The request reads a token. */
   | 'record'
 
 export type Credential =
@@ -27,12 +28,12 @@ export type Credential =
   | 'key'
   /** A cookie that was issued to a browser on a token's host. */
   | 'host-cookie'
-  /** None, or one that proves nothing about the sender, such as the one user or a trusted header. */
+  /** No credential, or one that proves nothing about the sender, as in one-user mode or with a trusted header. */
   | 'other'
 
 export interface Sender {
   readonly isBrowser: boolean
-  /** Its `origin` is Waiter itself, or is listed in `cors-config.patterns.allowed-origins`. */
+  /** The request's `origin` is Waiter itself, or is listed in `cors-config.patterns.allowed-origins`. */
   readonly isTrustedOrigin: boolean
   readonly credential: Credential
 }
@@ -56,17 +57,18 @@ export function judgeNaming(
   return hasKey || isPrivate ? 'allowed' : 'foreign-name'
 }
 
-/** May a page that Waiter does not trust have sent the request, with a login that the browser added? */
+/** Returns true if the request may come from an untrusted page, with credentials that the browser added. */
 export function isUntrustedPage({ isBrowser, isTrustedOrigin, credential }: Sender): boolean {
   return (isBrowser || credential === 'host-cookie') && !isTrustedOrigin && credential !== 'bearer-key'
 }
 
-/** PowerShell calls itself Mozilla, too. */
+/** Matches the user agents of browsers. PowerShell's also starts with `Mozilla`, so it is excluded. */
 const BROWSER_AGENT = /^Mozilla\/(?!.*PowerShell)/
 
 /**
- * Does a browser send this request? Over https and to localhost, `sec-fetch-site` says so. Over plain http a script can
- * suppress `referer` and, in Firefox, replace `user-agent`. But it cannot remove `accept-language` or `accept-encoding`.
+ * Returns true if the request comes from a browser. Over https and to localhost, `sec-fetch-site` reveals that. Over
+ * plain http a script can suppress `referer` and, in Firefox, replace `user-agent`. But it cannot remove
+ * `accept-language` or `accept-encoding`.
  */
 export function isFromBrowser(head: { get(name: string): string | undefined }): boolean {
   const has = (name: string): boolean => head.get(name) !== undefined

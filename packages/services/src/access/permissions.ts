@@ -1,7 +1,7 @@
 import type { PreviousToken } from '../tokens/token.ts'
 import type { Entitlements } from './entitlements.ts'
 
-/** A user's role towards a token or a service, and its name in the documentation. */
+/** The roles that a user can have for a token or a service, each with its label in the documentation. */
 export const ROLES = {
   stranger: 'not logged in',
   user: 'any user',
@@ -57,13 +57,13 @@ export function isPermitted(permission: PermissionName, role: Role): boolean {
   return PERMISSIONS[permission].roles.includes(role)
 }
 
-/** A subject's role towards something that belongs to an owner or runs as that owner. */
+/** Returns a subject's role for a token or service that belongs to `owner`. */
 export function roleTowards(subject: string, owner: string | undefined, entitlements: Entitlements): Role {
   if (entitlements.mayAdminister(subject)) return 'administrator'
   return owner !== undefined && entitlements.mayManageToken(subject, owner) ? 'manager' : 'user'
 }
 
-/** Returns a subject's role towards a token. */
+/** Returns a subject's role for a token. */
 export function roleTowardsToken(
   subject: string,
   { owner, editor }: PreviousToken & { readonly owner?: string },

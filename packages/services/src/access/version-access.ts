@@ -8,15 +8,17 @@ export interface TokenViewer {
   /** Undefined if the user is unknown. */
   readonly requester: string | undefined
   readonly entitlements: Entitlements
-  /** A page of the token asks with the user's login. The present owner wrote that page. */
+  /**
+   * True if the request comes from a page on the token's host, which the current owner wrote, with the user's login.
+   */
   readonly isPage?: boolean
 }
 
 /**
- * Returns the owner of a version if the token has changed its owner since. That holds even if the token came back:
- * an owner can give a token to anybody and stay its editor.
+ * Returns the owner of a version if the token has changed owner since then. This applies even if the token later
+ * returned to that owner, because an owner can give a token to anybody and remain its editor.
  *
- * @param version the record itself, or an object of its history
+ * @param version the record itself, or an entry of its history
  */
 function formerOwnerOf(record: TokenRecord, version: PreviousToken): string | undefined {
   let { owner } = record
@@ -29,7 +31,10 @@ function formerOwnerOf(record: TokenRecord, version: PreviousToken): string | un
   return hasChanged ? owner : undefined
 }
 
-/** Does this former version of a request's tokens come from a former owner? Waiter never starts such a version again. */
+/**
+ * Returns true if this earlier version of a request's tokens had a different owner. Waiter never restarts such a
+ * version.
+ */
 export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
   return latest.records.some(
     ({ record }, index) => formerOwnerOf(record, former.records[index]?.record ?? record) !== undefined,
@@ -37,8 +42,9 @@ export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
 }
 
 /**
- * May a former version answer requests for the latest one? A former owner's version may only if that owner handed the
- * token over, and if it requires the same authentication. A user who takes the name of a deleted token inherits nothing.
+ * Returns true if an earlier version may serve requests in place of the latest. A former owner's version may do so only
+ * if that owner handed the token over and the version requires the same authentication. A user who takes the name of a
+ * deleted token inherits nothing.
  */
 export function mayServeInPlaceOf(latest: Discovery, former: Discovery): boolean {
   if (!isOfFormerOwner(latest, former)) return true

@@ -8,8 +8,8 @@ import { mayReadVersion, type TokenViewer } from './version-access.ts'
 export const HIDDEN = '<hidden>'
 
 /**
- * People keep secrets in `env`: others see the names of its variables, not their values. A pod template has variables too, and
- * is hidden as a whole.
+ * Hides the values in `env`, which may be secrets, and keeps the names. A pod template has variables too, so it is
+ * hidden entirely.
  */
 export function hideEnv<Description extends Pick<PreviousToken, 'env'>>(description: Description): Description {
   const { env } = description
@@ -18,12 +18,12 @@ export function hideEnv<Description extends Pick<PreviousToken, 'env'>>(descript
   return { ...rest, env: Object.fromEntries(Object.keys(env).map(name => [name, HIDDEN])) }
 }
 
-/** The placeholder is no valid template, so a copy of the token is refused. */
+/** Replaces the pod template with a placeholder. The placeholder is invalid, so a copy of the token is rejected. */
 export function hidePodTemplate<Description extends object>(description: Description): Description {
   return 'pod-template' in description ? { ...description, 'pod-template': { [HIDDEN]: true } } : description
 }
 
-/** A token with its history, without the values that the viewer may not read. */
+/** Returns a token and its history, hiding the values that the viewer may not read. */
 export function visibleToken(record: TokenRecord, viewer: TokenViewer): TokenRecord {
   const show = <Version extends PreviousToken>(version: Version): Version => {
     const shown = mayReadVersion(record, version, viewer) ? version : hideEnv(version)

@@ -1,4 +1,7 @@
-/** Why a service cannot start, by key of the setting `messages`. Clients see them after `Deployment error: `. */
+/**
+ * The messages for services that cannot start, keyed as in the setting `messages`. Clients see them after `Deployment
+ * error: `.
+ */
 export const DEPLOYMENT_MESSAGES = {
   'bad-socket': 'The connection was closed before the health check was answered',
   'bad-startup-command': 'Invalid startup command',

@@ -8,7 +8,9 @@ import type { StatusPage } from './status-page.ts'
  */
 export type ServiceDescription = Partial<Parameters>
 
-/** Core description plus defaults, profile and overrides: what the scheduler, scaler and router work from. */
+/**
+ * The core description with defaults, profile and overrides applied. The scheduler, scaler and router use this form.
+ */
 export type EffectiveDescription = RequiredParameters &
   DefaultedParameters &
   Pick<OptionalParameters, 'metric-group'> &

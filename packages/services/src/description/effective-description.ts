@@ -7,8 +7,8 @@ import { compilePattern } from '../values/pattern.ts'
 export type ServiceOverrides = ServiceDescription
 
 /**
- * defaults ⊕ profile ⊕ core: later ones win, `env` and `metadata` merge key by key. A maximum below the default
- * minimum lowers that minimum.
+ * Merges the defaults, the profile and the core description; later ones win. `env` and `metadata` merge key by key. A
+ * maximum below the default minimum lowers that minimum.
  */
 export function mergeDefaults(core: ServiceDescription, config: ServicesConfig): ServiceDescription {
   const profile = profileParameters(core.profile, config)
@@ -26,8 +26,8 @@ export function mergeDefaults(core: ServiceDescription, config: ServicesConfig):
 }
 
 /**
- * What scheduler, scaler and router work from: a *validated* core description with defaults, profile, inferred metric
- * group and liveness checks, and the service's overrides on top.
+ * Computes the description that the scheduler, scaler and router use. It takes a *validated* core description, adds
+ * defaults, profile, inferred metric group and liveness checks, and applies the service's overrides last.
  */
 export function computeEffectiveDescription(
   core: ServiceDescription,
@@ -55,7 +55,7 @@ export function computeEffectiveDescription(
 
 const OTHER_METRIC_GROUP = 'other'
 
-/** The group of the first mapping whose pattern matches the whole name, else `other`. */
+/** Returns the group of the first mapping whose pattern matches the whole name, or `other` if none does. */
 export function inferMetricGroup(name: string | undefined, config: ServicesConfig): string {
   if (name === undefined) return OTHER_METRIC_GROUP
   for (const mapping of config.metricGroupMappings) {

@@ -1,14 +1,14 @@
 import type { EffectiveDescription } from './description.ts'
 import type { BackendProto } from './parameters.ts'
 
-/** Where and how to ask an instance whether it is healthy. */
+/** The port, protocol and URL of an instance's health check. */
 export interface HealthCheckTarget {
-  /** 0 is `$PORT0`. */
+  /** The index of the port to check; 0 means `$PORT0`. */
   readonly portIndex: number
   readonly proto: BackendProto
   /** Path and query of the request. */
   readonly url: string
-  /** Must the check carry the service's Basic credentials? */
+  /** True if the check must send the service's Basic credentials. */
   readonly isAuthenticated: boolean
 }
 

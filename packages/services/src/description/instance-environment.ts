@@ -6,19 +6,19 @@ import { CONFIG_TOKEN_VARIABLE } from '../request/resolve-descriptor.ts'
 export interface InstanceEnvironmentInput {
   readonly definition: ServiceDefinition
   readonly clusterName: string
-  /** Authenticates Waiter to the instances of this service. The composition root derives it. */
+  /** The password with which Waiter authenticates to this service's instances. The composition root derives it. */
   readonly password: string
   /** The home directory. Undefined if the container image defines it. */
   readonly home: string | undefined
   /** The instance's ports, `$PORT0` first; at least as many as the description asks for. */
   readonly ports: readonly number[]
-  /** More variables of the scheduler, for example `WAITER_SANDBOX`; they win over the user's. */
+  /** Extra variables from the scheduler, such as `WAITER_SANDBOX`. They override the user's variables. */
   readonly schedulerVariables?: Readonly<Record<string, string>>
 }
 
 /**
- * The environment of one instance: defaults, the user's variables, then Waiter's own, which always win.
- * Nothing of Waiter's process environment is in it. Holds the service password: never log it.
+ * Builds an instance's environment from the defaults, the user's variables and Waiter's own, which always win. Nothing
+ * is inherited from Waiter's process. Never log the result, because it contains the service password.
  */
 export function computeInstanceEnvironment(input: InstanceEnvironmentInput): Record<string, string> {
   const { definition, ports } = input
@@ -26,9 +26,9 @@ export function computeInstanceEnvironment(input: InstanceEnvironmentInput): Rec
   assert(ports.length >= effective.ports, `an instance of ${id} has as many ports as its description asks for`)
   const { [CONFIG_TOKEN_VARIABLE]: token, [ENV_OWNER_VARIABLE]: _, ...userVariables } = effective.env
   const environment: Record<string, string> = {
-    // Most templates listen on PORT, as other platforms set it.
+    // Most application templates listen on PORT, because other platforms set it.
     PORT: String(ports[0]),
-    // Python holds back 8 KiB of output when stdout is a file: logs would miss the latest lines, or all.
+    // Python buffers 8 KiB of output when stdout is a file, so logs would miss the latest lines or be empty.
     PYTHONUNBUFFERED: '1',
     ...(input.home === undefined ? {} : { HOME: input.home }),
     ...userVariables,

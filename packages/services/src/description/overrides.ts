@@ -16,12 +16,12 @@ export interface OverridesRecord {
 
 export interface OverridesInput {
   readonly core: ServiceDescription
-  /** Overrides in force; the new ones are merged over them. */
+  /** The current overrides. The new ones are merged over them. */
   readonly existing: ServiceOverrides
   /** The request's body as parsed JSON. */
   readonly body: unknown
   readonly config: ServicesConfig
-  /** True if a token leads to the service. Other services get the policy `waiter` by default. */
+  /** True if a token refers to the service. Other services get the policy `waiter` by default. */
   readonly hasToken?: boolean
 }
 

@@ -1,6 +1,6 @@
 import { integerBetween, nameText, numberWhere, oneOf, oneOfOrNull, type ValueCheck } from '../values/value-checks.ts'
 
-/** Names of applications, users and versions: they travel in headers and log lines. */
+/** The length limit for application, user and version names, which appear in headers and log lines. */
 export const NAME_CHARS_MAX = 256
 const PROTOS = ['http', 'https', 'h2', 'h2c']
 

@@ -36,7 +36,7 @@ const SCALING_POLICIES = ['adaptive', 'kpa', 'waiter'] as const
 export type ScalingPolicyName = (typeof SCALING_POLICIES)[number]
 type CheckAuthentication = 'disabled' | 'standard'
 
-/** Parameters that every service has to give. */
+/** The parameters that every service must set. */
 export interface RequiredParameters {
   readonly cmd: string
   readonly cpus: number
@@ -113,9 +113,9 @@ interface Declaration {
   readonly about: string
   /** May an override change it without making a new service? */
   readonly isOverridable?: true
-  /** Its header's value is taken as it is; other headers are parsed as JSON. */
+  /** If true, the header's value is used as plain text. Other parameter headers are parsed as JSON. */
   readonly isTextHeader?: true
-  /** Accepted for descriptions of the original Waiter, but nothing here reads it. */
+  /** The parameter is accepted for compatibility with the original Waiter, but is ignored. */
   readonly hasNoEffect?: true
 }
 
@@ -128,9 +128,7 @@ const TEXT = { isTextHeader: true } as const
 const OVERRIDABLE = { isOverridable: true } as const
 const NO_EFFECT = { hasNoEffect: true } as const
 
-/**
- * The order is part of the service id: a new parameter may stand anywhere, but none may move.
- */
+/** The order affects service ids. A new parameter may be inserted anywhere, but existing ones must not be reordered. */
 const DECLARATIONS: Declarations = {
   'allowed-params': {
     ...TEXT,
@@ -438,7 +436,7 @@ export interface ParameterRule {
   readonly check: ValueCheck
 }
 
-/** Every service parameter, in the order in which they count for service ids. */
+/** All service parameters, in the order in which they are hashed into a service id. */
 export const PARAMETERS: readonly ParameterRule[] = Object.entries<Declaration & { readonly default?: unknown }>(
   DECLARATIONS,
 ).map(([name, declaration]) => ({
@@ -459,12 +457,12 @@ export const PARAMETER_DEFAULTS: DefaultedParameters = Object.fromEntries(
 
 const ruleByName: ReadonlyMap<string, ParameterRule> = new Map(PARAMETERS.map(rule => [rule.name, rule]))
 
-/** The rule of a parameter; undefined when there is no parameter of that name. */
+/** Returns the rule of a parameter, or undefined if no parameter has that name. */
 export function findParameter(name: string): ParameterRule | undefined {
   return ruleByName.get(name)
 }
 
-/** Health checks alone decide which instances are stopped. */
+/** Declares a liveness parameter. These have no effect, because health checks alone decide which instances stop. */
 function liveness(rest: string): Pick<Declaration, 'about' | 'hasNoEffect'> {
   return { ...NO_EFFECT, about: `Health checks do its work: see \`health-check-${rest}\`.` }
 }

@@ -15,9 +15,11 @@ export interface ScalingChoice {
   readonly policy: ScalingPolicyName
   /** The policy may stop the last instance. */
   readonly scalesToZero: boolean
-  /** `idle-timeout-mins` was set, so it also ends a service for which the policy plans a start. */
+  /**
+   * True if `idle-timeout-mins` was set explicitly. It then also stops a service for which the policy plans a start.
+   */
   readonly hasIdleTimeout: boolean
-  /** Until this time by the wall clock, requests would go to another version if the last instance stopped. */
+  /** The wall-clock time until which one instance is kept, because requests would otherwise go to another version. */
   readonly keepsOneUntilMs: Millis
 }
 
@@ -31,7 +33,7 @@ export const WAITER_SCALING: ScalingChoice = {
 export interface ScalingChoiceInput {
   readonly definition: ServiceDefinition
   readonly overrides: ServiceOverrides | undefined
-  /** The live tokens that lead to the service. */
+  /** The live tokens that refer to the service. */
   readonly tokens: readonly TokenRecord[]
   readonly config: ServicesConfig
 }

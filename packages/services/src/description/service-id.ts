@@ -3,7 +3,10 @@ import type { ServiceDescription } from './description.ts'
 import { canonicalJson } from '../values/json.ts'
 import { PARAMETERS } from './parameters.ts'
 
-/** The name part of an id is cut there: ids name directories and cluster objects; the hash keeps them apart. */
+/**
+ * The name part of an id is truncated to this length, because ids name directories and cluster objects. The hash keeps
+ * ids unique.
+ */
 const NAME_PART_CHARS_MAX = 64
 
 /**

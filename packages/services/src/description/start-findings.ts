@@ -5,13 +5,15 @@
 export interface StartFindings {
   /** The latest health check. */
   readonly check?: HealthCheckFinding
-  /** TCP ports on which its processes listen and that Waiter did not give it, ascending; at most `LISTENED_PORTS_MAX`. */
+  /**
+   * The TCP ports that the instance listens on but was not assigned, in ascending order; at most `LISTENED_PORTS_MAX`.
+   */
   readonly otherPorts?: readonly number[]
   /** The command exited with code 0 while its child processes kept running, so the server has daemonized. */
   readonly isInBackground?: true
-  /** It was stopped, by Waiter or the kernel, because it used more memory than `mem`. */
+  /** Set if Waiter or the kernel stopped the instance because it used more memory than `mem`. */
   readonly memory?: { readonly usedMb: number; readonly limitMb: number }
-  /** Last lines that it wrote to stdout, bounded; present only when it wrote nothing to stderr. */
+  /** The last lines of the instance's stdout, limited in size. Present only if it wrote nothing to stderr. */
   readonly stdoutTail?: string
 }
 

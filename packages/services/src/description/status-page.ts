@@ -4,8 +4,8 @@ import type { ServiceDefinition, ServiceDescription } from './description.ts'
 import { computeHealthCheckTarget } from './health-check-target.ts'
 
 /**
- * For a service with the default `health-check-url`. `untried`: no version of its token has answered a health check
- * yet. `missing`: the application has no such page, and serves all the same.
+ * The state of the status page of a service that uses the default `health-check-url`. `untried`: no version of its
+ * token has responded to a health check yet. `missing`: the application has no such page, but serves requests anyway.
  */
 export type StatusPage = 'untried' | 'missing'
 
@@ -13,7 +13,7 @@ export type StatusPage = 'untried' | 'missing'
 export interface StatusPageRecord {
   /** True if any version of the token has responded to `/status` with 2xx. */
   readonly exists: boolean
-  /** Services that have served without the page, the latest one last. */
+  /** The services that have served requests without having a status page, oldest first. */
   readonly without: readonly ServiceId[]
 }
 
@@ -50,7 +50,7 @@ export function findStatusPage({ serviceId, core, config, records }: StatusPageI
   return records.some(({ without }) => without.length > 0) ? 'missing' : 'untried'
 }
 
-/** Whether the token, its profile or the operators say which page health checks ask for. */
+/** Returns true if the token, its profile or the operators have set the health check URL. */
 export function isHealthCheckUrlChosen({ profile, ...core }: ServiceDescription, config: ServicesConfig): boolean {
   if (core['health-check-url'] !== undefined || config.isHealthCheckUrlChosen) return true
   if (profile === undefined || !Object.hasOwn(config.profiles, profile)) return false
@@ -75,7 +75,7 @@ export function judgeHealthStatus(
 const UNAUTHORIZED = 401
 /** The statuses of applications that have no such page, or deny access to it. */
 const WITHOUT_PAGE: ReadonlySet<number> = new Set([UNAUTHORIZED, 403, 404, 405, 501])
-/** What gRPC servers answer to a request that is not gRPC. */
+/** The status that gRPC servers return for a non-gRPC request. */
 const UNSUPPORTED_MEDIA_TYPE = 415
 
 function isAnswerWithoutPage(status: number, effective: ServiceDefinition['effective']): boolean {

@@ -24,19 +24,19 @@ export interface DescriptionProblems {
 
 export interface ValidationOptions {
   readonly config: ServicesConfig
-  /** True for tokens, which may be partial and may say `run-as-user: "*"`. */
+  /** True for tokens, which may omit required parameters and may set `run-as-user: "*"`. */
   readonly missingRequiredAllowed: boolean
   /** Another token or a header may still set `ports`, so port indexes are not compared with its default. */
   readonly isPartial?: boolean
-  /** The policy that applies without `scaling-policy`. Absent: the one that a new token would get. */
+  /** The policy that applies if `scaling-policy` is not set. Defaults to the policy that a new token would get. */
   readonly defaultPolicy?: ScalingPolicyName | undefined
 }
 
 /**
- * Turns unknown input into a description: only known parameters, nested maps sorted, sets sorted. Limits that involve
- * several parameters are judged with defaults and profile filled in, as they will apply.
+ * Validates untrusted input and returns a description with only known parameters, and with maps and sets sorted. Limits
+ * that involve several parameters are checked after defaults and profile are applied.
  *
- * @returns all problems at once, so that a user fixes a description in one round
+ * @returns all problems at once, so that a user can fix them in one attempt
  */
 export function validateDescription(
   input: JsonObject,
@@ -64,12 +64,12 @@ export function validateDescription(
   return problems.length === 0 ? ok(description) : err(describeProblems(problems))
 }
 
-/** Which required parameters neither the description nor its profile gives. */
+/** Lists the required parameters that neither the description nor its profile sets. */
 export function findMissingRequired(description: ServiceDescription, config: ServicesConfig): readonly ParameterName[] {
   return listMissing(mergeDefaults(description, config)).map(rule => rule.name)
 }
 
-/** An image may have a command of its own. */
+/** Lists the missing required parameters. `cmd` is optional with an image, which may have its own command. */
 function listMissing(merged: ServiceDescription): readonly ParameterRule[] {
   const isNeeded = ({ name, isRequired }: ParameterRule): boolean =>
     isRequired && (name !== 'cmd' || merged.image === undefined)
@@ -114,7 +114,7 @@ function findZeroMinimum(
 ): DescriptionProblem[] {
   const parameter = 'min-instances'
   if (merged[parameter] !== 0) return []
-  // A 0 from a profile or from the cluster's defaults also reaches services that get `waiter` without asking for it.
+  // Accept a 0 that is inherited from a profile or the cluster's defaults, unless `scaling-policy` is set explicitly.
   if (description[parameter] === undefined && merged['scaling-policy'] === undefined) return []
   if ((merged['scaling-policy'] ?? defaultPolicy ?? chooseDefaultPolicy(description, config)) !== 'waiter') return []
   const hint = `${parameter} may be 0 if you set scaling-policy to adaptive or kpa.`

@@ -21,7 +21,7 @@ import {
 /** How a pod gets a Secret or a ConfigMap: as files at `path`, or else as environment variables. */
 export interface DataSource {
   readonly name: string
-  /** Absent: all keys. */
+  /** The key to use. If absent, all keys are used. */
   readonly key?: string
   /** The variable that gets the value of `key`. */
   readonly env?: string
@@ -60,7 +60,7 @@ function dataSource(kind: GrantKind): Shape {
   }
 }
 
-/** A toleration without a key would match every taint. */
+/** The key is required, because a toleration without one would match every taint. */
 const toleration = fields(
   {
     key: granted('tolerations', labelKey),
@@ -92,7 +92,7 @@ export function listPodParameters(description: Partial<PodParameters>): readonly
   return names.filter(name => description[name] !== undefined && description[name] !== 0)
 }
 
-/** Finds what is invalid in the pod parameters of a description, and which grants they need. */
+/** Lists the problems in a description's pod parameters, and the grants that they need. */
 export function inspectPodParameters(description: Partial<PodParameters>): Inspection {
   const found: Inspection = { problems: [], grants: [] }
   for (const name of listPodParameters(description)) SHAPES[name](description[name], name, found)

@@ -121,7 +121,7 @@ const otherContainer = fields(
 const container: Shape = (value, path, found) =>
   (isJsonObject(value) && value.name === APP_CONTAINER ? appContainer : otherContainer)(value, path, found)
 
-/** Waiter's own keys, and those that turn off AppArmor or seccomp. No grant allows them. */
+/** Matches Waiter's own label and annotation keys, and those that disable AppArmor or seccomp. No grant allows them. */
 const RESERVED_KEY = /^(waiter|controller\.kubernetes\.io|[\w.]*security\.(alpha|beta)\.kubernetes\.io)\//
 const metadataKey: Shape = (value, path, found) => {
   if (RESERVED_KEY.test(String(value))) found.problems.push(`${path} is reserved.`)

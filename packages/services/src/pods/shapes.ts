@@ -2,7 +2,7 @@ import { isJsonObject } from '../values/json.ts'
 import { ENTRIES_MAX, listed } from '../values/map-checks.ts'
 import { DESCRIPTION_STRING_CHARS_MAX, type ValueCheck } from '../values/value-checks.ts'
 
-/** What a pod may use only if an administrator grants it. The names are keys of the configuration. */
+/** The kinds of resources that a pod may use only with an administrator's grant. The names are configuration keys. */
 export type GrantKind =
   | 'service-accounts'
   | 'secrets'
@@ -67,7 +67,7 @@ export const objectName: Shape = matching(
 )
 export const labelKey: Shape = matching(/^[A-Za-z0-9][\w./-]{0,316}$/, 'a key such as example.com/team')
 
-/** A name that needs a grant. */
+/** Accepts a name, and records that it needs an administrator's grant. */
 export function granted(kind: GrantKind, shape: Shape = objectName): Shape {
   return (value, path, found) => {
     shape(value, path, found)
@@ -83,7 +83,7 @@ export function listOf(item: Shape, itemsMax: number = ENTRIES_MAX): Shape {
   }
 }
 
-/** A map from keys of the user's choice to strings. */
+/** Accepts a map from user-chosen keys to strings. */
 export function textsBy(key: Shape): Shape {
   return (value, path, found) => {
     if (!isJsonObject(value)) found.problems.push(`${path} must be a map.`)
@@ -97,7 +97,7 @@ export function textsBy(key: Shape): Shape {
   }
 }
 
-/** An object with these fields and no others. */
+/** Accepts an object that has only the given fields. */
 export function fields(allowed: Readonly<Record<string, Shape>>, required: readonly string[] = []): Shape {
   return (value, path, found) => {
     if (!isJsonObject(value)) {

@@ -7,7 +7,7 @@ import type { EffectiveTokenMetadata } from '../tokens/token-metadata.ts'
 
 /** The tokens that a request names and their contents, before users, headers and validation are applied. */
 export interface Discovery {
-  /** Names as given: tokens, or `^SERVICE-ID#<service-id>`. */
+  /** The names as the request gave them: token names or `^SERVICE-ID#<service-id>`. */
   readonly names: readonly string[]
   /** `header`: from `x-waiter-token`; `host`: the request's host is the token. */
   readonly source: 'header' | 'host' | 'none'
@@ -18,10 +18,10 @@ export interface Discovery {
   /** Service parameters of all tokens; later ones win, `env` and `metadata` merge key by key. */
   readonly template: ServiceDescription
   readonly metadata: EffectiveTokenMetadata
-  /** Set when the tokens are down for maintenance: answer 503 with this before anything else. */
+  /** Set if the tokens are in maintenance. The router then responds with 503 before any other check. */
   readonly maintenance: Maintenance | undefined
   readonly isHttpsRedirected: boolean
-  /** True when the one token says `authentication: disabled`: the request needs no user. */
+  /** True if the request names a single token that has `authentication: disabled`, so no user is needed. */
   readonly isAuthenticationDisabled: boolean
   /** True when a raw service id was among the names. */
   readonly hasRawServiceId: boolean
@@ -41,14 +41,14 @@ export interface Maintenance {
 export interface TokenTimeouts {
   readonly queueTimeoutMs: number
   readonly socketTimeoutMs: number
-  /** A token or its profile sets it; otherwise it is the default. */
+  /** True if a token or its profile sets the socket timeout; otherwise the default applies. */
   readonly isSocketTimeoutSet?: boolean
   readonly streamingTimeoutMs: number
   /** True if a token sets the streaming timeout; otherwise the default applies. */
   readonly isStreamingTimeoutSet?: boolean
 }
 
-/** Everything a router needs to know to serve a request. Plain, immutable: it may be cached. */
+/** Everything that a router needs to serve a request. It is plain, immutable data, so it can be cached. */
 export interface Descriptor {
   readonly serviceId: ServiceId
   readonly core: ServiceDescription
@@ -57,15 +57,22 @@ export interface Descriptor {
   /** The tokens that the service was resolved from, excluding raw service ids. */
   readonly tokens: readonly SourceToken[]
   /**
-   * The references that keep the service from becoming stale: its tokens, or else raw service ids. Empty if on the fly.
+   * The references that keep the service from becoming stale: its tokens, or else raw service ids. Empty for a service
+   * that only headers describe.
    */
   readonly reference: readonly SourceToken[]
-  /** Any description header or `x-waiter-token` present? Such requests see no consent page and no interstitial. */
+  /**
+   * True if the request has a description header or `x-waiter-token`. Such requests get no consent or interstitial
+   * page.
+   */
   readonly isOnTheFly: boolean
   readonly hasDescriptionHeaders: boolean
   /** Where run-as-user comes from: tokens, a header, the requester, or the one user of a Waiter in one-user mode. */
   readonly runAsUserSource: 'token' | 'header' | 'requester' | 'one-user'
-  /** One token, no description headers, and the token names both users: any permitted user may start it. */
+  /**
+   * True if any permitted user may start the service. This requires a single token that sets both `run-as-user` and
+   * `permitted-user`, and no description headers.
+   */
   readonly isPreauthorized: boolean
   readonly isAuthenticationDisabled: boolean
   readonly authorizationMode: AuthorizationMode
@@ -84,13 +91,13 @@ export interface DescriptorError {
     | 'unsupported-headers'
     | 'invalid-description'
     | 'invalid-headers'
-    /** A host token without `run-as-user`: the user must consent first, or the answer is 400. */
+    /** The host's token has no `run-as-user`, so the user must consent first. Otherwise the response is 400. */
     | 'consent-required'
     | 'forbidden'
   readonly status: number
-  /** For the user; several lines when a description has several problems. */
+  /** The message for the user. It has several lines if a description has several problems. */
   readonly message: string
-  /** `waiter.ServiceUnknown` and the like, when there is one. */
+  /** The error class, such as `waiter.ServiceUnknown`, if there is one. */
   readonly errorClass: string | undefined
   readonly details: Readonly<Record<string, unknown>>
 }

@@ -11,7 +11,7 @@ import type { WaiterHeaders } from './waiter-headers.ts'
 
 /** The prefix of a raw service id that is used as a token: `^SERVICE-ID#<service-id>`. */
 export const RAW_SERVICE_ID_PREFIX = '^SERVICE-ID#'
-/** Tokens that one `x-waiter-token` header may name. */
+/** The maximum number of tokens in one `x-waiter-token` header. */
 export const TOKENS_PER_REQUEST_MAX = 16
 
 export interface DiscoveryInput {
@@ -28,10 +28,11 @@ export interface DiscoveryInput {
 }
 
 /**
- * Finds the tokens that a request names. Needs no user: maintenance, redirect and whether to
- * authenticate at all are decided from its result.
+ * Finds the tokens that a request names. This runs before authentication, because its result decides maintenance,
+ * redirects and whether to authenticate at all.
  *
- * @returns 404 for an unknown token in the header, 400 for unsupported headers; an unknown host token is no error yet
+ * @returns 404 for an unknown token in the header, or 400 for unsupported headers; an unknown host token is not an
+ * error at this stage
  */
 export function discoverService(input: DiscoveryInput): Result<Discovery, DescriptorError> {
   const { headers, config } = input
@@ -109,8 +110,8 @@ function assemble(
         ? undefined
         : { token: down.token, owner: down.record.owner, message: down.record.maintenance!.message },
     isHttpsRedirected: metadata['https-redirect'],
-    // Never for several tokens: one of them could then inject its variables into another user's service,
-    // unauthenticated.
+    // Require a single token. Otherwise one token could inject its variables into another user's service without
+    // authentication.
     isAuthenticationDisabled: names.length === 1 && records[0]?.record.authentication === 'disabled',
     hasRawServiceId: found.some(one => one.kind === 'service'),
   }
@@ -131,7 +132,7 @@ function mergeSources(sources: readonly PreviousToken[]): PreviousToken {
   return merged
 }
 
-/** Only the service parameters of a token. */
+/** Returns only the service parameters of a token. */
 export function pickParameters(record: PreviousToken): ServiceDescription {
   const picked: Record<string, unknown> = {}
   for (const { name } of PARAMETERS) {

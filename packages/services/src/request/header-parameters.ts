@@ -3,25 +3,28 @@ import { isJsonObject, type JsonLimits, parseLimitedJson } from '../values/json.
 import { findParameter } from '../description/parameters.ts'
 import { isDescriptionHeader, type WaiterHeaders } from './waiter-headers.ts'
 
-/** A request's description headers as parameters, not yet validated. Maps have no prototype: keys are hostile. */
+/**
+ * A request's description headers as parameters, not yet validated. The maps have no prototype, because their keys are
+ * untrusted.
+ */
 export interface HeaderParameters {
   /** Service parameters by wire name, `env` and `metadata` as maps. */
   readonly parameters: Readonly<Record<string, unknown>>
   /** Values of `x-waiter-param-*` by upper-case name. */
   readonly params: Readonly<Record<string, string>>
-  /** True when any description header is there, `param-*` included. */
+  /** True if the request has any description header, including `param-*`. */
   readonly isPresent: boolean
 }
 
-/** Description headers of one request. */
+/** The maximum number of description headers in one request. */
 export const DESCRIPTION_HEADERS_MAX = 256
 export const HEADER_JSON_LIMITS: JsonLimits = { charsMax: 16_384, depthMax: 4, itemsMax: 512 }
 
 /**
- * Turns waiter headers into parameters. Text parameters are taken as they are, others parsed
- * as JSON; what is not JSON stays text and fails validation later, with the parameter's own message.
+ * Converts Waiter headers to parameters. Text parameters are used unchanged, and others are parsed as JSON. Invalid
+ * JSON stays text and fails validation later, with the parameter's own message.
  *
- * @returns a sentence for the user when there are too many headers
+ * @returns an error message for the user if there are too many headers
  */
 export function readHeaderParameters(headers: WaiterHeaders): Result<HeaderParameters, string> {
   const parameters: Record<string, unknown> = Object.create(null)
@@ -59,7 +62,9 @@ function readValue(name: string, value: string): unknown {
   return parsed.ok ? parsed.value : value
 }
 
-/** Entries of single headers win over those of a whole map in `x-waiter-env` or `x-waiter-metadata`. */
+/**
+ * Merges single-entry headers into `env` or `metadata`. They override the map in `x-waiter-env` or `x-waiter-metadata`.
+ */
 function addMap(parameters: Record<string, unknown>, name: 'env' | 'metadata', entries: Record<string, unknown>): void {
   if (Object.keys(entries).length === 0) return
   const whole = parameters[name]

@@ -2,10 +2,10 @@ const KEEPS_METHOD = 307
 const PERMANENT = 301
 
 /**
- * Where a request to a token with `https-redirect` is sent: 301 for GET and HEAD (browsers remember it),
- * 307 for others, which must not become a GET.
+ * Builds the redirect for a token with `https-redirect`: 301 for GET and HEAD (browsers cache it), and 307 for other
+ * methods, which must not change to GET.
  *
- * @param port of our own TLS listener, when it is not the usual one
+ * @param port the port of Waiter's TLS listener, if it is not 443
  */
 export function redirectToHttps(request: {
   readonly method: string

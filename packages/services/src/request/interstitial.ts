@@ -2,15 +2,15 @@ const BYPASS = 'x-waiter-bypass-interstitial='
 /** How long the bypass parameter of an interstitial page stays valid. */
 const BYPASS_MS = 10_000
 
-/** What a request's query says about the interstitial. */
+/** The result of looking for the interstitial page's bypass parameter in a query. */
 export interface InterstitialQuery {
   /** True if the last query parameter is a bypass that has not expired. */
   readonly isBypassed: boolean
-  /** The query without the bypass, valid or not; null when nothing is left. */
+  /** The query without the bypass parameter, even an invalid one. Null if nothing is left. */
   readonly rest: string | null
 }
 
-/** Takes the bypass out of a query: it counts only as the last parameter. */
+/** Removes the bypass parameter from a query. It is recognized only as the last parameter. */
 export function readInterstitialQuery(query: string | null, nowMs: number): InterstitialQuery {
   if (query === null) return { isBypassed: false, rest: null }
   const start = query.lastIndexOf('&') + 1
@@ -27,7 +27,7 @@ export function withBypass(query: string | null, nowMs: number): string {
   return `${query === null || query === '' ? '' : `${query}&`}${BYPASS}${nowMs + BYPASS_MS}`
 }
 
-/** Does a request of a browser see the page while the service starts? */
+/** Returns true if this request should get the interstitial page while the service starts. */
 export function wantsInterstitial(request: {
   readonly interstitialSecs: number
   readonly isOnTheFly: boolean

@@ -4,15 +4,17 @@ import type { WaiterHeaders } from './waiter-headers.ts'
 export interface RequestTimeouts {
   /** The longest wait for an instance. */
   readonly queueTimeoutMs: number
-  /** The longest silence of the backend before its response begins. */
+  /** How long to wait for the backend's response to begin. */
   readonly socketTimeoutMs: number
-  /** The longest backpressure or silence while a body streams. */
+  /** How long a streaming body may be idle or blocked by backpressure. */
   readonly streamingTimeoutMs: number
-  /** The longest silence in an event stream, such as `text/event-stream` or gRPC. */
+  /** How long an event stream, such as `text/event-stream` or gRPC, may be idle. */
   readonly eventStreamTimeoutMs: number
-  /** The longest silence of the instance that the token or the request allows explicitly; 0 if they set none. */
+  /** The longest idle time of the instance that the token or the request explicitly allows; 0 if neither sets one. */
   readonly allowedSilenceMs: number
-  /** From the request's arrival to the end of its response; `Infinity` unless the request asks for one. */
+  /**
+   * The limit on the time from the request's arrival to the end of its response. `Infinity` unless the request sets it.
+   */
   readonly totalTimeoutMs: number
   /** The time from the request's arrival to its gRPC deadline, or `Infinity` if it has none. */
   readonly grpcTimeoutMs: number
@@ -22,7 +24,7 @@ export interface RequestTimeouts {
   readonly warnings: readonly string[]
 }
 
-/** Limits and defaults of requests that do not come from a token. */
+/** The timeout limits and defaults that tokens do not configure. */
 export interface RequestTimeoutLimits {
   readonly headerTimeoutMsMax: number
   readonly asyncRequestTimeoutMs: number
@@ -43,7 +45,7 @@ const EVENT_STREAM_TIMEOUT_MS = 3_600_000
 
 export interface RequestTimeoutsInput {
   readonly headers: WaiterHeaders
-  /** From the descriptor: the token's metadata with defaults. */
+  /** The token's timeouts with defaults applied, taken from the descriptor. */
   readonly timeouts: {
     readonly queueTimeoutMs: number
     readonly socketTimeoutMs: number
@@ -56,7 +58,10 @@ export interface RequestTimeoutsInput {
   readonly limits?: RequestTimeoutLimits
 }
 
-/** Timeouts of a request: headers over token over defaults. Bad values never fail a request; they warn. */
+/**
+ * Computes a request's timeouts. Headers override the token, which overrides the defaults. An invalid value causes a
+ * warning and never fails the request.
+ */
 export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTimeouts {
   const { headers, timeouts } = input
   const limits = input.limits ?? DEFAULT_REQUEST_TIMEOUT_LIMITS
@@ -65,7 +70,7 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
     const value = headers.get(name)
     return value === undefined ? fallbackMs : readTimeout({ name, value, fallbackMs, maxMs, warnings: toWarnings })
   }
-  // A header cannot lift the cap, so its 0 asks for the longest time that the cap or the token allows.
+  // A header cannot remove the cap, so the value 0 means the longest time that the cap or the token allows.
   const readLimit = (name: string, fallbackMs: number, toWarnings = warnings): number =>
     isZero(headers.get(name))
       ? Math.max(fallbackMs, limits.headerTimeoutMsMax)
@@ -112,7 +117,7 @@ export function renderGrpcTimeout(leftMs: number): string {
   return `${Math.min(GRPC_DIGITS_MAX, Math.floor(leftMs / GRPC_UNIT_MS['S']!))}S`
 }
 
-/** Milliseconds of a `grpc-timeout` value such as `100m`, rounded up; undefined when it is malformed. */
+/** Converts a `grpc-timeout` value such as `100m` to milliseconds, rounded up. Returns undefined if it is malformed. */
 export function parseGrpcTimeout(value: string): number | undefined {
   const match = /^(\d{1,8})([HMSmun])$/.exec(value)
   return match === null ? undefined : Math.ceil(Number(match[1]) * GRPC_UNIT_MS[match[2]!]!)

@@ -13,7 +13,7 @@ import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
 
-/** Set on services whose token owns them; becomes `WAITER_TOKEN` for the instance. */
+/** The variable that is set on services that belong exclusively to their token. Instances get it as `WAITER_TOKEN`. */
 export const CONFIG_TOKEN_VARIABLE = 'WAITER_CONFIG_TOKEN'
 
 const EVERYBODY_HIS_OWN = createSimpleEntitlements()
@@ -40,8 +40,8 @@ export function resolveDescriptor(input: ResolveInput): Result<Descriptor, Descr
 }
 
 /**
- * Tokens and headers → the service that serves the request. Authorization comes after
- * (`authorizeRequest`), and so does fallback to an older version.
+ * Resolves tokens and headers to the service that serves the request. Authorization (`authorizeRequest`) and fallback
+ * to an older version happen afterwards.
  */
 export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Result<Descriptor, DescriptorError> {
   const read = readHeaderParameters(input.headers)
@@ -49,7 +49,7 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const headers = read.value
   const refusal = refuseHeaders(discovery, headers, input)
   if (refusal !== undefined) return err(refusal)
-  // Headers override the token as a whole: a header's `env` replaces the token's.
+  // A header replaces the token's whole parameter. For example, `env` is not merged key by key.
   const merged = { ...discovery.template, ...headers.parameters }
   if (Object.keys(merged).length === 0 && Object.keys(headers.params).length === 0) {
     return err(unknownService(discovery))
@@ -123,7 +123,7 @@ interface Users {
   readonly source: Descriptor['runAsUserSource']
 }
 
-/** Who runs the service and who may use it. */
+/** Determines which user runs the service and which users may call it. */
 function assignUsers(
   description: Record<string, unknown>,
   discovery: Discovery,
@@ -190,7 +190,7 @@ function validate(
   // A known service was validated when it was created, and stays usable even if limits were lowered since.
   const isKnownService = discovery.hasRawServiceId && discovery.names.length === 1 && !headers.isPresent
   if (isKnownService && description['run-as-user'] !== undefined) return ok(description as ServiceDescription)
-  // A token's minimum was checked when it was written. A later change of the defaults must not take its service away.
+  // A token's `min-instances` was validated when it was written. A later change of defaults must not invalidate it.
   const defaultPolicy = discovery.records.length > 0 ? 'adaptive' : 'waiter'
   const validated = validateDescription(description, { config, missingRequiredAllowed: false, defaultPolicy })
   if (validated.ok) return validated
@@ -294,7 +294,7 @@ export function redactEnv(description: Readonly<Record<string, unknown>>): Reado
   return { ...rest, env: Object.keys(env) }
 }
 
-/** A request by service id does not show that the service is still current. */
+/** Builds the reference for a request by service id. It has no version, so it does not mark the service as current. */
 function rawReference({ names, hasRawServiceId }: Discovery): readonly SourceToken[] {
   return hasRawServiceId ? names.map(token => ({ token, version: '' })) : []
 }

@@ -1,6 +1,6 @@
 import { findParameter } from '../description/parameters.ts'
 
-/** What every Waiter header begins with. Such headers are never forwarded. */
+/** The prefix of all Waiter headers. They are never forwarded. */
 export const WAITER_HEADER_PREFIX = 'x-waiter-'
 
 /** Waiter headers of one request: lower-case name without the prefix → value. Repeated headers are joined with `,`. */
@@ -51,7 +51,7 @@ export function isDescriptionHeader(name: string): boolean {
 }
 
 /**
- * Does the service depend on nothing but the token (header or `Host`) and the requester? Then a router may remember
+ * Returns true if the service depends only on the token (header or `Host`) and the requester. A router may then cache
  * the descriptor under `(token header or host, requester)` until one of the tokens or overrides changes.
  */
 export function isCacheableSelection(headers: WaiterHeaders, unsupportedHeaders: readonly string[]): boolean {

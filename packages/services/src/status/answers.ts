@@ -2,25 +2,28 @@
 
 export type StatusState = 'idle' | 'starting' | 'running' | 'failing'
 
-/** One token, or one service that has no token. Every user may read it: it has no variables and no output of instances. */
+/**
+ * The status of one token, or of one service without a token. Every user may read it, because it contains no variables
+ * and no instance output.
+ */
 export interface StatusRow {
   /** The token, or the id of a service without one. */
   readonly name: string
   readonly kind: 'token' | 'service'
   readonly owner: string
   readonly state: StatusState
-  /** When the state began. Null: unknown. */
+  /** When the state began, or null if that is unknown. */
   readonly since: string | null
-  /** True if it is failing, its newest version was withdrawn, or it lacks or loses instances. */
+  /** True if the service is failing, its newest version was withdrawn, or it lacks or is losing instances. */
   readonly 'needs-attention': boolean
   readonly reason: string
   /** The `version` parameter of the service that serves requests. Null if no instance is healthy. */
   readonly 'serving-version': string | null
-  /** The `version` parameter that the token has now. */
+  /** The token's current `version` parameter. */
   readonly 'wanted-version': string | null
-  /** The service that gets the requests. Null: none runs. */
+  /** The service that gets the requests, or null if none is running. */
   readonly 'service-id': string | null
-  /** Healthy instances of that service. */
+  /** The number of healthy instances of the serving service. */
   readonly instances: number
   readonly 'wanted-instances': number
   readonly 'running-requests': number
@@ -55,20 +58,21 @@ export interface ExplainedEvent extends Occurrence {
   readonly kind: EventKind
   readonly 'instance-id': string | null
   readonly cause: string
-  /** Healthy instances of the service afterwards. */
+  /** The number of healthy instances of the service after the event. */
   readonly instances: number
 }
 
 export interface ExplainedDecision extends Occurrence {
-  /** Instances before and after. */
+  /** The instance count before (`from`) and after (`to`) the scaling decision. */
   readonly from: number
   readonly to: number
   readonly reason: string
 }
 
 /**
+ * The phases of a cold start:
  * - `schedule`: from the leader's order until the platform reports an instance.
- * - `retry`: instances that failed, and the pauses after them.
+ * - `retry`: failed instances, and the backoff after them.
  * - `start`: until the instance passes a health check.
  * - `route`: until a router confirms that it uses the instance.
  */
@@ -77,11 +81,11 @@ export type ColdStartPhase = 'schedule' | 'retry' | 'start' | 'route'
 export interface ExplainedColdStart extends Occurrence {
   readonly 'instance-id': string
   readonly 'total-ms': number
-  /** In order. They add up to the total. */
+  /** The phases in order. Their durations add up to `total-ms`. */
   readonly phases: readonly { readonly phase: ColdStartPhase; readonly ms: number }[]
 }
 
-/** An instance that runs now. `time` is its start. */
+/** A running instance. `time` is its start time. */
 export interface ExplainedInstance extends Occurrence {
   readonly 'instance-id': string
   readonly state: 'starting' | 'healthy' | 'unhealthy' | 'stopping'
@@ -93,19 +97,22 @@ export interface ExplainedInstance extends Occurrence {
 export interface Deployment {
   readonly etag: string
   readonly version: string | null
-  /** `probation`: it serves, and may still be withdrawn. `blocked`: the token is incomplete, suspended or in maintenance. */
+  /**
+   * `probation` means that the version serves but may still be withdrawn. `blocked` means that the token is incomplete,
+   * suspended or in maintenance.
+   */
   readonly state: 'idle' | 'starting' | 'probation' | 'serving' | 'withdrawn' | 'failed' | 'blocked'
   readonly reason: string
-  /** The version that gets the requests in its place. */
+  /** The version that gets the requests instead of the current one, if any. */
   readonly instead: string | null
 }
 
 /** Explains the state of a token or a service. Lists cover all its recent versions, newest entry first. */
 export interface Explanation {
   readonly status: StatusRow
-  /** Null for a service. */
+  /** The token's rollout state. Null if a service is being explained. */
   readonly deployment: Deployment | null
-  /** What to do about a failure. */
+  /** Advice on how to fix a failure. */
   readonly advice: string | null
   /** The last lines of a failed instance. Empty unless the caller may inspect the service. */
   readonly output: readonly string[]
@@ -113,7 +120,7 @@ export interface Explanation {
   readonly decisions: readonly ExplainedDecision[]
   readonly events: readonly ExplainedEvent[]
   readonly 'cold-starts': readonly ExplainedColdStart[]
-  /** Why the answer is incomplete. */
+  /** The reasons why the explanation is incomplete. */
   readonly warnings: readonly string[]
 }
 
@@ -123,11 +130,11 @@ export interface HistoryEntry {
   readonly version: string | null
   readonly time: string | null
   readonly user: string | null
-  /** `current`: requests are meant for it, but no instance serves it at present. */
+  /** `current` means that requests are routed to this version, but it has no serving instance at present. */
   readonly state: 'serving' | 'current' | 'withdrawn' | 'superseded'
-  /** Why it was withdrawn. */
+  /** Why the version was withdrawn. */
   readonly reason: string | null
-  /** Keys that differ from the write before it. */
+  /** The keys that differ from the previous write. */
   readonly changes: readonly string[]
 }
 
@@ -138,7 +145,7 @@ export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice'
 
 export type VersionWritten = Pick<Deployment, 'etag' | 'version'>
 
-/** What a restart replaces. Both lists are empty if the token is idle. */
+/** The services and instances that a restart replaces. Both lists are empty if the token is idle. */
 export interface Restart {
   readonly 'service-ids': readonly string[]
   readonly 'instance-ids': readonly string[]

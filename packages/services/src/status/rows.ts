@@ -7,7 +7,7 @@ import type { ServiceStatus } from './service-status.ts'
 import type { TokenStanding, VersionStanding } from './token-standing.ts'
 import { changesOf } from './token-versions.ts'
 
-/** Messages of platforms and of maintenance can be long. */
+/** The length limit for reasons, because platform and maintenance messages can be long. */
 export const REASON_CHARS_MAX = 500
 
 export function rowOfService(service: ServiceStatus): StatusRow {
@@ -50,7 +50,7 @@ function reasonOf(standing: TokenStanding): string {
   return `${name} gets ${percent} % of the requests, version ${predecessor.record.version} the rest. ${own}`
 }
 
-/** Requests count for all versions, everything else for the one that serves. */
+/** Computes a row's figures. Request counts cover all versions; other figures cover only the serving version. */
 function figuresOf(serving: ServiceStatus | undefined, all: readonly ServiceStatus[]) {
   const sum = (pick: (service: ServiceStatus) => number | undefined): number =>
     all.reduce((total, service) => total + (pick(service) ?? 0), 0)
@@ -99,13 +99,16 @@ export function historyOf({
 
 const RANKS: Readonly<Record<StatusState, number>> = { failing: 0, starting: 1, running: 2, idle: 3 }
 
-/** Rows that need attention come first. Then the state decides, then the name. */
+/** Sorts rows that need attention first, then by state, then by name. */
 export function compareRows(a: StatusRow, b: StatusRow): number {
   const byName = a.name < b.name ? -1 : Number(a.name > b.name)
   return Number(b['needs-attention']) - Number(a['needs-attention']) || RANKS[a.state] - RANKS[b.state] || byName
 }
 
-/** Where a client that reaches a router at `routerUrl` finds the token. On other machines, DNS must know the token's name. */
+/**
+ * Returns the token's URL for a client that reaches a router at `routerUrl`. On other machines, the token's name must
+ * resolve in DNS.
+ */
 export function tokenUrl(token: string, routerUrl: string): string {
   const [, scheme = 'http', port = ''] = /^(https?):\/\/[^/]*?(:\d+)?(?:\/|$)/.exec(routerUrl) ?? []
   return localAddress(token, routerUrl) ?? `${scheme}://${token}${port}/`

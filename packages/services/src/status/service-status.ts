@@ -10,29 +10,29 @@ import type {
   StatusState,
 } from './answers.ts'
 
-// What the leader sends to routers, as JSON. Times are by the wall clock.
+// The status data that the leader sends to routers, as JSON. Timestamps use the wall clock.
 
 /** Requests that ended in about the last minute. */
 export interface RecentTraffic {
   readonly requests: number
   readonly errors: number
-  /** The errors in which the request reached no instance. */
+  /** The number of errors in which the request never reached an instance. */
   readonly refused: number
   readonly medianMs: number | null
 }
 
-/** A service that runs, or has stopped lately. */
+/** The status of a service that is running or has stopped recently. */
 export interface ServiceStatus {
   readonly id: ServiceId
   readonly version: string
   readonly user: string
-  /** The versions of tokens that led to it. */
+  /** The token versions that resolved to this service. */
   readonly sources: readonly SourceToken[]
   readonly state: StatusState
   readonly sinceMs: Millis | null
   readonly reason: string
   readonly needsAttention: boolean
-  /** Its instances fail to start. False if the platform does not even try. */
+  /** True if instances fail to start. False if the platform does not even try to start them. */
   readonly isCrashing: boolean
   readonly healthy: number
   readonly wanted: number
@@ -41,7 +41,9 @@ export interface ServiceStatus {
   readonly recent: RecentTraffic | null
   /** The time of the last request, or 0 if there was none. */
   readonly lastRequestMs: Millis
-  /** `version` is the etag of the token that takes over. */
+  /**
+   * The version changes in which this service takes part. `version` is the etag of the token version that takes over.
+   */
   readonly successions: readonly {
     readonly version: string
     readonly kind: 'pending' | 'ready' | 'withdrawn'
@@ -64,7 +66,7 @@ export interface StatusChanges extends StatusCursor {
 
 export type Timed<Entry extends Occurrence> = Omit<Entry, keyof Occurrence> & { readonly atMs: Millis }
 
-/** Oldest entries first. */
+/** A service's recent history. Each list is ordered oldest first. */
 export interface ServiceHistory {
   readonly decisions: readonly Timed<ExplainedDecision>[]
   readonly events: readonly Timed<ExplainedEvent>[]
@@ -74,7 +76,7 @@ export interface ServiceHistory {
 export interface ServiceDetails extends ServiceHistory {
   readonly status: ServiceStatus
   readonly instances: readonly Timed<ExplainedInstance>[]
-  /** Its latest failure, while it needs attention. `description` decides who may read `output`. */
+  /** The latest failure, present while the service needs attention. `description` determines who may read `output`. */
   readonly failure?:
     | { readonly advice: string | null; readonly output: readonly string[]; readonly description: ServiceDescription }
     | undefined

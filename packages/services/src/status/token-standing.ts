@@ -13,7 +13,7 @@ const MS_PER_SECOND = 1_000
 export interface StandingInput {
   readonly token: string
   readonly record: TokenRecord
-  /** Newest first; at least one. */
+  /** The token's versions, newest first. Never empty. */
   readonly versions: readonly TokenVersion[]
   readonly services: readonly ServiceStatus[]
   readonly withdrawals: readonly Withdrawal[]
@@ -26,11 +26,11 @@ export interface VersionStanding extends TokenVersion {
   readonly service: ServiceStatus | undefined
   readonly isHealthy: boolean
   readonly succession: ServiceStatus['successions'][number] | undefined
-  /** Why it was withdrawn. */
+  /** Why the version was withdrawn. */
   readonly withdrawal: string | undefined
 }
 
-/** A token's versions, joined with what runs. */
+/** A token's versions, joined with the status of their services. */
 export interface TokenStanding {
   readonly token: string
   readonly record: TokenRecord
@@ -40,16 +40,16 @@ export interface TokenStanding {
   readonly chosen: VersionStanding
   /** The version that the latest one takes over from, or splits traffic with: a healthy one, else an idle one. */
   readonly predecessor: VersionStanding | undefined
-  /** The share of requests that the latest version is to get. */
+  /** The percentage of requests that the latest version should get. */
   readonly percent: number
   readonly withdrawsBadVersions: boolean
-  /** Why no request reaches a service. */
+  /** The reason why requests cannot reach any service of the token, if there is one. */
   readonly obstacle: string | undefined
-  /** When the choice next changes without any event. */
+  /** The time at which the chosen version changes if nothing else happens. */
   readonly untilMs: Millis
 }
 
-/** Finds out which version serves, by the rules that routers follow. */
+/** Determines which version serves, using the same rules as the routers. */
 export function computeStanding(input: StandingInput): TokenStanding {
   const { token, record, nowMs } = input
   const metadata = computeTokenMetadata(record, input.config)

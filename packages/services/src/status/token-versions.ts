@@ -14,7 +14,7 @@ import type { Withdrawal } from '../versions/withdrawal.ts'
 export interface TokenVersion {
   readonly record: PreviousToken
   readonly etag: string
-  /** Absent if it describes no valid service; `problem` then says why. */
+  /** Absent if the version does not describe a valid service; `problem` then gives the reason. */
   readonly serviceId?: ServiceId | undefined
   readonly problem?: string
 }
@@ -50,7 +50,7 @@ export function writesOf(record: PreviousToken | undefined): readonly PreviousTo
   return [record, ...writesOf(record.previous)]
 }
 
-/** What users may set in a token. */
+/** Returns the part of a token that users may edit. */
 export function editableOf(record: PreviousToken): JsonObject {
   return pickEditable(record as JsonObject)
 }
@@ -70,7 +70,7 @@ export interface RollbackInput {
   readonly token: string
   readonly latest: TokenRecord
   readonly withdrawals: readonly Withdrawal[]
-  /** A `version` parameter, or the beginning of an etag. */
+  /** The rollback target: a `version` parameter or a prefix of an etag. */
   readonly to: string | undefined
   readonly viewer: TokenViewer
 }
@@ -78,7 +78,10 @@ export interface RollbackInput {
 /** A rollback does not change who controls the token, and neither begins nor ends maintenance. */
 const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'])
 
-/** What to write to go back. By default that is the newest write that describes another service and was not withdrawn. */
+/**
+ * Returns the token body to write for a rollback. The default target is the newest write that describes a different
+ * service and was not withdrawn.
+ */
 export function planRollback({
   token,
   latest,

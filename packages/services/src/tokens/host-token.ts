@@ -55,9 +55,9 @@ export function findHostToken<Token>(host: string, tokens: TokenFinder<Token>): 
 }
 
 /**
- * Where browsers on Waiter's own machine find the service of a token.
+ * Returns the URL at which browsers on Waiter's own machine reach a token's service.
  *
- * @param waiterUrl of a router; undefined for one that is not on this machine
+ * @param waiterUrl a router's URL; the result is undefined if that router is on another machine
  * @example localAddress('shop', 'http://127.0.0.1:9091') // 'http://shop.localhost:9091/'
  */
 export function localAddress(token: string, waiterUrl: string): string | undefined {
@@ -67,12 +67,14 @@ export function localAddress(token: string, waiterUrl: string): string | undefin
   return `http://${host}${port}/`
 }
 
-/** A host as it was written, without its port. */
+/** Removes the port from a host and keeps its case. */
 export function withoutPort(authority: string): string {
   return authority.trim().replace(/:\d*$/, '')
 }
 
-/** The host as a token name: lower case, without port; undefined when it is blank or one of Waiter's own names. */
+/**
+ * Converts a host to a token name: lower case, without port. Returns undefined for a blank host or one of Waiter's own.
+ */
 export function hostToken(host: string | undefined, config: ServicesConfig): string | undefined {
   if (host === undefined) return undefined
   const name = withoutPort(host).toLowerCase()

@@ -9,7 +9,7 @@ export interface TokenAuthorizationInput {
   readonly token: string
   /** The stored token; undefined when there is none or it is deleted. */
   readonly live: TokenRecord | undefined
-  /** The editable part as it would be stored, owner included. */
+  /** The editable part of the token as it would be stored, including the owner. */
   readonly edited: JsonObject
   readonly owner: string
   readonly isAdminMode: boolean

@@ -3,9 +3,9 @@ import { isJsonObject, type JsonLimits, type JsonObject, parseLimitedJson } from
 import type { TokenError } from './token.ts'
 import { tokenError } from './token-name.ts'
 
-/** Body of an ordinary token write. */
+/** The limits on the body of an ordinary token write. */
 export const TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 65_536, depthMax: 16, itemsMax: 2048 }
-/** An administrator copies a token together with its history. */
+/** The limits on an administrator's write. They are higher, because it may copy a token with its history. */
 export const ADMIN_TOKEN_BODY_LIMITS: JsonLimits = { charsMax: 524_288, depthMax: 32, itemsMax: 16_384 }
 
 /** Creates the error for a body that is invalid JSON or exceeds a limit. `reason` is a sentence. */

@@ -11,7 +11,7 @@ import { truncateHistory } from './token-record.ts'
 export interface TokenDeleteInput extends Preconditions {
   readonly token: string
   readonly existing: TokenRecord | undefined
-  /** Query parameter `hard-delete=true`: forget the token and its history. Administrators only. */
+  /** The query parameter `hard-delete=true`, which erases the token and its history. Only administrators may use it. */
   readonly isHardDelete: boolean
   /** The requester's principal. */
   readonly requester: string

@@ -3,9 +3,9 @@ import { isJsonObject } from '../values/json.ts'
 import type { PreviousToken, TokenRecord } from './token.ts'
 
 /**
- * The version of a token: `E-` and the MD5 of all its keys in sorted order, each followed by its value's text; `previous`
- * does not count. Text of a value: a string as it is, a number as in JSON, `true`/`false`; nested ones as
- * `{"a" "b", "c" 1}` and `["a" "b"]`.
+ * Computes a token's etag: `E-` plus the MD5 of all keys except `previous` in sorted order, each followed by its value.
+ * Strings are written unchanged, numbers and booleans as in JSON, and nested values as `{"a" "b", "c" 1}` and `["a"
+ * "b"]`.
  */
 export function tokenEtag(record: TokenRecord | PreviousToken): string {
   let text = ''
@@ -16,7 +16,7 @@ export function tokenEtag(record: TokenRecord | PreviousToken): string {
   return `E-${md5(text)}`
 }
 
-/** The version that others refer to: a deleted or absent token has none. */
+/** Returns the token's etag, or undefined if the token is deleted or absent. */
 export function tokenVersion(record: TokenRecord | undefined): string | undefined {
   return record === undefined || record.deleted === true ? undefined : tokenEtag(record)
 }

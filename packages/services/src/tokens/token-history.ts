@@ -12,7 +12,7 @@ import type { PreviousToken } from './token.ts'
 export interface TokenHistoryEntry {
   readonly 'service-description': JsonObject
   readonly 'service-id': string
-  /** What changed: always a token here. */
+  /** The kind of component that changed, which is always a token. */
   readonly 'source-component': 'token'
   readonly 'update-time': string | null
   /** Why this version was withdrawn, if it was. */

@@ -14,7 +14,7 @@ import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 import { editableKeys } from './token-record.ts'
 
-/** A parsed `GET /tokens` query; also what a watcher of tokens keeps. Make it with {@link parseTokenListingQuery}. */
+/** A parsed `GET /tokens` query, which a token watch also keeps. Create it with {@link parseTokenListingQuery}. */
 export interface TokenListingQuery {
   readonly owners: readonly string[]
   readonly include: ReadonlySet<string>
@@ -26,7 +26,7 @@ export interface TokenListingQuery {
   readonly shownPaths: readonly string[]
   readonly filters: readonly TokenFilter[]
   readonly isWatch: boolean
-  /** A watcher also gets what tokens refer to. */
+  /** True if a watcher also wants updates about the objects that tokens refer to. */
   readonly wantsReferenceUpdates: boolean
   /** A watch ends after this long without a message. If undefined, the configured timeout applies. */
   readonly streamingTimeoutMs: number | undefined
@@ -44,7 +44,7 @@ export interface TokenListingEntry {
   readonly maintenance: boolean
   readonly 'reference-type->reference-name': Readonly<Record<string, string>>
   readonly deleted?: boolean
-  /** Null: a deleted token has no version. */
+  /** Null for a deleted token, which has no version. */
   readonly etag?: string | null
   readonly 'last-update-time'?: string
   readonly cluster?: string
@@ -165,7 +165,10 @@ function isSelected(record: TokenRecord, query: TokenListingQuery, entitlements:
   return query.filters.every(filter => isAccepted(readPath(record, filter.path), filter.accepted))
 }
 
-/** Equal text, or a pattern that matches the whole text; a lone `*` is itself. A blank filter accepts a missing value. */
+/**
+ * Returns true if the value equals an accepted text or fully matches it as a pattern. A lone `*` is a literal. A blank
+ * filter accepts a missing value.
+ */
 function isAccepted(value: unknown, accepted: readonly string[]): boolean {
   if (value === undefined || value === null) return accepted.includes('')
   const text = typeof value === 'object' ? JSON.stringify(value) : String(value)

@@ -39,7 +39,7 @@ export const SYSTEM_METADATA: readonly (keyof TokenSystemMetadata | 'previous')[
   'root',
 ]
 
-/** Sentences about everything that is wrong with the user metadata in a token body. */
+/** Returns a message for each problem with the user metadata in a token body. */
 export function findMetadataProblems(body: JsonObject): readonly string[] {
   const lines: string[] = []
   for (const [name, check] of Object.entries(USER_METADATA)) {
@@ -53,7 +53,7 @@ export function findMetadataProblems(body: JsonObject): readonly string[] {
 /** Metadata that governs a request, with profile and defaults filled in. */
 export type EffectiveTokenMetadata = TokenUserMetadata & TokenDefaults
 
-/** defaults ⊕ profile ⊕ the tokens' merged metadata. */
+/** Merges the defaults, the profile and the tokens' metadata; later ones win. */
 export function computeTokenMetadata(merged: PreviousToken, config: ServicesConfig): EffectiveTokenMetadata {
   const profile = merged.profile
   const profileDefaults =

@@ -28,7 +28,7 @@ export interface TokenNameSources {
   readonly config: ServicesConfig
 }
 
-/** Which token a `/token` request is about: query, else header, else host. */
+/** Returns the token name of a `/token` request. The query takes precedence, then the header, then the host. */
 export function chooseTokenName(sources: TokenNameSources): string | undefined {
   for (const name of [sources.queryToken, sources.headerToken]) {
     if (name !== undefined && name.trim() !== '') return name.trim()
@@ -36,13 +36,16 @@ export function chooseTokenName(sources: TokenNameSources): string | undefined {
   return hostToken(sources.host, sources.config)
 }
 
-/** The token of a `GET` or `DELETE /token`; 400 when the request names none. */
+/** Returns the token name of a `GET` or `DELETE /token`, or a 400 if the request names none. */
 export function chooseTokenNameForRead(sources: TokenNameSources): Result<string, TokenError> {
   const name = chooseTokenName(sources)
   return name === undefined ? err(tokenError(400, "Couldn't find token in request")) : ok(name)
 }
 
-/** The token of a `POST /token`, which may also be named in the body; checked to be a name that can be created. */
+/**
+ * Returns the token name of a `POST /token`, which may also be in the body, and checks that it is valid for a new
+ * token.
+ */
 export function chooseTokenNameForPost(body: JsonObject, sources: TokenNameSources): Result<string, TokenError> {
   const bodyToken = ownValue(body, 'token')
   if (bodyToken === undefined) return checkTokenName(chooseTokenName(sources), sources.config)
@@ -53,7 +56,7 @@ export function chooseTokenNameForPost(body: JsonObject, sources: TokenNameSourc
   return checkTokenName(bodyToken.trim(), sources.config)
 }
 
-/** May a token have this name? */
+/** Checks that a name is valid for a token. */
 export function checkTokenName(name: string | undefined, config: ServicesConfig): Result<string, TokenError> {
   if (name === undefined || name === '') return err(tokenError(400, 'Must provide the token'))
   if (config.waiterHostnames.includes(name.toLowerCase())) return err(tokenError(403, 'Token name is reserved'))

@@ -21,13 +21,16 @@ export interface TokenPostInput extends Preconditions {
   readonly token: string
   /** The stored record, even if it is marked as deleted. */
   readonly existing: TokenRecord | undefined
-  /** From `parseTokenBody`. */
+  /** The request body, as returned by `parseTokenBody`. */
   readonly body: JsonObject
   /** Query parameter `update-mode`: absent or `admin`. */
   readonly updateMode?: string | undefined
-  /** Write even without a change, in place of the stored version: retries must not push good versions out of the history. */
+  /**
+   * If true, writes even an unchanged token and replaces the stored version, so that retries do not push good versions
+   * out of the history.
+   */
   readonly isRetry?: boolean
-  /** The `Host` of the request; decides the token's cluster. */
+  /** The request's `Host`, which determines the token's cluster. */
   readonly host?: string | undefined
   /** The requester's principal. */
   readonly requester: string
@@ -52,7 +55,10 @@ export interface TokenPostDecision {
   readonly body: {
     readonly message: string
     readonly 'service-description': ServiceDescription
-    /** Keys that have no effect, and parameters that need another token or a header. Absent: there are none. */
+    /**
+     * Warnings about keys that have no effect, and parameters that need another token or a header. Absent if there are
+     * none.
+     */
     readonly warnings?: readonly string[]
   }
 }
@@ -114,7 +120,8 @@ function chooseHistory(input: TokenPostInput, given: PreviousToken | undefined):
   const previous = Object.hasOwn(body, 'previous') ? given : existing
   const kept = isRetry ? (previous?.previous ?? truncateHistory(previous, 0)) : previous
   const history = truncateHistory(kept, config.token.historyLengthMax)
-  // An administrator's write, such as the syncer's, may replace the history. The token keeps its age all the same.
+  // An administrator's write, such as the syncer's, may replace the history. A token from release 0.1.0 stays marked as
+  // such.
   return datesFromFirstRelease(existing) ? markFirstRelease(history) : history
 }
 
@@ -150,7 +157,7 @@ function findKeyProblem(input: TokenPostInput, isAdminMode: boolean): TokenError
   return system === undefined ? undefined : tokenError(400, `Cannot modify ${system} token metadata`, { token })
 }
 
-/** A deletion copied by an administrator is not validated; whatever is not valid of it is left out of the record. */
+/** Drops the invalid keys of a deleted token that an administrator copies. Such a copy is never rejected as invalid. */
 function withoutInvalid(body: JsonObject, config: ServicesConfig): JsonObject {
   const validated = validateTokenBody(body, config)
   if (validated.ok) return validated.value

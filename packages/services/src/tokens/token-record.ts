@@ -24,8 +24,8 @@ export function pickEditable(record: JsonObject): JsonObject {
 }
 
 /**
- * Cuts a history so that at most `lengthMax` versions remain. An empty version replaces dropped versions of release
- * 0.1.0, so that `datesFromFirstRelease` stays true. Unlike a new field, it changes no etag.
+ * Truncates a history so that at most `lengthMax` versions remain. An empty version replaces dropped versions of
+ * release 0.1.0, so that `datesFromFirstRelease` stays true. Unlike a new field, it changes no etag.
  */
 export function truncateHistory(record: PreviousToken | undefined, lengthMax: number): PreviousToken | undefined {
   if (record === undefined || lengthMax <= 0) return datesFromFirstRelease(record) ? {} : undefined
@@ -34,13 +34,19 @@ export function truncateHistory(record: PreviousToken | undefined, lengthMax: nu
   return rest === undefined ? version : { ...version, previous: rest }
 }
 
-/** Ends a history with the empty version, unless it already has a version of release 0.1.0 or a deletion. */
+/**
+ * Appends the empty version that marks a token from release 0.1.0, unless the history already has a version of that
+ * release or a deletion.
+ */
 export function markFirstRelease(history: PreviousToken | undefined): PreviousToken {
   if (history === undefined) return {}
   return history.deleted === false ? { ...history, previous: markFirstRelease(history.previous) } : history
 }
 
-/** System metadata as an administrator sends it: any part of it, times as text, `previous` as rendered. */
+/**
+ * Parses the system metadata in an administrator's write. All keys are optional, times are text, and `previous` has the
+ * format of API responses.
+ */
 export function readSystemMetadata(
   body: JsonObject,
   historyLengthMax: number,
@@ -83,7 +89,7 @@ function readPrevious(value: unknown, historyLengthMax: number): Result<Previous
   return ok({ ...pickEditable(withoutHostileKeys(value)), ...system.value } as PreviousToken)
 }
 
-/** `__proto__` as a key of a nested map would change the copy's prototype. */
+/** Removes `__proto__` keys from nested maps, because they would change the prototype of a copy. */
 function withoutHostileKeys(value: JsonObject): JsonObject {
   return JSON.parse(JSON.stringify(value), (key, item) => (key === '__proto__' ? undefined : item)) as JsonObject
 }

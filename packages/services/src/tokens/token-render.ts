@@ -8,7 +8,7 @@ import { tokenEtag } from './token-etag.ts'
 import { tokenError } from './token-name.ts'
 import { pickEditable } from './token-record.ts'
 
-/** What `include=` asks for. */
+/** The optional parts that the query parameter `include` selects. */
 export interface TokenInclude {
   readonly metadata: boolean
   readonly deleted: boolean
@@ -27,7 +27,7 @@ export function readToken(
   return ok({ body: renderToken(visibleToken(record, viewer), include), etag: tokenEtag(record) })
 }
 
-/** A token as users see it: flat, keys sorted; system metadata only on request, times as ISO text. */
+/** Renders a token for users: flat, with sorted keys and ISO times. System metadata is included only on request. */
 export function renderToken(record: TokenRecord, include: Pick<TokenInclude, 'metadata'>): JsonObject {
   const editable = pickEditable(record as unknown as JsonObject)
   return include.metadata ? withMetadata(editable, record) : editable

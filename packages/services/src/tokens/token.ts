@@ -15,10 +15,10 @@ export type ServiceMapping = 'default' | 'exclusive' | 'legacy'
 /** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
 export interface TokenUserMetadata {
   readonly 'cors-rules'?: readonly CorsRule[]
-  /** May edit everything but `editor`, `owner` and `run-as-user`. */
+  /** A user who may edit everything except `editor`, `owner` and `run-as-user`. */
   readonly editor?: string
   readonly 'fallback-period-secs'?: number
-  /** False: the service finds Waiter's credentials in `authorization`, in place of the client's own. */
+  /** If false, the service receives Waiter's credentials in `authorization` instead of the client's. */
   readonly 'forward-authorization'?: boolean
   readonly 'https-redirect'?: boolean
   readonly maintenance?: { readonly message: string }
@@ -30,13 +30,13 @@ export interface TokenUserMetadata {
   readonly 'socket-timeout-ms'?: number
   readonly 'stale-timeout-mins'?: number
   readonly 'streaming-timeout-ms'?: number
-  /** Which share of the requests the newest version gets; the version before it gets the others. */
+  /** The share of requests that the newest version gets. The previous version gets the rest. */
   readonly 'traffic-split'?: TrafficSplit
-  /** False: a version that turns out bad goes on serving. */
+  /** If false, a bad version is not withdrawn and keeps serving. */
   readonly 'withdraw-bad-versions'?: boolean
 }
 
-/** What Waiter itself records about a token. */
+/** The token metadata that Waiter itself sets. */
 export interface TokenSystemMetadata {
   readonly cluster: string
   /**
@@ -58,17 +58,17 @@ export type TokenRecord = ServiceDescription &
   TokenUserMetadata &
   TokenSystemMetadata & { readonly owner: string; readonly previous?: PreviousToken }
 
-/** A former version. One that an administrator copied from another cluster may lack anything. */
+/** A former version of a token. Any field may be missing if an administrator copied it from another cluster. */
 export type PreviousToken = ServiceDescription &
   TokenUserMetadata &
   Partial<TokenSystemMetadata> & { readonly previous?: PreviousToken }
 
-/** Did release 0.1.0 store this version of a token? Its service may expect what that release sent. */
+/** Returns true if release 0.1.0 stored this token version. Its service may depend on what that release sent. */
 export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
   return deleted === undefined
 }
 
-/** Does the token date from release 0.1.0, however often it was written since? After a deletion it counts as new. */
+/** Returns true if release 0.1.0 created the token, regardless of later writes. After a deletion it counts as new. */
 export function datesFromFirstRelease(record: PreviousToken | undefined): boolean {
   if (record === undefined || record.deleted === true) return false
   return isOfFirstRelease(record) || datesFromFirstRelease(record.previous)
@@ -79,7 +79,7 @@ export function previousOf({ previous }: PreviousToken): PreviousToken | undefin
   return previous === undefined || Object.keys(previous).length === 0 ? undefined : previous
 }
 
-/** One token that took part in a descriptor, with the version that was read. */
+/** A token from which a descriptor was resolved, with the version that was read. */
 export interface SourceToken {
   readonly token: string
   /** The token's etag. */

@@ -14,8 +14,8 @@ import { tokenError } from './token-name.ts'
 import { pickEditable } from './token-record.ts'
 
 /**
- * The editable part of a token body, validated: parameters may be missing, but those that are there must be valid, and
- * some need others. All problems are reported at once.
+ * Validates a token body and returns its editable part. Parameters may be missing, but those present must be valid, and
+ * some require others. All problems are reported at once.
  */
 export function validateTokenBody(body: JsonObject, config: ServicesConfig): Result<JsonObject, TokenError> {
   const described = validateDescription(body, { config, missingRequiredAllowed: true, isPartial: true })
@@ -40,7 +40,7 @@ export function validateTokenBody(body: JsonObject, config: ServicesConfig): Res
     )
   }
   const parameters: JsonObject = described.ok ? (described.value as JsonObject) : {}
-  // Metadata from the body, parameters in their normal form (`allowed-params` is a sorted set).
+  // Take the metadata from the body, and the parameters in normalized form (`allowed-params` is a sorted set).
   return ok({ ...pickEditable(body), ...parameters })
 }
 

@@ -6,8 +6,8 @@ const ERA_DAYS = 146_097
 const EPOCH_OFFSET_DAYS = 719_468
 
 /**
- * `2026-11-23T17:40:05.123Z` for milliseconds since the epoch, years 0–9999. Calendar arithmetic by hand, because pure
- * code has no `Date`; months are counted from March so that the leap day comes last.
+ * Formats milliseconds since the epoch as `2026-11-23T17:40:05.123Z`, for years 0–9999. It does its own calendar
+ * arithmetic, because pure code cannot use `Date`. Months are counted from March so that the leap day comes last.
  */
 export function formatIsoTime(epochMs: Millis): string {
   const days = Math.floor(epochMs / DAY_MS)

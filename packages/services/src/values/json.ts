@@ -3,7 +3,7 @@ import { err, ok, type Result } from '@waiter/base'
 /** A JSON object as `JSON.parse` makes it. Read its keys only through `Object.hasOwn` or `Object.keys`. */
 export type JsonObject = Readonly<Record<string, unknown>>
 
-/** Is it an object that is neither an array nor null? */
+/** Returns true for an object that is neither an array nor null. */
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
@@ -13,7 +13,7 @@ export function ownValue(object: JsonObject, key: string): unknown {
   return Object.hasOwn(object, key) ? object[key] : undefined
 }
 
-/** JSON with sorted keys at every depth: equal values give equal text whatever order their keys were written in. */
+/** Serializes JSON with sorted keys at every depth, so equal values give equal text regardless of key order. */
 export function canonicalJson(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`
   if (!isJsonObject(value)) return JSON.stringify(value)
@@ -46,11 +46,11 @@ export function lineOfJsonError(error: unknown): number | undefined {
 export interface JsonLimits {
   readonly charsMax: number
   readonly depthMax: number
-  /** Keys of all objects and items of all arrays together. */
+  /** The limit on the total number of object keys and array items. */
   readonly itemsMax: number
 }
 
-/** Parses JSON within limits. The error is one sentence for people; it never repeats the text. */
+/** Parses JSON within limits. The error is one sentence for the user, and never quotes the input. */
 export function parseLimitedJson(text: string, limits: JsonLimits): Result<unknown, string> {
   if (text.length > limits.charsMax) return err(`The JSON is longer than ${limits.charsMax} characters.`)
   let value: unknown

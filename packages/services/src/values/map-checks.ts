@@ -10,12 +10,14 @@ export const METADATA_VALUE_CHARS_MAX = 999
 export const ENTRIES_MAX = 99
 const RESERVED_ENV_NAME = /^(?:LOGNAME|USER|MARATHON_.*|MESOS_.*|PORT\d+|WAITER_(?!CONFIG_).*)$/
 
-/** Would Waiter or a scheduler overwrite this variable? Then users may not set it. */
+/** Returns true if Waiter or a scheduler sets this variable, so users may not. */
 export function isReservedEnvName(name: string): boolean {
   return RESERVED_ENV_NAME.test(name)
 }
 
-/** `env`: names, values, reserved names and the number of entries, all problems at once. */
+/**
+ * Validates the names, values and number of entries of `env`, rejects reserved names, and reports all problems at once.
+ */
 export const checkEnv: ValueCheck = checkMap({
   isKey: key => ENV_NAME.test(key) && key.length <= KEY_CHARS_MAX,
   keyRule: `A key starts with a letter, has only letters, digits and underscores, and at most ${KEY_CHARS_MAX} characters.`,
@@ -24,7 +26,7 @@ export const checkEnv: ValueCheck = checkMap({
   isReserved: isReservedEnvName,
 })
 
-/** `metadata`: names, values and the number of entries. */
+/** Validates the names, values and number of entries of `metadata`. */
 export const checkMetadata: ValueCheck = checkMap({
   isKey: key => METADATA_NAME.test(key) && key.length <= KEY_CHARS_MAX,
   keyRule: `A key starts with a lower-case letter, has only lower-case letters, digits and hyphens, and at most ${KEY_CHARS_MAX} characters.`,
@@ -33,7 +35,7 @@ export const checkMetadata: ValueCheck = checkMap({
   isReserved: () => false,
 })
 
-/** `allowed-params`: a list of environment variable names that requests may set. */
+/** Validates `allowed-params`, the list of environment variable names that requests may set. */
 export const checkAllowedParams: ValueCheck = (value, name) => {
   if (!Array.isArray(value)) return `${name} is invalid. It must be a list of environment variable names.`
   if (value.length > ENTRIES_MAX) return `${name} is invalid. It must have at most ${ENTRIES_MAX} entries.`

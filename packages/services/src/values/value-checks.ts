@@ -4,7 +4,7 @@
  */
 export type ValueCheck = (value: unknown, name: string) => string | undefined
 
-/** No string of a description is longer, whatever its parameter (`cmd` has its own, smaller limit by constraint). */
+/** The length limit for every string in a description. A constraint gives `cmd` a smaller limit. */
 export const DESCRIPTION_STRING_CHARS_MAX = 16_384
 
 /** A string that is not blank, has no NUL and is well-formed Unicode. */
@@ -17,7 +17,7 @@ export function nonBlankText(charsMax: number = DESCRIPTION_STRING_CHARS_MAX): V
   }
 }
 
-/** A short name that also travels in headers and environment variables: no control characters. */
+/** Accepts a short name without control characters, because it is used in headers and environment variables. */
 export function nameText(charsMax: number): ValueCheck {
   const checkText = nonBlankText(charsMax)
   return (value, name) => {
@@ -49,7 +49,7 @@ export function integerBetween(min: number, max: number): ValueCheck {
       : `${name} must be an integer between ${min} and ${max} (inclusive).`
 }
 
-/** A whole number that is at least `min` and safe to calculate with. */
+/** Accepts a safe integer that is at least `min`. */
 export function integerFrom(min: 0 | 1): ValueCheck {
   const kind = min === 0 ? 'non-negative' : 'positive'
   return (value, name) =>

@@ -7,11 +7,11 @@ export interface VersionState {
 }
 
 export interface ChooseVersionInput {
-  /** All versions, newest first; the first is what the tokens say now. At least one. */
+  /** All versions, newest first, starting with the tokens' current version. Never empty. */
   readonly versions: readonly VersionState[]
   /** Until when a former version may serve in place of the newest. A past time disables the fallback. */
   readonly fallbackUntilMs: Millis
-  /** The newest version that is not withdrawn is healthy, but not yet as large as it must be to take over. */
+  /** True if the newest version that is not withdrawn is healthy, but has too few instances to take over. */
   readonly isHeldBack: boolean
   readonly nowMs: Millis
 }
@@ -21,13 +21,14 @@ export interface VersionChoice {
   /** The index of the chosen version in `versions`. */
   readonly index: number
   readonly reason: 'latest' | 'latest-withdrawn' | 'latest-not-healthy' | 'latest-held-back' | 'nothing-healthy'
-  /** When the choice next changes without any event, or `Infinity`. */
+  /** The time at which the choice changes if nothing else happens, or `Infinity`. */
   readonly untilMs: Millis
 }
 
 /**
- * Chooses the version that answers a request (rules F1 to F7): the newest that is not withdrawn, once it is healthy and
- * large enough; until then, for the fallback period, the newest healthy one before it.
+ * Chooses the version that serves a request (rules F1 to F7). The newest version that is not withdrawn serves once it
+ * is healthy and has enough instances. Until then, the newest healthy earlier version serves, for at most the fallback
+ * period.
  */
 export function chooseVersion({ versions, fallbackUntilMs, isHeldBack, nowMs }: ChooseVersionInput): VersionChoice {
   const first = versions.findIndex(version => !version.isWithdrawn)

@@ -7,7 +7,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 /** An earlier resolution of a request's tokens, from before one of their changes. */
 export interface FormerVersion {
   readonly descriptor: Descriptor
-  /** The token version whose arrival ended this one. */
+  /** The token version that replaced this one. */
   readonly supersededBy: SourceToken & { readonly atMs: Millis }
 }
 
@@ -15,11 +15,11 @@ export interface FormerVersion {
 const STEPS_MAX = 16
 
 /**
- * Walks back in time: each step takes back the newest change of any token that took part, and resolves the request
- * again. Versions that do not resolve any more, and times at which a token was deleted, are skipped.
+ * Yields a request's former versions, newest first. Each step undoes the newest change of any of its tokens and
+ * resolves the request again. Versions that no longer resolve, and periods in which a token was deleted, are skipped.
  *
- * @param latest what the request resolves to now
- * @param input what it was resolved from
+ * @param latest the request's current descriptor
+ * @param input the input from which `latest` was resolved
  */
 export function* formerVersions(latest: Descriptor, input: ResolveInput): Generator<FormerVersion, void, undefined> {
   const records = new Map<string, TokenRecord | PreviousToken>(
@@ -33,14 +33,14 @@ export function* formerVersions(latest: Descriptor, input: ResolveInput): Genera
     const supersededBy = { token, version: tokenEtag(record), atMs: record['last-update-time'] ?? 0 }
     const resolved = resolveDescriptor({
       ...input,
-      // A former version that an administrator brought may lack system metadata; only its description matters here.
+      // A former version that an administrator imported may lack system metadata; only its description matters here.
       findToken: name => (records.get(name) ?? input.findToken(name)) as TokenRecord | undefined,
     })
     if (resolved.ok) yield { descriptor: resolved.value, supersededBy }
   }
 }
 
-/** When any of the descriptor's tokens was written last; undefined when it comes from no token. */
+/** Returns the time of the latest write to any of the descriptor's tokens, or undefined if it has no tokens. */
 export function latestUpdateMs({ discovery }: Descriptor): Millis | undefined {
   const times = discovery.records.map(({ record }) => record['last-update-time'])
   return times.length === 0 ? undefined : Math.max(...times)

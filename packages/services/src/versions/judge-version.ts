@@ -18,7 +18,7 @@ export interface JudgeInput {
     readonly failedInstances: number
     /** The deployment error that keeps instances from starting, or null. */
     readonly problem: string | null
-    /** Requests on instances that began at least `afterMs(predecessor)` ago, and how many of them have not ended. */
+    /** The number of requests that reached an instance at least `afterMs` ago, and how many of them have not ended. */
     readonly lingering: { readonly begun: number; readonly unfinished: number; readonly afterMs: number }
   }
   /** The previous version's recent traffic, from when it carried the load. */
@@ -32,12 +32,12 @@ export interface JudgeInput {
 export interface JudgeConfig {
   /** The minimum number of samples for a verdict. */
   readonly samplesMin: number
-  /** Instances that must have failed to call it a crash loop while others are healthy. */
+  /** The number of failed instances that counts as a crash loop even while other instances are healthy. */
   readonly crashesMin: number
-  /** The share of failures must exceed the predecessor's by this much, and be this many times as large. */
+  /** The error rate must exceed the predecessor's by both this margin and `errorShareFactor`. */
   readonly errorShareMargin: number
   readonly errorShareFactor: number
-  /** The median latency must exceed the predecessor's by this much, and be this many times as large. */
+  /** The median latency must exceed the predecessor's by both this margin and `latencyFactor`. */
   readonly latencyMarginMs: number
   readonly latencyFactor: number
   /** The margin and factor when most requests have not ended. They are higher, because the outcome is unknown. */
@@ -56,7 +56,7 @@ export const DEFAULT_JUDGE: JudgeConfig = {
   lingeringFactor: 10,
 }
 
-/** One failed start may be chance, and a withdrawn version is not retried automatically. */
+/** Two failed starts are required, because one may be a fluke and a withdrawn version is not retried automatically. */
 const FAILED_STARTS_MIN = 2
 
 export type VersionVerdict =
@@ -73,7 +73,9 @@ export function judgeVersion(input: JudgeInput): VersionVerdict {
   )
 }
 
-/** Requests that are older than this and have not ended count as lingering; undefined: nothing to compare with. */
+/**
+ * Returns the age above which an unfinished request counts as lingering, or undefined if the predecessor has no median.
+ */
 export function lingeringAfterMs(predecessor: TrafficFigures, config: JudgeConfig): number | undefined {
   const median = medianOf(predecessor, config)
   if (median === undefined) return undefined

@@ -1,4 +1,4 @@
-/** Steps per doubling: a latency is known to within 41 %. */
+/** The number of buckets per doubling of latency. Two give a precision of 41 %. */
 const STEPS_PER_OCTAVE = 2
 /** The last bucket begins at 2^20 ms, 17 minutes. */
 export const LATENCY_BUCKETS: number = 20 * STEPS_PER_OCTAVE + 2

@@ -1,7 +1,9 @@
 import type { ServiceId } from '@waiter/base'
 import type { SourceToken } from '../tokens/token.ts'
 
-/** The sets of tokens by which a service was asked for, oldest first. An empty set stands for description headers. */
+/**
+ * The sets of tokens through which a service was requested, oldest first. An empty set stands for description headers.
+ */
 export type TokenSets = readonly (readonly SourceToken[])[]
 
 export const TOKEN_SETS_PER_SERVICE_MAX = 100
@@ -16,7 +18,7 @@ export function joinTokenSets(...lists: readonly TokenSets[]): TokenSets {
   return [...byKey.values()].slice(-TOKEN_SETS_PER_SERVICE_MAX)
 }
 
-/** Remembers the tokens of services that may not be running. The least recently updated service is dropped first. */
+/** Caches the tokens of services that may not be running. The least recently updated service is dropped first. */
 export class ReferenceHistory {
   readonly #byService = new Map<ServiceId, TokenSets>()
   #setCount = 0
@@ -33,7 +35,7 @@ export class ReferenceHistory {
     while (this.#setCount > REMEMBERED_TOKEN_SETS_MAX) this.take(this.#byService.keys().next().value as ServiceId)
   }
 
-  /** Returns the sets of a service, and forgets them. */
+  /** Removes and returns the token sets of a service. */
   take(serviceId: ServiceId): TokenSets {
     const sets = this.find(serviceId)
     this.#byService.delete(serviceId)

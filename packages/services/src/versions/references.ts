@@ -37,7 +37,10 @@ export interface Staleness {
 const MS_PER_SECOND = 1_000
 const MS_PER_MINUTE = 60_000
 
-/** Is the service stale, and since when (rules S1 to S9)? Undefined: some reference still leads to it, or none is known. */
+/**
+ * Returns since when the service has been stale (rules S1 to S9). Returns undefined if a reference still points to it,
+ * or if it has no known reference.
+ */
 export function computeStaleness(input: StalenessInput): Staleness | undefined {
   const { references } = input
   if (references.length === 0) return undefined

@@ -1,6 +1,8 @@
 import { isJsonObject, ownValue } from '../values/json.ts'
 
-/** Metadata `traffic-split`: the share of requests that the newest version gets; the one before it gets the others. */
+/**
+ * The token metadata `traffic-split`: the share of requests for the newest version. The previous version gets the rest.
+ */
 export interface TrafficSplit {
   /** 0 to 100, at most two decimals. */
   readonly percent: number
@@ -13,7 +15,7 @@ export const SPLIT_BUCKETS = 10_000
 const SPLIT_KEYS = ['percent', 'sticky']
 const HEADER_STICKY = /^header:[a-z0-9][a-z0-9-]{0,99}$/
 
-/** Judges `traffic-split`. */
+/** Validates `traffic-split`. */
 export function checkTrafficSplit(value: unknown, name: string): string | undefined {
   if (!isJsonObject(value) || Object.keys(value).some(key => !SPLIT_KEYS.includes(key)))
     return `${name} must be a map with percent and optionally sticky.`
@@ -28,7 +30,7 @@ export function checkTrafficSplit(value: unknown, name: string): string | undefi
   return isSticky ? undefined : `${name}.sticky must be cookie, or header: and the name of a header in lower case.`
 }
 
-/** Does the newest version serve a request of this bucket? Raising the percentage never takes a bucket away from it. */
+/** Returns true if the newest version serves this bucket. Raising the percentage never takes a bucket away from it. */
 export function isForNewest(bucket: number, { percent }: TrafficSplit): boolean {
   return bucket < Math.round(percent * 100)
 }
@@ -47,7 +49,10 @@ export function bucketOfCount(count: number): number {
   return Math.floor(((Math.imul(count, GOLDEN) >>> 0) / 2 ** 32) * SPLIT_BUCKETS)
 }
 
-/** The cookie that remembers a bucket; its value is the bucket's number. One per token, since hosts may share tokens. */
+/**
+ * Returns the name of the cookie that stores a client's bucket number. Each token has its own, as tokens may share a
+ * host.
+ */
 export function splitCookieName(token: string): string {
   return `${SPLIT_COOKIE_PREFIX}${hash(token).toString(16).padStart(8, '0')}`
 }
@@ -71,7 +76,7 @@ function isWhole(value: number): boolean {
   return Math.abs(value - Math.round(value)) < 1e-9
 }
 
-/** FNV-1a with MurmurHash3's finish: few bits of input change all bits of output. */
+/** Hashes with FNV-1a and MurmurHash3's finalizer, so that a small change of the input affects all output bits. */
 function hash(text: string): number {
   let value = 0x811c9dc5
   for (let index = 0; index < text.length; index++) value = Math.imul(value ^ text.charCodeAt(index), 0x01000193)

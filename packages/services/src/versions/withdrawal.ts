@@ -6,7 +6,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 /** Why a version was withdrawn. */
 export type WithdrawalCode = 'crash-loop' | 'error-rate' | 'latency'
 
-/** One version of a token that turned out bad: its requests go to the version before it until the token is written again. */
+/** A token version that was judged bad. Its requests go to the previous version until the token is written again. */
 export interface Withdrawal extends SourceToken {
   readonly serviceId: ServiceId
   /** The service that serves in place of the withdrawn version. */
@@ -17,12 +17,12 @@ export interface Withdrawal extends SourceToken {
   readonly atMs: Millis
 }
 
-/** What the store keeps of a token's withdrawn versions, newest first. */
+/** The stored list of a token's withdrawn versions, newest first. */
 export interface WithdrawalRecord {
   readonly withdrawals: readonly Withdrawal[]
 }
 
-/** More than the versions that a token's history can hold, since one version may describe a service per requester. */
+/** This limit exceeds the length of a token's history, because one version may describe one service per requester. */
 export const WITHDRAWALS_PER_TOKEN_MAX = 32
 
 /** Adds a withdrawal to the record. A version of a service is withdrawn only once, so later reasons are ignored. */
@@ -45,7 +45,7 @@ export function pruneWithdrawals(
   return kept.length === 0 ? undefined : { withdrawals: kept }
 }
 
-/** Looks up what is stored of a token's withdrawn versions. */
+/** Looks up the stored withdrawals of a token. */
 export type FindWithdrawals = (token: string) => WithdrawalRecord | undefined
 
 /**
