@@ -13,11 +13,11 @@ type AccessParts = Pick<
 type Access =
   /** Any client. */
   | 'open'
-  /** Every user. */
+  /** Any authenticated user. */
   | 'user'
   /** Any user, or any client whose ticket belongs to a token that disables authentication. */
   | 'ticket'
-  /** Every user; or any client when the token that the request names disables authentication. */
+  /** Any authenticated user, or any client if the request's token disables authentication. */
   | 'token'
 
 const OPEN =
@@ -25,7 +25,7 @@ const OPEN =
 /** Calls that only compute the id of a service. */
 export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
 const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
-/** A ping starts a command if its headers describe one. */
+/** This path needs special checks, because a ping starts a command if its headers describe one. */
 const PING_PATH = '/waiter-ping'
 /** The consent page is served on the token's own host, and does its own origin check (`findConsentProblem`). */
 const CONSENT_PATH = '/waiter-consent'
@@ -61,7 +61,7 @@ export async function enterApi(
   const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
   const entry = await identify(parts, exchange, headers)
-  // After authentication, because some clients show their key only when they have got a 401.
+  // This check follows authentication, because some clients send their key only after a 401.
   const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(parts, exchange, headers)
   if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
   return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
@@ -74,13 +74,13 @@ async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterH
   // A ping reports maintenance and redirects in its own body.
   if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
   if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
-  // For an id, `x-waiter-authentication` is an ordinary parameter.
+  // In a request for a service id, `x-waiter-authentication` is an ordinary parameter.
   const relevant = ID_PATHS.includes(path)
     ? new Map([...headers].filter(([name]) => name !== 'authentication'))
     : headers
   const authentication = await parts.authentication.authenticate(exchange, relevant, undefined)
   if (authentication.kind === 'refused') {
-    // A token that wants HTTPS must not ask for credentials over HTTP.
+    // Redirect first, because a token that requires HTTPS must not ask for credentials over HTTP.
     const isRedirected = early !== undefined && early.status < 400
     return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
   }
@@ -93,11 +93,12 @@ function refuseForeignCall(parts: AccessParts, exchange: Exchange, headers: Wait
   const { cors, foreignPages } = parts
   const origin = head.get('origin')
   const mayStart = head.path === PING_PATH && headers.size > 0
-  // A foreign page knows such a URL only if a service allowed its request. The token's CORS rules limit what it reads.
+  // A cross-origin page knows a ticket URL only if a service allowed its request. The token's CORS rules limit what the
+  // page can read.
   if (accessOf(head.path) === 'ticket') return undefined
   const isForeign = origin === undefined ? foreignPages.isForeignSite(exchange) : !cors.isAllowedInApi(exchange, origin)
   const isChange = head.method !== 'GET' && head.method !== 'HEAD'
-  // Asking for a ping starts the service that the headers describe, whatever the method.
+  // A ping starts the service that its headers describe, so it counts as a change with any method.
   return isForeign && (isChange || mayStart) && head.path !== CONSENT_PATH ? FOREIGN_ORIGIN : undefined
 }
 

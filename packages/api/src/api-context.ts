@@ -82,7 +82,7 @@ export interface ApiEnvironment {
 
 export type ApiCall = Context<ApiEnvironment>
 
-/** All values of the query by name, in order. */
+/** Returns the values of each query parameter, in order. */
 export function queryOf(call: ApiCall): Map<string, string[]> {
   return new Map(Object.entries(call.req.queries()))
 }
@@ -115,9 +115,9 @@ export function mayLookInside(call: ApiCall, { options }: ApiParts, description:
 }
 
 /**
- * The user whose view is shown. Administrators may name another user in `x-view-as-user`.
+ * Returns the user whose view is shown. Administrators may name another user in `x-view-as-user`.
  *
- * @throws WaiterError WTR_FORBIDDEN (401) for others
+ * @throws WaiterError WTR_FORBIDDEN (401) if anyone else does so
  */
 export function viewerOf(call: ApiCall, { options }: ApiParts): string {
   const { requester } = call.env
@@ -139,7 +139,7 @@ export function notManager(user: string, status: number): WaiterError {
   return new WaiterError('User not allowed to manage this service', { code: 'WTR_FORBIDDEN', status, details })
 }
 
-/** @throws WaiterError WTR_FORBIDDEN (403) */
+/** @throws WaiterError WTR_FORBIDDEN (403) unless the requester is an administrator */
 export function requireAdministrator(call: ApiCall, { options }: ApiParts): void {
   if (isPermitted('administrator', roleTowards(call.env.requester, undefined, options.entitlements))) return
   throw new WaiterError('Only administrators may do this', { code: 'WTR_FORBIDDEN', status: 403 })

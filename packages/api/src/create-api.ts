@@ -51,7 +51,7 @@ export function createApi(parts: ApiParts): Api {
   const watch = new InstanceWatch(parts.leader, parts.options.log)
   const dashboard = new DashboardRoutes(parts)
   const endpoints = addEndpoints(app, parts, watch, dashboard)
-  // Errors are rendered by the bridge, which knows the form that the client wants.
+  // Rethrow errors so that `answerError` renders them in the format that the client accepts.
   app.onError(error => {
     throw error
   })
@@ -62,7 +62,7 @@ export function createApi(parts: ApiParts): Api {
     const shown: RequestError =
       error.status === 405 ? { ...error, headers: [...(error.headers ?? []), ['allow', methods]] } : error
     const { token } = namedToken(head)
-    // An error names the token's owner, which is a part of the token.
+    // An error response reveals the token's owner, so include the token only if the request may read it.
     const isShown = token !== undefined && parts.foreignPages.refuseRecord(exchange, token) === undefined
     parts.ownAnswers.answerError(exchange, context, shown, isShown ? { token } : {})
   }

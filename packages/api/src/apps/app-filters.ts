@@ -5,7 +5,7 @@ import { badRequest } from '../contract/query.ts'
 /** Query parameters that have their own meaning and are not filters. */
 const NOT_FILTERS: ReadonlySet<string> = new Set([
   'effective-parameters',
-  // Clients of the original Waiter send it. It has no effect.
+  // Clients of the original Waiter send `force`, which is ignored.
   'force',
   'include',
   'star-mode',
@@ -28,13 +28,13 @@ interface Wanted {
 export interface AppFilters {
   /** True if the query names a user, in which case other users' services are listed too. */
   readonly namesUser: boolean
-  /** @param description the description as the requester may see it */
+  /** Returns true if the service passes all filters. `description` contains only what the requester may see. */
   selects(service: Pick<ServiceView, 'definition'>, description: ServiceDescription, sources: Sources): boolean
 }
 
 type Sources = readonly { readonly token: string; readonly version: string }[]
 
-/** @throws WaiterError WTR_BAD_REQUEST for names that are no parameter, and for an unknown star-mode */
+/** @throws WaiterError WTR_BAD_REQUEST for an unknown parameter name or an unknown `star-mode` */
 export function parseAppFilters(query: ReadonlyMap<string, readonly string[]>): AppFilters {
   const starMode = query.get('star-mode')?.at(-1) ?? 'all'
   if (starMode !== 'all' && starMode !== 'literal') throw badRequest('star-mode must be all or literal')

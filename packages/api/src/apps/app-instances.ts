@@ -18,7 +18,7 @@ const signalSchema = z.strictObject({
   'signal-response': z.strictObject({ message: z.string(), success: z.boolean() }),
 })
 
-/** `/apps/:id/instance/:iid/{expire,kill}` and `/apps/:id/await/:goal-state`. */
+/** Registers `/apps/:id/instance/:iid/{expire,kill}` and `/apps/:id/await/:goal-state`. */
 export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const timeout = integer('timeout', 'Milliseconds that what runs there may go on.', DRAIN_TIMEOUT_MS_MAX)
 

@@ -9,7 +9,7 @@ import { parseByteRange } from './byte-range.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 
-/** Bytes of a file that are fetched at once. */
+/** The size of the chunks in which a file is fetched. */
 const PIECE_BYTES = 256 * 1024
 /** Limits the file bytes in one response. Clients fetch the rest with `range` requests. */
 export const ANSWER_BYTES_MAX: number = 64 * 1024 * 1024
@@ -72,7 +72,7 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** @throws WaiterError WTR_FORBIDDEN (401) */
+/** @throws WaiterError WTR_FORBIDDEN (401) unless the viewer may inspect the service */
 function requireViewer(call: ApiCall, parts: ApiParts, description: EffectiveDescription): void {
   const viewer = viewerOf(call, parts)
   if (!mayInspect(viewer, description, parts.options.entitlements)) throw notManager(description['run-as-user'], 401)

@@ -148,7 +148,7 @@ async function requireManaged(call: ApiCall, parts: ApiParts, id: string): Retur
   return service
 }
 
-/** Longer than any id that Waiter makes; keeps keys of the store short. */
+/** This limit exceeds the length of any real service id, and keeps store keys short. */
 const SERVICE_ID_CHARS_MAX = 256
 
 /** @returns whether every router confirmed the change */

@@ -26,7 +26,7 @@ import { findFallback, tokenSetsOf, withdrawalsOf } from './render-versions.ts'
 import { appDetailsSchema, appSchema, deletionSchema } from '../schemas/service.ts'
 import { visibleDescription } from './visible-description.ts'
 
-/** Healthy routers return their metrics within milliseconds. */
+/** How long to wait for the routers' metrics. Healthy routers respond within milliseconds. */
 const METRICS_TIMEOUT_MS = 3_000
 /** The longest wait for all routers to drop a deleted service. */
 const AGREE_TIMEOUT_MS_MAX = 300_000

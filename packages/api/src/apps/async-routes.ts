@@ -95,7 +95,7 @@ async function serveCall(
   const { backendFields } = parts
   const mode = ticket.authorizationMode ?? (ticket.forwardsAuthorization ? 'client' : 'waiter')
   const authorization = await backendFields.authorizationIn(mode, exchange)
-  // With a tracer the proxy drops this header. These calls have no span, so the client's goes on.
+  // With a tracer, the proxy drops this header. These calls have no span, so forward the client's value unchanged.
   const traceparent = options.tracer && head.get('traceparent')
   const requestLines =
     backendFields.linesOf({ exchange, runtime, identity, authorization }) +
@@ -141,7 +141,7 @@ async function serveCall(
   return takenOver()
 }
 
-/** Checks whether the response means "still working", as the router's own status poll reads it (rule AS2). */
+/** Returns true if the status means "still working". The router's own status poll uses the same test (rule AS2). */
 function isWorking({ status }: CallAnswer): boolean {
   return status === 200 || status === 202
 }

@@ -1,4 +1,4 @@
-/** What part of a file an answer shows. */
+/** The part of a file that a response contains. */
 export type ByteRange =
   | { readonly kind: 'whole' }
   | { readonly kind: 'part'; readonly from: number; readonly to: number }

@@ -2,7 +2,7 @@ import { z } from 'zod'
 import { type ApiParts, answer, requireManager, serviceNotFound } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 
-/** The longest ejection that may be asked for. */
+/** The longest ejection period that a client may request. */
 const EJECT_MS_MAX = 300_000
 
 const bodySchema = z.object({

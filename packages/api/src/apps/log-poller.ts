@@ -3,17 +3,19 @@ import type { MergedOutput } from '@waiter/protocol'
 import type { OutputQuery } from '@waiter/schedulers'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 
-/** Hosts collect output at this rate. */
+/** The polling interval, which matches how often hosts collect output. */
 const POLL_MS = 1_000
 /** If clients follow many logs, each is read less often. This keeps the load on the leader low. */
 const LOGS_PER_POLL = 5
 const PAUSES_MAX = 10
-/** The leader starts to read all logs of a call in one turn. */
+/** Limits the logs per call, because the leader starts all reads of a call in one turn of the event loop. */
 const LOGS_PER_CALL_MAX = 50
 
 type Poll = PromiseWithResolvers<MergedOutput> & { readonly query: OutputQuery }
 
-/** Reads followed logs in rounds. Clients of the same log share a read, and all silent logs share a call to the leader. */
+/**
+ * Polls tailed logs in rounds. Clients of the same log share one read, and all idle logs share one call to the leader.
+ */
 export class LogPoller {
   readonly #parts: ApiParts
   readonly #pause: (ms: number) => Promise<void>
@@ -24,7 +26,7 @@ export class LogPoller {
     this.#pause = wait
   }
 
-  /** Reads in the next round. */
+  /** Queues a read for the next polling round. */
   poll(query: OutputQuery): Promise<MergedOutput> {
     const key = JSON.stringify(query)
     const isFirst = this.#pending.size === 0

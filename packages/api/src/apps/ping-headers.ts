@@ -5,19 +5,19 @@ import { FORWARDED_FIELDS } from '@waiter/router'
 /** Headers that Waiter sets itself, and those about the caller's connection and body. */
 const NOT_PASSED =
   /^(?:(?:x-waiter|proxy|content)-.*|authorization|host|connection|expect|http2-settings|keep-alive|te|trailers?|transfer-encoding|upgrade)$/
-/** The ping shows the page as text, so the page must be whole and uncompressed. */
+/** Headers that could make the response partial or compressed. They are dropped, because the ping shows it as text. */
 const CHANGES_PAGE = /^(?:accept-encoding|range|if-.*)$/
 
 interface PingHeaderSources {
   readonly head: RequestHead
   readonly cid: string
-  /** What Waiter adds to every request to this service. */
+  /** The headers that Waiter adds to every request to this service. */
   readonly added: Readonly<Record<string, string>>
   /** Headers that authenticate the caller to Waiter. */
   readonly privateHeaders: readonly string[]
 }
 
-/** The headers of a ping: the caller's own, without what a proxied request would lose, and Waiter's. */
+/** Builds a ping's headers: the caller's, except those that the proxy would remove, plus Waiter's own. */
 export function pingHeaders({ head, cid, added, privateHeaders }: PingHeaderSources): Record<string, string> {
   const hopByHop = (head.get('connection') ?? '').split(',').map(name => name.trim().toLowerCase())
   const dropped = new Set([...privateHeaders, ...FORWARDED_FIELDS, ...hopByHop].map(withHyphens))

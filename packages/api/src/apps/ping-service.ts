@@ -25,7 +25,7 @@ const PING_PRIORITY = 1_000_000
 /** The statuses with which servers refuse an unknown host name. */
 const UNKNOWN_HOST_STATUSES: ReadonlySet<number> = new Set([400, 403, 421])
 
-/** The instance's health check page, or Waiter's error in its place. */
+/** The instance's health check response, or Waiter's error if there was none. */
 export type PingResult = {
   readonly result: 'received-response' | 'timed-out' | 'waiter-response' | 'descriptor-error'
   readonly instance?: { readonly id: string; readonly host: string; readonly port: number }
@@ -90,7 +90,7 @@ function headersFor(
 ): Record<string, string> {
   const { exchange, identity, context } = call.env
   const { backendFields, authentication } = parts
-  // A ping is a call of the API, so its `authorization` is meant for Waiter or for a proxy in front of it.
+  // A ping is an API call, so its `authorization` header is meant for Waiter or for a proxy in front of it.
   const authorization = WITHOUT_CLIENT[backendFields.modeOf(descriptor)]
   const lines = backendFields.linesOf({ exchange, runtime, identity, authorization })
   // The caller's web token is valid for the API. A service that saw it could act as the caller.
@@ -119,7 +119,7 @@ interface PingDetails {
   readonly deadlineMs: number
   readonly timeoutMs: number
   readonly headers: Readonly<Record<string, string>>
-  /** The host as the caller wrote it. */
+  /** The `Host` header as the caller sent it. */
   readonly host: string
 }
 

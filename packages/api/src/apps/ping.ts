@@ -20,7 +20,7 @@ const NO_SERVICE = {
   'service-state': { 'exists?': false, 'healthy?': false, 'service-id': null, status: 'Inactive' },
 }
 
-/** `/waiter-ping`: does the service of this request answer its health check? */
+/** Registers `/waiter-ping`, which checks whether the request's service responds to its health check. */
 export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
   for (const method of ['get', 'post'] as const)
     endpoints.add(
@@ -66,14 +66,14 @@ async function ping(
     { principal: identity?.principal },
     { isLatest },
   )
-  // A redirect cannot help an incomplete token, so the caller learns at once what is missing.
+  // Skip the redirect for an incomplete token, so that the caller immediately learns what is missing.
   const isIncomplete = !resolution.ok && INCOMPLETE.has(resolution.error.kind)
   if (discovery !== undefined && early !== undefined && !isIncomplete) return redirect(parts, call, early, discovery)
   if (!resolution.ok) return refuse({ result: 'descriptor-error', error: requestErrorOf(resolution.error) })
   const descriptor = resolution.value
   const runtime = parts.table.open(descriptor.definition)
   const result = await pingService(parts, call, runtime, descriptor)
-  // A page of the present owner must not read a former owner's version with that owner's login.
+  // A page written by the current owner must not use a former owner's login to read that owner's version.
   const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
   const isInsider =
     mayLookInside(call, parts, descriptor.effective) && !(isInherited && parts.foreignPages.isPageOfToken(exchange))
@@ -101,7 +101,7 @@ interface Pinged {
   readonly isInsider: boolean
 }
 
-/** An error of Waiter appears as the JSON response that a request would have got. */
+/** Renders a ping's result. A Waiter error is shown as the JSON response that an ordinary request would receive. */
 function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isInsider, ...about }: Pinged): object {
   if (!('error' in result)) return result
   const { error, ...rest } = result
@@ -113,7 +113,7 @@ function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isIn
   return { ...rest, status, body, headers: { 'content-type': 'application/json' }, message, details }
 }
 
-/** Collects the service's state from all routers. After a response, they get a moment to catch up. */
+/** Collects the service's state from all routers. If the ping got a response, waits briefly for them to catch up. */
 async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult): Promise<Record<string, unknown>> {
   const isSettled = ping.result === 'timed-out' || ping.result === 'waiter-response'
   const timeoutMs = isSettled ? 0 : AGREE_TIMEOUT_MS

@@ -5,15 +5,15 @@ import type { ServiceDescription, Withdrawal } from '@waiter/services'
 import { renderReferences, renderVersionFields, tokenSetsOf } from './render-versions.ts'
 import { visibleDescription } from './visible-description.ts'
 
-/** What rendering a service needs beside the leader's view of it. */
+/** The inputs for rendering a service, besides the leader's view of it. */
 export interface RenderAppContext {
-  /** `http://host:port` */
+  /** The base URL for links, such as `http://host:port`. */
   readonly baseUrl: string
   readonly include: ReadonlySet<string>
   readonly hasEffectiveParameters: boolean
-  /** Is this the token's present version? */
+  /** Returns true if this is the token's current version. */
   readonly isCurrentVersion: (token: string, version: string) => boolean
-  /** May the requester look inside this service? */
+  /** Returns true if the requester may inspect this service. */
   readonly mayLookInside: (description: ServiceDescription) => boolean
   readonly routerId: string
   readonly messages: Messages
@@ -25,7 +25,7 @@ export interface RenderAppContext {
 
 type Json = Record<string, unknown>
 
-/** One element of `GET /apps`. */
+/** Renders one element of `GET /apps`. */
 export function renderApp(service: ServiceView, context: RenderAppContext): Json {
   const { definition, summary } = service
   return {
@@ -50,7 +50,7 @@ export function renderApp(service: ServiceView, context: RenderAppContext): Json
   }
 }
 
-/** `GET /apps/:service-id`, without metrics and switches. */
+/** Renders the response of `GET /apps/:service-id`, except for metrics, overrides and the suspension state. */
 export function renderAppDetails(service: ServiceView, context: RenderAppContext, routers: number): Json {
   const running = runningOf(service)
   const isInsider = context.mayLookInside(service.definition.effective)
@@ -157,7 +157,7 @@ export function renderInstance(
   }
 }
 
-/** Where the files of an instance are listed. */
+/** Returns the URL that lists an instance's files. */
 export function logUrlOf(
   baseUrl: string,
   { serviceId, instanceId, host }: Pick<InstanceRecord, 'serviceId' | 'instanceId' | 'host'>,
@@ -174,7 +174,7 @@ function isEnded(record: InstanceRecord): boolean {
   return record.state === 'failed' || record.state === 'killed'
 }
 
-/** ISO-8601, or empty for "never". */
+/** Formats a time as ISO 8601. Returns an empty string for 0, which means "never". */
 function isoTime(ms: number): string {
   return ms === 0 ? '' : new Date(ms).toISOString()
 }

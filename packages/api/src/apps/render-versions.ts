@@ -42,7 +42,7 @@ export function renderVersionFields({ summary }: ServiceView, withdrawals: reado
   }
 }
 
-/** Why a version does not serve any more. */
+/** Renders the details of a version's withdrawal. */
 export function renderWithdrawal(withdrawal: Withdrawal): Json {
   return {
     code: withdrawal.code,
@@ -58,12 +58,12 @@ export function renderWithdrawal(withdrawal: Withdrawal): Json {
 export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSets {
   const sets = summary.isOnTheFly ? [[], ...summary.sourceTokens] : summary.sourceTokens
   if (otherReferences === undefined) return sets
-  // Clients take the first set for the service's token, so raw ids, which have no version, come last.
+  // Clients treat the first set as the service's token, so raw ids, which have no version, come last.
   const rank = ([first]: TokenSets[number]): number => (first?.version === '' ? 1 : 0)
   return joinTokenSets(otherReferences, sets).toSorted((a, b) => rank(a) - rank(b))
 }
 
-/** How a service was reached. */
+/** Renders the references through which a service was requested. */
 export function renderReferences(service: ServiceView): readonly Json[] {
   return tokenSetsOf(service).map(sources => renderReference({ sources }))
 }

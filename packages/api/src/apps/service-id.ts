@@ -4,7 +4,7 @@ import { addHeaders, answerText, type ApiParts, takenOver } from '../api-context
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
 
-/** `/service-id` and `/app-name`: which service would serve this request? */
+/** Registers `/service-id` and `/app-name`, which return the id of the service that would serve the request. */
 export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void {
   for (const path of ID_PATHS)
     endpoints.add(
@@ -28,7 +28,8 @@ export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void 
           return takenOver()
         }
         const { serviceId, core, tokens } = resolution.value
-        // From now on the id alone names the service (`x-waiter-token: ^SERVICE-ID#…`). Its tokens decide how it scales.
+        // Cache the description, so that requests can name the service by id (`x-waiter-token: ^SERVICE-ID#…`). Its
+        // tokens determine how it scales.
         parts.descriptions.remember(serviceId, core, tokens.length === 0 ? [] : [tokens])
         addHeaders(call, debugHeadersOf(context, serviceId))
         return answerText(call, serviceId)

@@ -80,7 +80,8 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
         versionOfToken() === version
       let output = await (mayWait() ? poller.poll(wanted) : leaderOf(parts).readOutput(wanted))
       while (output.chunks.length === 0 && mayWait()) output = await poller.poll(wanted)
-      // A new version is another service. The cursor must not pass its first lines.
+      // If the token has changed, it may have a new service. Read again, so that the cursor does not skip its first
+      // lines.
       if (versionOfToken() !== version)
         output = await leaderOf(parts).readOutput({ ...wanted, serviceIds: await findServices() })
       return call.json(renderLog(output, wanted), 200, { 'cache-control': 'no-store' })
@@ -88,7 +89,10 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
   )
 }
 
-/** The permission is checked for each version, so a new owner of a token cannot read what it logged for the previous one. */
+/**
+ * Finds the services whose logs the viewer may read. Permission is checked per version, so a token's new owner cannot
+ * read the logs of the previous owner's versions.
+ */
 async function findVisibleServices(
   parts: ApiParts,
   viewer: string,
@@ -101,14 +105,14 @@ async function findVisibleServices(
   return [...new Set(visible.map(service => service.id))].slice(0, SERVICES_MAX)
 }
 
-/** The services in the token's history, and running ones that requests have derived from it. */
+/** Finds the services in the token's history, and the running services that requests have derived from the token. */
 async function findVersions(parts: ApiParts, viewer: string, token: string): Promise<readonly ServiceDefinition[]> {
   const record = parts.tokens.find(token)?.record ?? (await parts.tokenService.read(token)).record
   if (record === undefined || record.deleted)
     throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
   const { resolveVersion, writesOf } = await import('@waiter/services/status')
   const { services: config, entitlements } = parts.options
-  // A token without run-as-user has one service for each user. Administrators look for that of the owner.
+  // A token without run-as-user has one service per user. Include the owner's, which administrators want to see.
   const versions = writesOf(record).flatMap(write =>
     [...new Set([viewer, write.owner ?? viewer])].flatMap(requester => {
       const resolved = resolveVersion(write, { token, requester, config, entitlements })

@@ -1,6 +1,6 @@
 import { hideEnv, type ServiceDescription } from '@waiter/services'
 
-/** A description as a user may see it, with or without the right to inspect the service. */
+/** Returns the description, with its `env` values hidden unless the user may inspect the service. */
 export function visibleDescription<Description extends ServiceDescription>(
   description: Description,
   isInsider: boolean,

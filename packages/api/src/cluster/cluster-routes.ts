@@ -7,7 +7,7 @@ import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, text } from '../contract/query.ts'
 
-/** A node's routers normally respond at once. */
+/** How long to wait for a node's routers to acknowledge a drain. They normally respond immediately. */
 const TELL_TIMEOUT_MS = 2_000
 
 const membersSchema: z.ZodType<Readonly<Record<string, unknown>>> = z.strictObject({
@@ -43,7 +43,7 @@ const membersSchema: z.ZodType<Readonly<Record<string, unknown>>> = z.strictObje
   routers: z.array(z.strictObject({ id: z.string(), node: z.string(), url: z.string(), 'drains?': z.boolean() })),
 })
 
-/** `/cluster/…`: the control nodes, which keep tokens and elect the leader. */
+/** Registers the `/cluster/…` endpoints for the control nodes, which store tokens and elect the leader. */
 export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const link = (): ClusterLink => clusterOf(parts)
   endpoints.add(
@@ -111,7 +111,10 @@ export function clusterOf(parts: ApiParts): ClusterLink {
   throw new WaiterError('this router knows no control nodes', { code: 'WTR_CONTROL_UNREACHABLE', status: 503 })
 }
 
-/** Its routers end when it has left, so others must take over first. Routers of an unreachable host do not answer. */
+/**
+ * Drains the routers of a leaving node, because they exit once it has left. Routers on an unreachable host do not
+ * respond.
+ */
 async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
   const leader = parts.leader()
   if (leader === undefined) return

@@ -8,7 +8,7 @@ import { flag, integer, text } from '../contract/query.ts'
 const DRAIN_SECS_DEFAULT = 120
 const DRAIN_SECS_MAX = 86_400
 const MS_PER_SECOND = 1_000
-/** The node's workers normally respond at once. */
+/** How long to wait for the node's workers to acknowledge a drain. They normally respond immediately. */
 const TELL_TIMEOUT_MS = 2_000
 
 const drainSchema = z.strictObject({
@@ -68,7 +68,8 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (nodeId !== options.nodeId) return call.json(await drainOther(nodeId, wanted))
       drain.begin(wanted)
       const link = parts.leader()
-      // The node's other workers share its port. Without a leader they are unreachable, and missing from the response.
+      // Also drain the node's other workers, which share its port. Without a leader they cannot be reached, and the
+      // response does not count them.
       const replies = await (link === undefined
         ? undefined
         : askRouters(link, 'drain', { nodeId: options.nodeId, ...wanted }, TELL_TIMEOUT_MS).catch(() => undefined))

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 
-/** A leader that runs only processes sends no report. */
+/** The default platform list, because a leader that runs only local processes reports no platforms. */
 const ONLY_PROCESSES = [{ name: 'process', kind: 'process', outage: null }]
 
 const platformsSchema = z.strictObject({
@@ -19,7 +19,7 @@ const platformsSchema = z.strictObject({
   ),
 })
 
-/** `/cluster/platforms`. */
+/** Registers `/cluster/platforms`. */
 export function addPlatformRoutes(endpoints: Endpoints, { leader }: ApiParts): void {
   endpoints.add(
     {

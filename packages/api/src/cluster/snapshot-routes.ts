@@ -6,10 +6,13 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
 import { sendPieces } from '../send-pieces.ts'
 
-/** The limit equals that of the state that control nodes send to each other. */
+/** The size limit of a snapshot file. It equals the limit on the state that control nodes send to each other. */
 export const SNAPSHOT_BYTES_MAX: number = 4 * 1024 ** 3
 
-/** `/cluster/snapshot`, `/cluster/restore`: the users' data, as a file. `/cluster/recover` needs no file. */
+/**
+ * Registers `/cluster/snapshot` and `/cluster/restore`, which export and import user data as a file, and
+ * `/cluster/recover`, which needs no file.
+ */
 export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const { store, version, services, log, spoolDirectory = tmpdir() } = parts.options
   endpoints.add(

@@ -1,7 +1,7 @@
 import { decodeText } from '@waiter/base'
 import { invalidJson, type TokenError } from '@waiter/services'
 
-/** Decodes a JSON body as a user's text file. `toError` turns a refusal into the endpoint's error. */
+/** Decodes a JSON body in the same way as a user's text file. `toError` converts a failure to the endpoint's error. */
 export function decodeBody(bytes: Uint8Array, toError: (refusal: TokenError) => Error): string {
   try {
     return decodeText(bytes)

@@ -17,7 +17,7 @@ export interface AnswerSpec {
 /** An endpoint's public contract, which is used for `/openapi.json` and to validate requests. */
 export interface EndpointSpec {
   readonly method: 'get' | 'post' | 'delete' | 'put' | 'patch'
-  /** In Hono's notation: `/apps/:id`. */
+  /** The path in Hono's notation, such as `/apps/:id`. */
   readonly path: string
   readonly summary: string
   readonly description?: string
@@ -27,7 +27,7 @@ export interface EndpointSpec {
   /** Marks a GET with side effects, as in the original Waiter. Cross-origin pages may not trigger it. */
   readonly isChange?: true
   readonly query?: QueryShape
-  /** Documents undeclared query parameters. If absent, they have no meaning. */
+  /** Documents the query parameters that `query` does not declare. If absent, such parameters are ignored. */
   readonly otherQuery?: string
   readonly body?: z.ZodType
   readonly answers: Readonly<Record<number, AnswerSpec>>
@@ -72,7 +72,7 @@ export class Endpoints {
     })
   }
 
-  /** An endpoint whose handler checks its request itself, by rules that a schema cannot express. */
+  /** Registers an endpoint whose handler validates the request itself, because a schema cannot express its rules. */
   route(spec: EndpointSpec, handle: (call: ApiCall) => Response | Promise<Response>): void {
     this.#specs.push(spec)
     this.#app.on(spec.method.toUpperCase(), spec.path, handle)
@@ -84,7 +84,7 @@ export class Endpoints {
     return [...new Set(methods.includes('GET') ? [...methods, 'HEAD'] : methods)].sort()
   }
 
-  /** The most specific endpoint of this request: a path without parameters wins. */
+  /** Finds the most specific endpoint for a request. A path without parameters takes precedence. */
   find(method: string, path: string): EndpointSpec | undefined {
     const found = this.#specs.filter(spec => spec.method === method.toLowerCase() && matchesPath(spec.path, path))
     return found.find(spec => !spec.path.includes(':')) ?? found[0]
@@ -113,7 +113,7 @@ function notJson({ message, details }: TokenError): WaiterError {
   return badRequest(message, details)
 }
 
-/** Refuses a request that a browser marks as coming from another site. Programs send no such header. */
+/** Refuses a request that a browser marks as cross-site. Other clients do not send these headers. */
 function refuseForeignSite(call: ApiCall): void {
   const { head } = call.env.exchange
   const site = head.get('sec-fetch-site') ?? 'none'

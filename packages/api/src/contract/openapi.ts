@@ -16,7 +16,7 @@ const ACCESS: Readonly<Record<EndpointSpec['access'], string>> = {
   administrator: 'For administrators.',
 }
 
-/** The API as an OpenAPI 3.1 document, made from the schemas that requests are checked against. */
+/** Builds the OpenAPI 3.1 document from the schemas that validate requests. */
 export function buildOpenApi(specs: readonly EndpointSpec[], version: string): Json {
   const paths: Record<string, Json> = {}
   for (const spec of specs) {

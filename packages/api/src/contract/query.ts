@@ -6,9 +6,9 @@ export type QueryParameter = z.ZodType<unknown, readonly string[] | undefined>
 export type QueryShape = Readonly<Record<string, QueryParameter>>
 export type QueryOf<Shape extends QueryShape> = { readonly [Key in keyof Shape]: z.output<Shape[Key]> }
 
-/** Longest value of one parameter. */
+/** The maximum length of a query parameter's value. */
 const VALUE_CHARS_MAX = 2048
-/** Values of all parameters together. */
+/** The maximum number of values in a query, over all parameters. */
 export const VALUES_MAX = 100
 
 const values = z.array(z.string()).readonly()
@@ -25,7 +25,7 @@ export const flag = (description: string): z.ZodType<boolean, readonly string[] 
     .transform(given => given?.at(-1) === 'true')
     .pipe(z.boolean().meta({ description }))
 
-/** A whole number in decimal digits. */
+/** Declares a parameter that is a whole number in decimal digits. */
 export function integer(
   name: string,
   description: string,
@@ -56,9 +56,9 @@ export const include = (
     )
 
 /**
- * Reads the query. Names that the shape does not know are left to the handler.
+ * Parses the query. Parameters that are not in `shape` are left to the handler.
  *
- * @throws WaiterError WTR_BAD_REQUEST with what is wrong
+ * @throws WaiterError WTR_BAD_REQUEST if a value is invalid
  */
 export function parseQuery<Shape extends QueryShape>(
   given: ReadonlyMap<string, readonly string[]>,

@@ -5,7 +5,7 @@ import type { Dashboard } from './dashboard.ts'
 
 const COMMON = { method: 'get', tag: 'pages', access: 'user' } as const
 
-/** `/dashboard/…` and the page at `/`. Their code is loaded when the first browser comes. */
+/** Serves `/dashboard/…` and the page at `/`. The dashboard's code is loaded on the first request from a browser. */
 export class DashboardRoutes {
   readonly #parts: ApiParts
   readonly #closing = new AbortController()

@@ -9,7 +9,7 @@ const STREAM_HEADERS = [
   ['content-type', 'text/event-stream'],
   ['cache-control', 'no-store, no-transform'],
   ['x-content-type-options', 'nosniff'],
-  // Tells nginx to pass each event on at once.
+  // Disables nginx's response buffering, so that each event is forwarded immediately.
   ['x-accel-buffering', 'no'],
 ] as const
 
@@ -29,7 +29,7 @@ export class Dashboard {
     closing.addEventListener('abort', () => this.#feed.stop())
   }
 
-  /** `/` is open to everybody, so the user has not been identified yet. */
+  /** Serves the dashboard page. It authenticates the user itself, because `/` is a public path. */
   async showPage(call: ApiCall): Promise<Response> {
     const { options, authentication } = this.#parts
     const login = await authentication.authenticate(call.env.exchange, undefined, undefined)
@@ -48,7 +48,8 @@ export class Dashboard {
     if (file === undefined) throw new WaiterError('Not found', { code: 'WTR_NO_SUCH_PAGE_FILE', status: 404 })
     const headers = {
       'content-type': file.type,
-      // During an upgrade, the document may have come from a router of another release.
+      // Cache only this release's files. During an upgrade, the HTML page may have come from a router of another
+      // release.
       'cache-control': version === files.version ? 'private, max-age=31536000, immutable' : 'no-store',
       'x-content-type-options': 'nosniff',
       vary: 'accept-encoding',

@@ -8,7 +8,7 @@ import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
 
-/** `/status` needs no login, so it does not read an endless body. */
+/** Limits the request body of `/status`, because the endpoint needs no login. */
 export const STATUS_BODY_BYTES_MAX: number = 16 * 1024 * 1024
 
 const supportInfoSchema = z.array(
@@ -49,7 +49,7 @@ const statusSchema = z.strictObject({
 
 type ShowPage = (call: ApiCall) => Promise<Response>
 
-/** `/`, `/status`, `/settings`, `/profiles`. */
+/** Registers `/`, `/status`, `/settings` and `/profiles`. */
 export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts, showPage: ShowPage): void {
   addWelcome(endpoints, parts, showPage)
   addStatus(endpoints, parts)
@@ -154,7 +154,7 @@ function addStatus(endpoints: Endpoints, { options, drain, clientFacts, leader }
       const { head } = exchange
       const headers: Record<string, string> = {}
       head.forEach((name, value) => {
-        // A credential must not come back in a page that any site may embed.
+        // Do not echo credentials, because any site may embed this page.
         if (!/^(?:authorization|proxy-authorization|x-waiter-authorization|cookie)$/i.test(name))
           headers[name.toLowerCase()] = value
       })
@@ -183,7 +183,7 @@ function addStatus(endpoints: Endpoints, { options, drain, clientFacts, leader }
   )
 }
 
-/** Trailers follow the body, so the body is read and dropped. */
+/** Reads the request's trailers. They follow the body, so the body is read and discarded first. */
 async function readTrailers(exchange: Exchange): Promise<{ readonly trailers?: Record<string, string> }> {
   await exchange.readBodyInPieces(STATUS_BODY_BYTES_MAX, async () => undefined)
   const trailers = new Map<string, string>()
@@ -201,7 +201,7 @@ const PAGES: readonly (readonly [path: string, name: string])[] = [
   ['/openapi.json', 'This API'],
 ]
 
-/** @param address where browsers on this machine find the service of a token */
+/** @param address the URL at which browsers on this machine reach a token's service */
 function welcomeText(address: string | undefined): string {
   const lines = PAGES.map(([path, name]) => `  ${name.padEnd(9)} ${path}\n`)
   const place = address === undefined ? '' : `\nThe service of the token NAME is at ${address}\n`

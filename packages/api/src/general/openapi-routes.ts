@@ -2,7 +2,7 @@ import { z } from 'zod'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { buildOpenApi } from '../contract/openapi.ts'
 
-/** `/openapi.json`: this API as an OpenAPI 3.1 document. Added last, so that it knows all endpoints. */
+/** Registers `/openapi.json`, the OpenAPI 3.1 document. Call this last, so that the document covers all endpoints. */
 export function addOpenApiRoutes(endpoints: Endpoints, version: string): void {
   let text: string | undefined
   endpoints.add(

@@ -4,7 +4,9 @@ import type { Endpoints } from '../contract/endpoint.ts'
 
 const NO_STORE = { 'cache-control': 'no-store' }
 
-/** `/ready`, the check for load balancers. Unlike `/status` it also fails on a router that is cut off. */
+/**
+ * Registers `/ready`, the readiness check for load balancers. Unlike `/status`, it also fails on an isolated router.
+ */
 export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts): void {
   endpoints.add(
     {

@@ -9,7 +9,7 @@ const IMAGES: ReadonlyMap<string, string> = new Map([['waiter.svg', ICON]])
 
 const HEADERS = { 'content-type': 'image/svg+xml', 'cache-control': 'public,max-age=600' }
 
-/** `/favicon.ico` and `/images/:name`. */
+/** Registers `/favicon.ico` and `/images/:name`. */
 export function addStaticRoutes(endpoints: Endpoints): void {
   const answers = { 200: { description: 'The image.', media: ['image/svg+xml'] } }
   endpoints.add(

@@ -7,7 +7,7 @@ import { badRequest } from '../contract/query.ts'
 
 /** Limits the instances in one report. */
 export const ROWS_MAX = 10_000
-/** The leader keeps only the figures of a longer report of one instance. */
+/** If an instance's report is longer than this, the leader keeps only its request figures. */
 export const KEPT_REPORT_CHARS_MAX = 1_024
 
 const bodySchema = z.object({
@@ -74,7 +74,7 @@ async function requireManagerOfAll(call: ApiCall, parts: ApiParts, rows: readonl
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** @throws WaiterError 400 naming the field */
+/** @throws WaiterError 400 with the name of the invalid field */
 function parseRows(services: Fields): ExternalMetricsRow[] {
   const rows: ExternalMetricsRow[] = []
   for (const [serviceId, instances] of Object.entries(services))
@@ -113,7 +113,7 @@ function timeOf(value: unknown, field: string): number {
   throw badRequest(`Invalid '${field}' field. Must be ISO-8601 time.`)
 }
 
-/** The wire carries 32 bits; no instance serves more at once. */
+/** The wire format stores counts in 32 bits, which is more than any instance serves concurrently. */
 const COUNT_MAX = 2 ** 32 - 1
 
 function countOf(value: unknown, field: string): number {

@@ -13,7 +13,7 @@ import { sendPieces } from '../send-pieces.ts'
 
 const PROMETHEUS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** `/metrics`: what this router measured, as a tree of JSON or for Prometheus. */
+/** Registers `/metrics`, which returns this router's metrics as JSON or in Prometheus format. */
 export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
@@ -79,7 +79,10 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
   return takenOver()
 }
 
-/** `/metrics` may be public, but only users may read tokens and descriptions. */
+/**
+ * Returns true if the caller is authenticated. `/metrics` may be public, but only users may see token and service
+ * names.
+ */
 async function isLoggedIn({ env }: ApiCall, parts: ApiParts): Promise<boolean> {
   if (env.identity !== undefined) return true
   const { kind } = await parts.authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
@@ -90,7 +93,7 @@ function withoutNames(families: Measures): Measures {
   return families.filter(({ head }) => head !== headOf('waiter_service_info'))
 }
 
-/** Prometheus names its formats; browsers and curl do not. */
+/** Detects Prometheus by its `accept` header. Browsers and curl do not ask for these formats. */
 function wantsPrometheus(call: ApiCall): boolean {
   const accept = call.env.exchange.head.get('accept') ?? ''
   return /application\/openmetrics-text|text\/plain;\s*version=0\.0\.4/.test(accept)

@@ -1,9 +1,9 @@
 import type { ServiceDescription } from '@waiter/services'
 
-/** What a section of `/state` is made from. */
+/** The inputs for rendering a section of `/state`. */
 export interface SectionRequest {
   readonly include: ReadonlySet<string>
   readonly baseUrl: string
-  /** May the requester look inside this service? */
+  /** Returns true if the requester may inspect this service. */
   readonly mayLookInside: (description: ServiceDescription) => boolean
 }

@@ -110,7 +110,7 @@ function schedulerStateOf({ definition, summary, instances }: ServiceView, reque
   }
 }
 
-/** Ejections are counted on the monotonic clock; people read wall time. */
+/** Converts a monotonic time, as used for ejections, to an ISO wall-clock time. */
 function isoFromNow(monotonicMs: number): string {
   return new Date(Date.now() + monotonicMs - performance.now()).toISOString()
 }

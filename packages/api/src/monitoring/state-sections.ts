@@ -11,20 +11,20 @@ import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from 
 
 type Json = Record<string, unknown>
 
-/** Healthy routers respond within milliseconds. */
+/** How long to wait for the routers' usage counters. Healthy routers respond within milliseconds. */
 const USAGE_TIMEOUT_MS = 2_000
-/** Limits the hosts that are listed with their tokens. The count includes all of them. */
+/** Limits the colliding host names that are listed. `collision-count` still includes all of them. */
 const COLLISIONS_MAX = 1_000
 
 export interface Section {
   /** The `include` values that the section supports. */
   readonly include: readonly string[]
-  /** It has no `supported-include-params`, as in the original Waiter. */
+  /** If true, the section omits `supported-include-params`, as in the original Waiter. */
   readonly hidesIncludes?: boolean
   readonly read: (request: SectionRequest) => Json | Promise<Json>
 }
 
-/** Streams that are open at this router. */
+/** The watch streams that are open on this router. */
 export interface Watches {
   readonly instances: Pick<InstanceWatch, 'count'>
   readonly tokens: Pick<TokenWatchers, 'size'>
@@ -72,7 +72,7 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
         include: ['id->failed-instance', 'id->healthy-instance', 'instance-failure-handler'],
         read: async request => ({
           ...(request.include.size > 0 && renderTrackedInstances((await viewOf(parts)).services, request)),
-          // Instances are read from the leader for each call.
+          // The data is always current, because every call reads the instances from the leader.
           'last-update-time': new Date().toISOString(),
           'watch-count': watches.instances.count,
         }),
@@ -171,7 +171,7 @@ function readHostNames({ tokens }: ApiParts): Json {
   }
 }
 
-/** Which services show a page while they start. */
+/** Reports which services show an interstitial page while they start. */
 function readInterstitials(parts: ApiParts): Json {
   const { isInitialized, byService } = parts.interstitials.state()
   return {
@@ -205,7 +205,7 @@ async function readAutoscaler(parts: ApiParts): Promise<Json> {
   }
 }
 
-/** Counts of a service as the autoscaler sees them. */
+/** Returns a service's instance counts as the autoscaler sees them. */
 export function countsOf({ instances }: ServiceView): Json {
   const expired = instances.filter(record => record.flags.includes('expired') && record.endedAtMs === null)
   const healthy = instances.filter(record => record.state === 'healthy')
@@ -278,7 +278,7 @@ function instanceCountsOf({ healthy, unhealthy, requested }: ServiceView['summar
   return { healthy, requested, scheduled: healthy + unhealthy }
 }
 
-/** The state of the whole cluster as this router knows it. */
+/** Reports this router's view of the whole cluster. */
 async function readMaintainer(parts: ApiParts, { baseUrl, mayLookInside }: SectionRequest): Promise<Json> {
   const { table, options } = parts
   const { services, routers } = await viewOf(parts)

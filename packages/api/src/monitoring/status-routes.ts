@@ -12,7 +12,10 @@ import {
   writtenSchema,
 } from '../schemas/status.ts'
 
-/** What runs and why, and what became of deployments. The code behind these endpoints is loaded at first use. */
+/**
+ * Registers the endpoints that report and explain the state of services and deployments. Their code is loaded on first
+ * use.
+ */
 export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {

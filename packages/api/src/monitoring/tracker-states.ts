@@ -7,7 +7,7 @@ import type { SectionRequest } from './section-request.ts'
 
 type Json = Record<string, unknown>
 
-/** The included parts of `/state/instance-tracker`. */
+/** Renders the parts of `/state/instance-tracker` that `include` selects. */
 export function renderTrackedInstances(services: readonly ServiceView[], request: SectionRequest): Json {
   const { include, baseUrl } = request
   const byId = (state: InstanceRecord['state']): Json =>
@@ -42,7 +42,7 @@ function renderFailures(services: readonly ServiceView[], include: ReadonlySet<s
   }
 }
 
-/** `token->index` of `/state/token-watch-maintainer`. Every user can read the same in `/tokens`. */
+/** Renders `token->index` of `/state/token-watch-maintainer`. Every user can read the same data in `/tokens`. */
 export function renderTokenIndex(tokens: TokenReplica): Json {
   return Object.fromEntries(
     [...tokens.entries()].map(([token, { record, etag }]) => [
@@ -60,7 +60,7 @@ export function renderTokenIndex(tokens: TokenReplica): Json {
   )
 }
 
-/** `external-metrics` of `/state/router-metrics`: the newest report by service and instance. */
+/** Renders `external-metrics` of `/state/router-metrics`: the newest report for each service and instance. */
 export function renderExternalMetrics(services: readonly ServiceView[], { mayLookInside }: SectionRequest): Json {
   return Object.fromEntries(
     services.flatMap(({ definition, externalMetrics = [] }) => {
@@ -73,7 +73,9 @@ export function renderExternalMetrics(services: readonly ServiceView[], { mayLoo
   )
 }
 
-/** A report may contain anything, so other users see only its figures. */
+/**
+ * Renders an instance's report. It may contain anything, so users who may not inspect the service see only its figures.
+ */
 function renderReport(row: ExternalMetricsRow, isInsider: boolean): unknown {
   if (isInsider && row.reportJson) return JSON.parse(row.reportJson)
   return {

@@ -3,20 +3,20 @@ import type { AsyncRequests, Drain, GoalState, Questions, RouterGossip, ServiceT
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 
-/** While a client waits for a service that this router does not know, the leader is asked this often. */
+/** How often the router asks the leader for an unknown service while a client waits for it. */
 const FOLLOW_EVERY_MS = 1_000
 
 /** The router state that is needed to answer queries. */
 export interface QuestionParts {
   readonly nodeId: string
   readonly table: ServiceTable
-  /** Reads a service's overrides and suspension anew. */
+  /** Reloads a service's overrides and suspension from the store. */
   readonly refresh: (serviceId: string) => Promise<void>
   readonly drain: Drain
   readonly asyncRequests: Pick<AsyncRequests, 'isHeld' | 'complete'>
   readonly findDescription: (serviceId: string) => ServiceDescription | undefined
   readonly findReferences: (serviceId: string) => TokenSets
-  /** Undefined: this router does not gossip. */
+  /** Undefined if gossip is disabled on this router. */
   readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
 }
 
@@ -92,7 +92,7 @@ export function hasReached(
   }
 }
 
-/** What this router counts of every service. */
+/** Returns this router's request counters for every service. */
 export function usageOf(table: ServiceTable): Record<string, UsageRow> {
   return Object.fromEntries(
     [...table.values()].map(({ id, lastRequestMs, counts, machine }): [string, UsageRow] => [

@@ -23,10 +23,10 @@ const RETRY_MS = 1_000
  */
 const PIECE_BYTES = 2 ** 20
 
-/** What a restoration did. */
+/** The result of restoring a snapshot. */
 export interface Restored {
   readonly written: number
-  /** Entries that the snapshot does not have. */
+  /** The number of entries that were removed because they are not in the snapshot. */
   readonly removed: number
   /** The number of batches, each of which was applied atomically. */
   readonly pieces: number
@@ -34,7 +34,7 @@ export interface Restored {
 
 export interface SnapshotRestorerOptions {
   readonly store: KeyValueStore
-  /** Which keys of the store belong to snapshots. */
+  /** Returns true for the store keys that snapshots cover. */
   readonly isKept: (key: string) => boolean
   readonly force: boolean
 }
@@ -66,20 +66,21 @@ export class SnapshotRestorer {
   }
 
   /**
-   * @param keys of all entries
-   * @param entries may be iterated twice
-   * @throws WaiterError WTR_NOT_EMPTY, WTR_CONTENDED, or what the store says
+   * @param keys the keys of all entries
+   * @param entries the snapshot's entries, which may be iterated twice
+   * @throws WaiterError WTR_NOT_EMPTY, WTR_CONTENDED, or an error of the store
    */
   async restore(keys: ReadonlySet<string>, entries: AsyncIterable<SnapshotEntry>): Promise<Restored> {
     const { store, force } = this.#options
     const shared = await store.describeShared?.()
     const isLost = (shared?.lost ?? 0) > 0
     let present = await this.#readPresent()
-    // After a loss in Redis, the cluster's copy stands in for its tokens. Force is needed only to change that copy.
+    // After Redis has lost data, the cluster serves tokens from its local copy. Force is needed only to change that
+    // copy.
     if (present.size > 0 && !force && !(isLost && (await containsAll(entries, present))))
       throw notEmpty(present.size, isLost)
     if (isLost) {
-      // The tokens go back first and are replaced afterwards, so that no request finds its token missing in between.
+      // Write the local copy back to Redis before replacing it, so that no request finds its token missing in between.
       await store.recoverShared?.('write-back')
       present = await this.#readPresent()
     }
@@ -95,7 +96,7 @@ export class SnapshotRestorer {
       await this.#change({ key, value: undefined, expected: version })
     }
     await this.#flush()
-    // A confirmation makes other clusters drop the tokens that only their copies have, so it needs force.
+    // Confirming makes other clusters drop tokens that exist only in their local copies, so it requires force.
     if (force && shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
   }
@@ -132,7 +133,8 @@ export class SnapshotRestorer {
       this.#pieces += 1
     } catch (error) {
       if (!(error instanceof WaiterError && error.code === 'WTR_STORE_SPLIT')) throw error
-      // The tokens are in Redis. They go first, because the other entries refer to them.
+      // Tokens are stored in Redis, so write them separately. Write them first, because the other entries refer to
+      // them.
       const isShared = ({ key }: Write): boolean => SHARED_PREFIXES.some(prefix => key.startsWith(prefix))
       const parts = [piece.filter(isShared), piece.filter(write => !isShared(write))]
       if (parts.some(part => part.length === 0)) throw error

@@ -10,20 +10,20 @@ import {
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'
 
-/** The data that users have written. Members and running services are not part of it. */
+/** The key prefixes of the data that users write. Cluster members and running services are not included. */
 const PREFIXES: readonly string[] = Object.values(STORE_PREFIXES)
 
 /** How many characters are buffered before each disk write. */
 const SPOOL_CHARS = 256 * 1024
 
-/** A snapshot that waits to be sent. */
+/** A snapshot that is ready to be sent. */
 export interface TakenSnapshot {
-  /** The file, in pieces. */
+  /** The file's content, in chunks. */
   readonly content: AsyncIterable<Uint8Array>
   close(): Promise<void>
 }
 
-/** A consistent copy of the users' data. It is spooled in `directory`, so the client may read it slowly. */
+/** Takes a consistent snapshot of the users' data. It is spooled to `directory`, so the client may read it slowly. */
 export async function takeSnapshot(
   store: KeyValueStore,
   header: { readonly cluster: string; readonly release: string },

@@ -33,7 +33,7 @@ export class SpoolFile {
     }
   }
 
-  /** @throws WaiterError WTR_NO_SPACE */
+  /** @throws WaiterError WTR_NO_SPACE if the write fails */
   async write(bytes: Uint8Array): Promise<void> {
     try {
       for (let at = 0; at < bytes.length; ) {

@@ -1,7 +1,7 @@
 type Tree = { readonly [name: string]: unknown }
 
 /**
- * Keeps the metrics whose dotted name contains a text; sections that become empty go.
+ * Keeps the metrics whose dotted name contains `text`, and drops the sections that become empty.
  *
  * @example keepMatching({ a: { b: 1, c: 2 } }, 'a.b') // { a: { b: 1 } }
  */

@@ -5,7 +5,7 @@ import { headOf, type LogHistogram, type Measures, type MetricName } from '@wait
 type Labels = Readonly<Record<string, string | number>>
 
 const US_PER_SECOND = 1e6
-/** Bounds of latency buckets: powers of two of a microsecond, 128 µs to 134 s, every second one. */
+/** The latency buckets end at 2^n microseconds for these values of n, from 128 µs to 134 s. */
 const LATENCY_EXPONENTS = [7, 9, 11, 13, 15, 17, 19, 21, 23, 25, 27] as const
 const LATENCY_BOUNDS = LATENCY_EXPONENTS.map(exponent => 2 ** exponent / US_PER_SECOND)
 

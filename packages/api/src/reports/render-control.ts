@@ -6,7 +6,10 @@ import { Page } from './prometheus-page.ts'
 /** How many services are rendered before yielding to the event loop. */
 const SERVICES_PER_PIECE = 16
 
-/** The metrics of this node's control process. Only the leader has those of the cluster, so no series appears on two nodes. */
+/**
+ * Yields the metrics of this node's control process. Only the leader reports cluster-wide metrics, so no series appears
+ * on two nodes.
+ */
 export async function* measureControl(asking: Promise<ControlReport> | undefined): AsyncGenerator<Measures> {
   if (asking === undefined) return
   const report = await asking.catch(() => undefined)
@@ -39,7 +42,7 @@ function addProcessFigures(page: Page, report: ControlReport): void {
 
 function addClusterFigures(page: Page, { members, hosts, commitIndex }: ControlReport): void {
   for (const { id, nodeId, role, active, matchIndex } of members) {
-    // A node that has lost its log is a member twice for a while.
+    // Label by member id too, because a node that has lost its Raft log is listed twice for a while.
     const labels = { node: nodeId, member: id }
     page.add('waiter_member_up', active ? 1 : 0, { ...labels, role })
     page.add('waiter_member_lag_entries', Math.max(0, commitIndex - matchIndex), labels)

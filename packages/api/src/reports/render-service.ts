@@ -4,7 +4,7 @@ type Json = Record<string, unknown>
 
 const US_PER_SECOND = 1e6
 
-/** Everything that this router measured of a service, in the shapes of `/metrics`. */
+/** Renders this router's metrics for one service in the format of `/metrics`. */
 export function renderServiceMetrics(runtime: ServiceRuntime, nowMs: number): Json {
   const { counts, machine, metrics, summary } = runtime
   const slots = machine.counts()

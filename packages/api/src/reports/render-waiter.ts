@@ -19,7 +19,7 @@ export interface MetricsSources {
   readonly errorCounts: () => ReadonlyMap<string, number>
   readonly stats: () => ProxyStats | undefined
   readonly leader: () => LeaderLink | undefined
-  /** Undefined: this router does not gossip. */
+  /** Undefined if gossip is disabled on this router. */
   readonly gossip: RouterGossip | undefined
 }
 

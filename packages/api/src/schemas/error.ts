@@ -1,6 +1,6 @@
 import { z } from 'zod'
 
-/** An error answer as JSON. */
+/** The JSON body of an error response. */
 export const errorSchema: z.ZodType = z.strictObject({
   'waiter-error': z.strictObject({
     cid: z.string(),

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { descriptionSchema } from './service.ts'
 
-/** `/waiter-ping`. */
+/** The response of `/waiter-ping`. */
 export const pingSchema: z.ZodType = z.strictObject({
   'ping-response': z.strictObject({
     result: z.enum(['received-response', 'timed-out', 'descriptor-error', 'waiter-response', 'ping-internal-error']),

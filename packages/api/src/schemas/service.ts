@@ -91,7 +91,7 @@ export const appSchema: z.ZodType = z.strictObject({
   url: z.string(),
 })
 
-/** An instance as `/apps/:id`, `/state` and the watch show it, with what its scheduler adds. */
+/** An instance as shown by `/apps/:id`, `/state` and the instance watch, including scheduler-specific fields. */
 export const instanceSchema: z.ZodType = z.looseObject({
   'exit-code': z.int().nullable(),
   'extra-ports': z.array(z.int()),
@@ -111,7 +111,7 @@ export const instanceSchema: z.ZodType = z.looseObject({
 
 const overridesSchema = z.looseObject({})
 
-/** Metrics of a service on one router, or of all together. */
+/** A service's metrics, from one router or aggregated over all routers. */
 const metricFields = {
   counters: z.looseObject({}).optional(),
   meters: z.looseObject({}).optional(),
@@ -119,7 +119,7 @@ const metricFields = {
 }
 export const serviceMetricsSchema: z.ZodType = z.strictObject(metricFields)
 
-/** `GET /apps/:id`. */
+/** The response of `GET /apps/:id`. */
 export const appDetailsSchema: z.ZodType = z.strictObject({
   ...commonFields,
   instances: z.strictObject({
@@ -146,7 +146,7 @@ export const appDetailsSchema: z.ZodType = z.strictObject({
     .optional(),
 })
 
-/** `DELETE /apps/:id`. */
+/** The response of `DELETE /apps/:id`. */
 export const deletionSchema: z.ZodType = z.strictObject({
   message: z.string(),
   result: z.enum(['deleted', 'no-such-service-exists']),

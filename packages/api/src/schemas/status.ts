@@ -1,6 +1,6 @@
 import { z } from 'zod'
 
-// These schemas only describe answers, so they are built when `/openapi.json` is first read.
+// These schemas only describe responses, so they are built when `/openapi.json` is first read.
 
 const texts = () => z.array(z.string())
 const maybeText = () => z.string().nullable()

@@ -32,7 +32,7 @@ export interface TokenCall {
   readonly ifMatch: string | undefined
 }
 
-/** What one user can do with the versions of one token. */
+/** The deployment actions that one user can perform on one token. */
 export class Deployments {
   readonly #parts: StatusParts
   readonly #inspector: TokenInspector
@@ -49,7 +49,7 @@ export class Deployments {
     return historyOf((await this.#inspector.inspect(this.#call.token, record, record.owner)).standing)
   }
 
-  /** Starts the latest version as a request would, unless it runs. @returns how far it has come */
+  /** Starts the latest version as a request would, unless it is already running, and returns its rollout state. */
   async deploy(): Promise<DeploymentReport> {
     const { token, requester } = this.#call
     const { standing, details } = await this.#inspector.inspect(token, await this.#readToChange(), requester)
@@ -84,14 +84,16 @@ export class Deployments {
         409,
         `The latest version of ${token} is not withdrawn. To replace its instances: waiter restart ${token}`,
       )
-    // Its old failures would count against it, and its next start would wait for the back-off.
+    // Delete the old service. Its failures would count against the retry, and its backoff would delay the next start.
     if (latest.service !== undefined && (await this.#isOnlyOurs(latest.service)))
       await this.#inspector.link.deleteService(latest.service.id)
     const { etag } = await this.#write(record, editableOf(record), { isRetry: true })
     return { etag, version: record.version ?? null }
   }
 
-  /** Replaces the instances that get the token's requests. Healthy ones serve until their replacements do. */
+  /**
+   * Replaces the instances that get the token's requests. Healthy ones keep serving until their replacements are ready.
+   */
   async restart(): Promise<Restart> {
     const { token, requester } = this.#call
     const { link } = this.#inspector

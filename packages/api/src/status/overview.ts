@@ -7,12 +7,12 @@ import { OLD_LEADER, type StatusParts, TokenInspector } from './token-inspector.
 
 /** While there are subscribers, the leader is asked for changes this often. */
 const POLL_MS = 2_000
-/** The rows are dropped when nobody has asked for them for so long. */
+/** The cached rows are dropped after this long without a request. */
 const UNUSED_MS = 60_000
 const NO_LEADER = 'The leader does not answer. States and figures may be out of date.'
 const NO_ROWS: ReadonlyMap<string, StatusRow> = new Map()
 
-/** The state of all tokens and services. All viewers of a router share it, and it does nothing without a viewer. */
+/** The status of all tokens and services. All viewers on a router share one overview, which is idle without viewers. */
 export class Overview {
   readonly inspector: TokenInspector
   readonly #parts: StatusParts
@@ -30,7 +30,7 @@ export class Overview {
     parts.tokens.onChange(token => this.tokenChanged(token))
   }
 
-  /** By name, as of the last refresh. A row is replaced only if its content changes. */
+  /** The rows by name, as of the last refresh. A row is replaced only if its content changes. */
   get rows(): ReadonlyMap<string, StatusRow> {
     return this.#table?.rows ?? NO_ROWS
   }
@@ -39,12 +39,12 @@ export class Overview {
     return [this.#warning, this.#redisWarning].filter(warning => warning !== undefined)
   }
 
-  /** A leader has answered. Until then there are no rows, because every token would look idle. */
+  /** True once a leader has responded. Until then there are no rows, because every token would look idle. */
   get isInformed(): boolean {
     return this.#isInformed
   }
 
-  /** Brings the rows up to date. If the leader does not answer, `warnings` says so. */
+  /** Refreshes the rows. If the leader does not respond, `warnings` reports that. */
   refresh(): Promise<void> {
     clearTimeout(this.#timer)
     this.#refreshing ??= this.#refresh()
@@ -64,7 +64,7 @@ export class Overview {
     }
   }
 
-  /** Is the requester its owner, its editor or an administrator? */
+  /** Returns true if the requester is the row's owner or editor, or an administrator. */
   isOwn(requester: string, { name, kind, owner }: StatusRow): boolean {
     const record = kind === 'token' ? this.#parts.tokens.find(name)?.record : undefined
     return isPermitted(
@@ -77,7 +77,7 @@ export class Overview {
     return this.inspector.explain(name, requester)
   }
 
-  /** The token was written, or one of its versions was withdrawn. */
+  /** Marks a token's row for recomputation after the token was written or one of its versions was withdrawn. */
   tokenChanged(token: string): void {
     this.#table?.markToken(token)
   }
@@ -97,7 +97,7 @@ export class Overview {
     const table = this.#table ?? new RowTable(this.#parts, this.inspector)
     const before = this.#warning
     const redisBefore = this.#redisWarning
-    // If no control node answers, the warning about the leader says so.
+    // If no control node responds, keep the previous Redis warning. The leader warning reports the failure.
     const asking = this.#parts.options.store.describeShared?.().then(warnOfRedis, () => redisBefore)
     this.#table = table
     try {

@@ -1,6 +1,8 @@
 import type { SharedHealth } from '@waiter/store/port'
 
-/** Tells users the worst problem of Redis. The reason is only in the log, because it may name internal addresses. */
+/**
+ * Returns a warning about the most serious Redis problem. The cause is only logged, as it may name internal addresses.
+ */
 export function warnOfRedis(health: SharedHealth | undefined): string | undefined {
   if (health === undefined) return undefined
   const { isUp, isWritable, lost } = health

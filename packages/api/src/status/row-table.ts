@@ -20,7 +20,10 @@ export interface RowChange {
   readonly removed: readonly string[]
 }
 
-/** A row for each token, and for each running service that no token's row covers. Only marked rows are computed again. */
+/**
+ * A row for each token, and for each running service that no token's row covers. Only rows marked as changed are
+ * recomputed.
+ */
 export class RowTable {
   readonly rows: Map<string, StatusRow> = new Map()
   readonly services: StatusReplica = new StatusReplica(service => this.#mark(service))
@@ -28,9 +31,9 @@ export class RowTable {
   readonly #inspector: TokenInspector
   readonly #markedTokens = new Set<string>()
   readonly #markedServices = new Set<ServiceId>()
-  /** By token: the services that its row covers. */
+  /** Maps each token to the services that its row covers. */
   readonly #covered = new Map<string, readonly (ServiceId | undefined)[]>()
-  /** By token: when its fallback period ends. */
+  /** Maps each token to the end of its fallback period. */
   readonly #expiries = new Map<string, Millis>()
   readonly #resolved = new WeakMap<TokenRecord, readonly TokenVersion[]>()
 
@@ -58,7 +61,7 @@ export class RowTable {
       computed.set(token, this.#rowOfToken(token))
       if (computed.size % ROWS_PER_TURN === 0) await nextTurn()
     }
-    // A token may be named like a service. The name then means the token.
+    // If a token has the same name as a service id, the token takes precedence.
     for (const id of this.#markedServices) if (!this.#covered.has(id)) computed.set(id, this.#rowOfService(id))
     this.#markedServices.clear()
     const changed: StatusRow[] = []
@@ -103,8 +106,8 @@ export class RowTable {
   }
 
   /**
-   * Resolving thousands of tokens would take seconds. Most need none of it: they have no service, or only one that their
-   * latest version has led to.
+   * A fast path that avoids resolving a token, which would take seconds for thousands of them. Most tokens have no
+   * service, or only the one of their latest version.
    */
   #findPlainVersion(
     token: string,

@@ -2,9 +2,12 @@ import type { ServiceId } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
 
-/** If services change faster than they are read, the rest waits for the next update. */
+/** Limits the pages per update. If services change faster than they are read, the rest waits for the next update. */
 const PAGES_MAX = 200
-/** A leader of release 0.1.0 can only list everything. It is asked less often the more there is: 30 s for 10,000. */
+/**
+ * A leader of release 0.1.0 can only list all services, so the pause between listings grows with their number: 30 s for
+ * 10,000 services.
+ */
 const LISTING_PAUSE_MS_PER_SERVICE = 3
 const START: StatusCursor = { epoch: '', revision: 0 }
 
@@ -14,7 +17,7 @@ export class StatusReplica {
   readonly #idsByToken = new Map<string, Set<ServiceId>>()
   readonly #onChange: (service: ServiceStatus) => void
   #cursor = START
-  /** Services of an earlier epoch. They stay until the new one has been read completely. */
+  /** The services from an earlier epoch. They are kept until the new epoch has been read completely. */
   #unconfirmed = new Set<ServiceId>()
   #nextListingMs = 0
 

@@ -19,7 +19,7 @@ import type { TokenService } from '../writers/token-service.ts'
 
 export const OLD_LEADER =
   'The leader runs an earlier release. Latencies, errors, decisions and cold starts are missing until it is upgraded.'
-/** Entries in each list of an explanation's history. */
+/** The maximum number of entries in each history list of an explanation. */
 const ENTRIES_MAX = 100
 
 export interface StatusParts {
@@ -36,7 +36,9 @@ interface Inspection {
   readonly warnings: readonly string[]
 }
 
-/** Looks at one token or service. It asks the store and the leader each time, so every router gives the same answer. */
+/**
+ * Inspects one token or service. Every call queries the store and the leader, so all routers return the same result.
+ */
 export class TokenInspector {
   readonly #parts: StatusParts
 
@@ -44,14 +46,14 @@ export class TokenInspector {
     this.#parts = parts
   }
 
-  /** @throws WaiterError WTR_STARTING (503) */
+  /** @throws WaiterError WTR_STARTING (503) if the router is not connected to a leader yet */
   get link(): LeaderLink {
     const link = this.#parts.leader()
     if (link !== undefined) return link
     throw new WaiterError('this router is still starting', { code: 'WTR_STARTING', status: 503, retryable: true })
   }
 
-  /** Undefined if there is no such token. */
+  /** Reads a token. Returns undefined if it does not exist or is deleted. */
   async read(token: string): Promise<TokenRecord | undefined> {
     const { record } = await this.#parts.tokenService.read(token)
     return record?.deleted === true ? undefined : record
@@ -93,7 +95,7 @@ export class TokenInspector {
     return { ...found, standing: this.standingOf(token, record, versions, services) }
   }
 
-  /** @throws WaiterError WTR_NO_SUCH_SERVICE (404) */
+  /** @throws WaiterError WTR_NO_SUCH_SERVICE (404) if no token or service has this name */
   async explain(name: string, requester: string): Promise<Explanation> {
     const record = await this.read(name)
     if (record === undefined) {
@@ -112,7 +114,9 @@ export class TokenInspector {
     }
   }
 
-  /** How the first of these services has failed, as far as the requester may know. */
+  /**
+   * Returns the advice for the first failed service among `serviceIds`, and its output if the requester may read it.
+   */
   failureOf(
     details: readonly ServiceDetails[],
     serviceIds: readonly (ServiceId | undefined)[],
@@ -147,7 +151,7 @@ export class TokenInspector {
   }
 }
 
-/** The entries of all services, newest first. */
+/** Merges the history entries of all services, newest first. */
 function merge<Entry extends { readonly atMs: number }>(
   details: readonly ServiceDetails[],
   pick: (one: ServiceDetails) => readonly Entry[],

@@ -10,7 +10,7 @@ export interface JsonStreamOptions {
   readonly headers: readonly (readonly [name: string, value: string])[]
   /** The stream ends after this long without a message. */
   readonly idleTimeoutMs: number
-  /** Called once, whichever side ended it. */
+  /** Called once when the stream ends, whichever side ends it. */
   readonly onEnd: () => void
 }
 

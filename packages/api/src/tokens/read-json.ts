@@ -3,13 +3,13 @@ import { type JsonLimits, type JsonObject, parseTokenBody } from '@waiter/servic
 import { tokenFailure } from '../writers/token-service.ts'
 import { decodeBody } from '../contract/decode-body.ts'
 
-/** UTF-8 takes up to this many bytes a character. */
+/** The maximum number of UTF-8 bytes per character. */
 const BYTES_PER_CHARACTER_MAX = 4
 
 /**
- * The request's body as a JSON object within limits.
+ * Reads the request's body as a JSON object within `limits`.
  *
- * @throws WaiterError 400 `Invalid JSON payload` with the reason, 413
+ * @throws WaiterError 400 `Invalid JSON payload` with the reason, or 413 if the body is too large
  */
 export async function readJsonObject(exchange: Exchange, limits: JsonLimits): Promise<JsonObject> {
   const bytes = await exchange.readBody(limits.charsMax * BYTES_PER_CHARACTER_MAX)

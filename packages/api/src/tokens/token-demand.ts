@@ -17,7 +17,7 @@ const demandSchema = z.strictObject({
     .describe('Only intervals with arrivals. `busy-seconds` is the time that instances worked on these arrivals.'),
 })
 
-/** `/token-demand`: the input of `waiter simulate --recorded`. */
+/** Registers `/token-demand`, which supplies the input of `waiter simulate --recorded`. */
 export function addTokenDemandRoute(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {

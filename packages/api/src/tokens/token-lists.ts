@@ -28,7 +28,7 @@ const HISTORY_LENGTH_MAX = 100
 const done = z.strictObject({ success: z.boolean() })
 const entrySchema = z.looseObject({ token: z.string(), owner: z.string(), maintenance: z.boolean() })
 
-/** `/tokens` with its watch, `/tokens/…`, `/token-history`, `/reference/notify`. */
+/** Registers `/tokens` with its watch, `/tokens/…`, `/token-history` and `/reference/notify`. */
 export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): TokenWatchers {
   const { options, tokens } = parts
   const context = { entitlements: options.entitlements, config: options.services }

@@ -23,7 +23,7 @@ import { readJsonObject } from './read-json.ts'
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
 const tokenSchema = z.looseObject({ owner: z.string() })
 
-/** `/token`. */
+/** Registers the `/token` endpoints. */
 export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const { options, tokenService } = parts
   const { services: config } = options
@@ -33,7 +33,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     host: call.env.exchange.head.authority,
     config,
   })
-  /** On a service's own host a call is about its token, however the host is written. */
+  /** On a service's own host, a call refers to that host's token, regardless of how the host name is spelled. */
   const withHostToken = async (call: ApiCall): Promise<TokenNameSources> => {
     const sources = nameSources(call)
     if (sources.queryToken || sources.headerToken) return sources

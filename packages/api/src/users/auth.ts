@@ -118,7 +118,7 @@ export function addAuthRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** Do people log in by OpenID Connect on this host? */
+/** Reports whether OpenID Connect login is enabled on this host. */
 async function openIdEnabled(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { host } = call.env.exchange.head
   const login = parts.authentication.identityProvider?.login
@@ -134,7 +134,7 @@ async function openIdEnabled(call: ApiCall, parts: ApiParts): Promise<Response> 
   })
 }
 
-/** Renews the cookie of a page that will run for `offset` seconds more. */
+/** Renews the login cookie for a page that needs it for another `offset` seconds. */
 async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { exchange, waiterHeaders, context } = call.env
   const discovery = await discover(call, parts)
@@ -169,7 +169,7 @@ function ofHost(discovery: Discovery | undefined): Discovery | undefined {
   return discovery?.source === 'host' ? discovery : undefined
 }
 
-/** The token of the host, when it names one. */
+/** Finds the tokens that the request's host or headers name. */
 function discover(call: ApiCall, parts: ApiParts): Promise<Discovery | undefined> {
   return parts.finder.discover(call.env.exchange, call.env.waiterHeaders)
 }

@@ -7,10 +7,10 @@ import { answerText, type ApiCall, type ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { renderConsent, renderInterstitial } from './pages.ts'
 
-/** The form has only two short fields. */
+/** The size limit of the consent form, which has only two short fields. */
 const FORM_BYTES_MAX = 16 * 1024
 
-/** `/waiter-consent`, `/waiter-consent-cookie` and `/waiter-interstitial`. */
+/** Registers `/waiter-consent`, `/waiter-consent-cookie` and `/waiter-interstitial`. */
 export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.route(
     {
@@ -117,7 +117,7 @@ async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
   const [found] = descriptor?.discovery.records ?? []
   if (problem !== undefined) throw refused(problem)
   if (descriptor === undefined || found === undefined) throw refused('Unable to load description for token')
-  // A page that runs as its owner could otherwise collect consents for a later version.
+  // Refuse, or a page of a service that runs as its owner could collect consents for a later version.
   if (descriptor.runAsUserSource === 'token' && parts.foreignPages.isPageOfToken(exchange))
     throw refused('This token names a run-as-user, so it needs no consent')
   const issuedAtMs = Date.now()
@@ -130,7 +130,7 @@ async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
   return answerText(call, `Added cookie ${CONSENT_COOKIE}`)
 }
 
-/** The service of the host's token, as it would run as the user. */
+/** Resolves the host's token to the service that would run as this user. */
 async function describe(call: ApiCall, parts: ApiParts, { principal }: Identity): Promise<Descriptor | undefined> {
   const resolution = await parts.finder.resolve(call.env.exchange, undefined, { principal, hasConsent: true })
   return resolution.ok && resolution.value.discovery.source === 'host' ? resolution.value : undefined

@@ -18,13 +18,13 @@ export function renderInterstitial(target: string, token: string): OwnPage {
   const url = escapeHtml(target)
   return page({
     title: 'Waiter - Interstitial',
-    // A refresh, not a script: it works wherever the page may be shown.
+    // Use a meta refresh, because it works even where scripts are blocked.
     head: `<meta http-equiv="refresh" content="1; url=${url}">`,
     body: `<h1>Starting</h1><p><b>${escapeHtml(token)}</b> is starting. This page goes on by itself; <a href="${url}">go on now</a>.</p>`,
   })
 }
 
-/** Asks whether a service may run as the user who looks at the page. */
+/** Renders the page that asks the user whether a service may run as that user. */
 export function renderConsent(about: {
   readonly token: string
   readonly owner: string

@@ -7,11 +7,11 @@ import type { KeyValueStore, Write } from '@waiter/store/port'
 const NAMES_MAX = 8
 
 /**
- * A record that every creation of a token for one host name must change together with the token. So only one succeeds
- * at a time, and the next one sees its result even if watches lag.
+ * A store record that serializes the creation of tokens for one host name. Each creation must update it together with
+ * the token, so only one succeeds at a time, and the next one sees the result even if watches lag.
  */
 export interface NameGate {
-  /** Tokens that were created for this host lately, by any owner. */
+  /** The tokens that were recently created for this host, by any owner. */
   readonly names: readonly string[]
   /** Returns the gate update to write together with the token, or undefined if none is needed. */
   passedBy(token: string, isCreated: boolean): Write | undefined

@@ -54,7 +54,7 @@ export class TokenService {
     this.#options = options
   }
 
-  /** Linearizable. */
+  /** Reads a token with a linearizable read. */
   async read(name: string): Promise<StoredToken> {
     const entry = await this.#options.store.get(TOKEN_PREFIX + name)
     if (entry === undefined) return { record: undefined, version: 0 }
