@@ -181,7 +181,7 @@ for (const [story, change, message] of [
   })
 }
 
-t.test('strange files in the data directory are no obstacle', async t => {
+t.test('unexpected files in the data directory do not prevent startup', async t => {
   const dataDir = makeDir(t)
   mkdirSync(join(dataDir, 'instances', 'x', 'service.json'), { recursive: true })
   writeFileSync(join(dataDir, 'instances', 'stray'), '')
@@ -192,7 +192,7 @@ t.test('strange files in the data directory are no obstacle', async t => {
   await view.untilHealthy('s', 1)
 })
 
-t.test('an older scheduler on the same directory goes quiet and starts nothing more', async t => {
+t.test('an older scheduler on the same directory stops and starts no more instances', async t => {
   const first = await openScheduler(t)
   await first.scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 1, FENCE)
   const [instance] = await first.view.untilHealthy('s', 1)
@@ -206,7 +206,7 @@ t.test('an older scheduler on the same directory goes quiet and starts nothing m
   t.ok(first.logs.some(line => line.includes('took over the data directory')))
 })
 
-t.test('one that was held up while another took over stops nothing by its old timers', async t => {
+t.test("a stalled scheduler's old timers stop nothing after another scheduler has taken over", async t => {
   const NEVER_MS = 1e9
   const first = await openScheduler(t, { memoryCheckIntervalMs: NEVER_MS, fence: FENCE })
   const service = createExampleDefinition('s', SILENT, { 'grace-period-secs': 60 })

@@ -83,7 +83,7 @@ for (const [story, membership, mounts, files, want] of [
   ],
   ['no cgroups at all', '', '', {}, null],
 ] as const) {
-  t.test(`where cgroups belong: ${story}`, async t => {
+  t.test(`finds the parent cgroup: ${story}`, async t => {
     const read = (path: string): string | undefined => (files as Record<string, string>)[path]
     t.strictSame(findCgroupPlace({ membership, mounts, read }), want)
   })
@@ -100,7 +100,7 @@ else {
 
   for (const user of ['root', 'nobody']) {
     const skip = user !== 'root' && !isOpenToAll(dirname(process.execPath)) && 'only root may enter this checkout'
-    t.test(`an instance of ${user} finds the limit of its memory, and nothing else that is new`, { skip }, async t => {
+    t.test(`an instance of ${user} sees its memory limit and no other changes`, { skip }, async t => {
       const findIdentity = (name: string) => findAccount(name)
       const { scheduler, view, dataDir } = await openScheduler(t, { ...options, findIdentity })
       chmodSync(dataDir, 0o711)
@@ -126,7 +126,7 @@ else {
     })
   }
 
-  t.test('a daemon that leaves everything behind ends with its instance', async t => {
+  t.test('a daemon that detaches completely is killed with its instance', async t => {
     const { scheduler, view } = await openScheduler(t, options)
     const daemon = 'echo $$ > daemon; cd /; exec sleep 1000 </dev/null >/dev/null 2>&1'
     const cmd = `(env -i PATH="$PATH" setsid bash -c '${daemon}' &); ${healthyCommand()}`
@@ -147,7 +147,7 @@ else {
     ['it', nodeCommand(GREEDY)],
     ['one of its processes', `${process.execPath} -e '${GREEDY}' & ${healthyCommand()}`],
   ] as const) {
-    t.test(`an instance ends, and says why, when Linux kills ${story} for its memory`, async t => {
+    t.test(`an instance fails with a reason when the OOM killer kills ${story}`, async t => {
       const { scheduler, view, timers } = await openScheduler(t, options)
       await scheduler.create(createExampleDefinition('s', cmd, { mem: 100, 'grace-period-secs': 0 }), 1, FENCE)
       const jump = setInterval(() => timers.advance(1000), 50)
@@ -189,7 +189,7 @@ else {
     t.equal(view.inState('s', 'starting').length, 1)
   })
 
-  t.test('the next Waiter adopts the cgroups of what runs, ends what is left in others, and removes those', async t => {
+  t.test('a restarted Waiter adopts the cgroups of running instances, and kills and removes the others', async t => {
     const first = await openScheduler(t, options)
     await first.scheduler.create(createExampleDefinition('s', healthyCommand()), 2, FENCE)
     const [kept, lost] = (await first.view.untilHealthy('s', 2)) as [InstanceRecord, InstanceRecord]

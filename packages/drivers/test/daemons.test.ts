@@ -64,7 +64,7 @@ for (const [mode, options] of MODES)
     t.ok(isRunning(shipper))
   })
 
-t.test('a workplace is the directory of an instance, for its owner', async t => {
+t.test('a process is matched to an instance directory only if it runs as its owner', async t => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'waiter-workplace-test-')))
   t.teardown(() => rmSync(root, { recursive: true, force: true }))
   mkdirSync(join(root, 's', 's.1', 'deep'), { recursive: true })

@@ -25,7 +25,7 @@ for (const [story, cmd, want] of [
   })
 }
 
-t.test('a slow start: the ports on which it listens instead of its own, until it is healthy', async t => {
+t.test('a slow start reports the wrong ports that the instance listens on, until it is healthy', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   const program =
     'const http=require("node:http"),answer=(q,r)=>r.end("ok");console.log("wrong port");http.createServer(answer).listen(process.env.PORT1);' +
@@ -47,7 +47,7 @@ t.test('a slow start: the ports on which it listens instead of its own, until it
   t.strictSame(Object.keys(healthy?.findings ?? {}), ['check'])
 })
 
-t.test('a slow start is looked into rarely', async t => {
+t.test('a slow start is diagnosed at growing intervals', async t => {
   t.strictSame([0, 1, 2, 3, 4, 400].map(chooseInspectionDelayMs), [2000, 6000, 18_000, 54_000, 60_000, 60_000])
 })
 
@@ -67,7 +67,7 @@ t.test('listening sockets are read from the beginning of the table', async t => 
   t.equal(parseListeners(`${head}\n`).size, 0)
 })
 
-t.test('the ports of this process, of both families', async t => {
+t.test('finds the IPv4 and IPv6 listening ports of this process', async t => {
   const servers = ['127.0.0.1', '::'].map(host => createServer().listen(0, host))
   await Promise.all(servers.map(server => new Promise(resolve => server.once('listening', resolve))))
   t.teardown(() => servers.forEach(server => void server.close()))

@@ -20,7 +20,7 @@ for (const [story, cmd, want] of [
     { status: null, problem: 'timeout' },
   ],
 ] as const) {
-  t.test(`a starting instance tells what its latest health check found: ${story}`, async t => {
+  t.test(`a starting instance reports the result of its latest health check: ${story}`, async t => {
     const { scheduler, view } = await openScheduler(t)
     await scheduler.create(createExampleDefinition('s', cmd, { 'health-check-url': '/up?x=1' }), 1, FENCE)
     const found = await view.until('the finding', () =>
@@ -62,7 +62,7 @@ t.test(
   },
 )
 
-t.test('an instance that hangs is replaced, and never is there one more than allowed', async t => {
+t.test('a hung instance is replaced without exceeding the instance limit', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   const once = { 'health-check-max-consecutive-failures': 1 } // each takes its real time
   const stubborn = { ...once, 'max-instances': 1, 'termination-grace-period-secs': 30 }
@@ -84,7 +84,7 @@ t.test('an instance that hangs is replaced, and never is there one more than all
   }
 })
 
-t.test('where more instances are allowed, the next one starts while a failed one is being stopped', async t => {
+t.test('if the limit allows, a replacement starts while the failed instance is stopping', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   const once = { 'health-check-max-consecutive-failures': 1 }
   const stubborn = { ...once, 'max-instances': 2, 'termination-grace-period-secs': 300 }
@@ -101,7 +101,7 @@ t.test('where more instances are allowed, the next one starts while a failed one
   timers.advance(300_000)
 })
 
-t.test('health checks ask for localhost, or for the host that the service names', async t => {
+t.test('health checks send localhost or the configured name as Host', async t => {
   const { scheduler, view } = await openScheduler(t)
   const cmd = nodeCommand(
     'require("node:http").createServer((q,r)=>r.writeHead(q.headers.host===process.env.NAME.replace("PORT",process.env.PORT0)?200:400).end()).listen(process.env.PORT0)',
@@ -174,7 +174,7 @@ t.test('a health page on its own port makes an instance healthy, also if nothing
   )
 })
 
-t.test('an instance that is busy is not taken out of service for an answer that does not come', async t => {
+t.test('a busy instance stays in service when a health check times out', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   // Does one thing at a time: for eight seconds nothing, once the file is there.
   const cmd = nodeCommand(

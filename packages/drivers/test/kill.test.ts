@@ -34,7 +34,7 @@ for (const [story, before] of [
   })
 }
 
-t.test('a daemon without a trace in its environment is held by having been seen before', async t => {
+t.test('a daemon that clears its environment stays a member once it has been seen', async t => {
   const sandbox = mkdtempSync(join(tmpdir(), 'waiter-daemon-test-'))
   t.teardown(() => rmSync(sandbox, { recursive: true, force: true }))
   // Its environment is empty from the start; it leaves session and parent only after it was seen.
@@ -114,7 +114,7 @@ for (const [story, cmd, changes, end] of [
     async () => undefined,
   ],
 ] as const satisfies readonly (readonly [string, string, object, (opened: Opened) => Promise<unknown>])[]) {
-  t.test(`an instance that is ${story} gets its grace between SIGTERM and SIGKILL`, async t => {
+  t.test(`an instance that is ${story} gets its grace period between SIGTERM and SIGKILL`, async t => {
     const opened = await openScheduler(t)
     const { scheduler, view } = opened
     await scheduler.create(createExampleDefinition('s', cmd, changes), 1, FENCE)
@@ -174,7 +174,7 @@ t.test('many instances are killed in parallel', async t => {
   t.strictSame(await processesBelow(dataDir), [])
 })
 
-t.test('only the newest twelve killed ones are listed, and their directories go', async t => {
+t.test('only the newest twelve killed instances are listed, and older directories are removed', async t => {
   const { scheduler, view } = await openScheduler(t)
   await scheduler.create(createExampleDefinition('s', 'exec sleep 1000'), 14, FENCE)
   const running = await view.until('all run', () => view.inState('s', 'starting').length === 14 && view.instances('s'))

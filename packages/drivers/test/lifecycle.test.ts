@@ -81,7 +81,7 @@ for (const [story, cmd, state, exitCode, message] of [
   })
 }
 
-t.test('one that served and then ends in order has not failed', async t => {
+t.test('an instance that exits cleanly after serving does not count as failed', async t => {
   const { scheduler, view } = await openScheduler(t)
   const once =
     'http.createServer((q, r) => { r.on("close", () => process.exit(0)); r.end("ok") }).listen(process.env.PORT0)'
@@ -121,7 +121,7 @@ t.test('a service that always fails stays down while it is unused', async t => {
   await view.until('a start for whoever asks', () => failures('unused') > 5)
 })
 
-t.test('restarts come after growing waits, and only ten failures are kept', async t => {
+t.test('restarts back off, and only ten failures are kept', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   const started: number[] = []
   await scheduler.create(
@@ -152,7 +152,7 @@ t.test('restarts come after growing waits, and only ten failures are kept', asyn
   t.equal(fresh.inState('s', 'failed').length, 10)
 })
 
-t.test('never listening: killed some checks after the grace period', async t => {
+t.test('an instance that never listens is killed a few checks after the grace period', async t => {
   const { scheduler, view, timers, dataDir } = await openScheduler(t)
   await scheduler.create(createExampleDefinition('s', SILENT, { 'grace-period-secs': 30 }), 1, FENCE)
   const [instance] = await view.until('runs', () => view.inState('s', 'starting').length === 1 && view.instances('s'))
@@ -175,7 +175,7 @@ t.test('a grace period of 0 never kills', async t => {
   t.equal(view.inState('s', 'starting').length, 1)
 })
 
-t.test('listening late is found soon, in spite of a long health check interval', async t => {
+t.test('an instance that listens late is detected quickly despite a long health check interval', async t => {
   const { scheduler, view, dataDir } = await openScheduler(t)
   const go = join(dataDir, 'go')
   const cmd = `until test -e ${go}; do sleep 0.01; done; ${healthyCommand()}`
@@ -185,7 +185,7 @@ t.test('listening late is found soon, in spite of a long health check interval',
   t.equal((await view.untilHealthy('s', 1)).length, 1, 'long before the interval of 600 s is over')
 })
 
-t.test('a health page that never answers: connected, timed out, killed after the grace period', async t => {
+t.test('an instance whose health checks time out is killed after the grace period', async t => {
   const { scheduler, view, timers } = await openScheduler(t)
   const cmd = nodeCommand('require("node:net").createServer(()=>{}).listen(process.env.PORT0)')
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
@@ -200,7 +200,7 @@ t.test('a health page that never answers: connected, timed out, killed after the
   t.ok(ended.flags.includes('never-passed-health-checks'))
 })
 
-t.test('a server that hangs up is flagged so', async t => {
+t.test('a server that closes the connection is flagged', async t => {
   const { scheduler, view } = await openScheduler(t)
   const cmd = nodeCommand('require("node:net").createServer(s=>s.destroy()).listen(process.env.PORT0)')
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
@@ -238,7 +238,7 @@ t.test('health checks go to the port and path that the service names', async t =
   t.equal(instance?.healthCheckStatus, 204)
 })
 
-t.test('too much memory, summed over the whole tree: killed', async t => {
+t.test('an instance is killed when its process tree exceeds the memory limit', async t => {
   const { scheduler, view, timers, dataDir } = await openScheduler(t)
   const go = join(dataDir, 'go')
   const child = `${process.execPath} -e 'globalThis.x=Buffer.alloc(60*1048576,1);setInterval(()=>{},9999)'`
@@ -290,13 +290,13 @@ t.test('a port in use is skipped; a lack of ports is reported and the start is r
   t.equal(view.services.get('s')?.startTrouble, null, 'and that it is over')
 })
 
-t.test('a port of an instance that never was healthy needs no rest', async t => {
+t.test('the port of an instance that was never healthy is not quarantined', async t => {
   const { scheduler, view } = await openScheduler(t, { portRange: { first: portRange.first, last: portRange.first } })
   await scheduler.create(createExampleDefinition('s', 'exit 1'), 1, FENCE)
   await view.until('the only port is used again at once', () => view.inState('s', 'failed').length >= 2)
 })
 
-t.test('a machine that cannot start a process says so and tries again', async t => {
+t.test('a failure to start a process is reported and retried', async t => {
   const { scheduler, logs } = await openScheduler(t, { shell: '/no/such/shell' })
   await scheduler.create(createExampleDefinition('s', 'true'), 1, FENCE)
   await eventually(() => scheduler.startProblem('s') ?? undefined, 'the problem')

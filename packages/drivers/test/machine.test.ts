@@ -70,7 +70,7 @@ t.test('missing requirements of the machine are named', async t => {
   t.throws(() => requireMachine('/bin/bash', hidden), { code: 'WTR_MACHINE', message: /\(ENOENT\).*ProcSubset=pid/ })
 })
 
-t.test('Bash is looked for where it usually is, then in the PATH', async t => {
+t.test('Bash is searched for at its usual path, then in the PATH', async t => {
   const home = t.testdir({ none: {}, plain: { bash: '' }, good: { bash: '' } })
   chmodSync(join(home, 'good/bash'), 0o755)
   const path = `none:${home}/none:${home}/plain:${home}/good`

@@ -16,13 +16,13 @@ Swap:               5000 kB
 SwapPss:            4000 kB
 `
 
-t.test('memory of a process: shared pages in part, swap, and no cache of files', async t => {
+t.test('process memory includes swap and a share of shared pages, but not the page cache', async t => {
   t.equal(parseOwnBytes(ROLLUP), 114_000 * 1024)
   t.equal(parseOwnBytes(ROLLUP.replace(/Pss_.*\n/g, '')), 504_000 * 1024, 'older kernels do not tell files apart')
   t.equal(parseOwnBytes(''), 0)
 })
 
-t.test('memory is added up page by page only when the quick sum is over the limit, and not again at once', async t => {
+t.test('exact memory use is computed only when the resident sum exceeds the limit, and is cached', async t => {
   const use = new MemoryUse(null)
   const self = { ...readStat(process.pid)!, sandbox: null }
   const entries = [self, { ...self, rssBytes: 2 ** 40 }]

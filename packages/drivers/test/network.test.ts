@@ -24,7 +24,7 @@ t.test('the HOST of the service itself wins', async test => {
   test.equal(instance?.host, '127.0.0.1')
 })
 
-t.test('where other hosts are, an instance is one that they reach', async test => {
+t.test('with several hosts, an instance uses an address that other hosts can reach', async test => {
   const { scheduler, view, timers } = await openScheduler(test, { network })
   await scheduler.create(createExampleDefinition('s', ON_HOST), 1, FENCE)
   await scheduler.create(createExampleDefinition('all', listenOn('"0.0.0.0"')), 1, FENCE)

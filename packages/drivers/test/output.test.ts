@@ -105,7 +105,7 @@ t.test('rotation loses no line', async t => {
   t.strictSame(linesOf(await collector.read(ALL)), ['before', 'after the rotation'])
 })
 
-t.test('a flood is cut, and the log says so', async t => {
+t.test('excessive output is dropped, and the log reports it', async t => {
   const { open, write } = setUp(t)
   write(`${`${'x'.repeat(1023)}\n`.repeat(BACKLOG_BYTES_MAX / 1024)}last\n`)
   const lines = linesOf(await open().read(ALL))

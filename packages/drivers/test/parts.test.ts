@@ -56,7 +56,7 @@ t.test('back-off: ten instances of one round that fail together count once', asy
   t.equal(service.startsFromMs, 3000)
 })
 
-t.test('back-off: an instance that was healthy for long ends the row', async t => {
+t.test('back-off: a long healthy period resets the failure count', async t => {
   const service = createServiceState(createExampleDefinition('s', 'true'), 1, 0)
   service.streak = 7
   applyFailure(service, failing(7, 10_000), 10_000)
@@ -103,7 +103,7 @@ t.test('watchers: a slow one gets a fresh listing instead of a long queue', asyn
   t.equal((await hub.watch(new AbortController().signal)[Symbol.asyncIterator]().next()).done, true)
 })
 
-t.test('watchers: their number is bounded, and those that leave make room', async t => {
+t.test('watchers: their number is limited, and closing one frees its place', async t => {
   const hub = new EventHub(() => [])
   const aborts = Array.from({ length: 128 }, () => new AbortController())
   for (const abort of aborts) hub.watch(abort.signal)
@@ -125,7 +125,7 @@ function createPool(first: number, last: number) {
   return { pool, clock }
 }
 
-t.test('ports: never two holders, a rest after use, and a clear failure when none is left', async t => {
+t.test('ports: assigned exclusively, quarantined after use, with a clear error when none is left', async t => {
   const { pool, clock } = createPool(portRange.first, portRange.first + 9)
   const held = await Promise.all([pool.reserve(4), pool.reserve(3), pool.reserve(3)])
   t.equal(new Set(held.flat()).size, 10)
@@ -142,7 +142,7 @@ t.test('ports: never two holders, a rest after use, and a clear failure when non
   t.equal((await pool.reserve(3)).length, 3, 'unused ports need no rest')
 })
 
-t.test('ports: one rests while there are others, and is given before nothing is, the longest rested first', async t => {
+t.test('ports: quarantined ports are used only as a last resort, oldest first', async t => {
   const { pool, clock } = createPool(portRange.first, portRange.first + 3)
   const [a, b, c, d] = (await pool.reserve(4)) as [number, number, number, number]
   pool.release([b])
@@ -156,7 +156,7 @@ t.test('ports: one rests while there are others, and is given before nothing is,
 })
 
 for (const host of ['127.0.0.1', '127.0.0.9', '0.0.0.0', '::1', '::']) {
-  t.test(`ports: one that is in use at ${host} is not given`, async t => {
+  t.test(`ports: a port that is in use at ${host} is not assigned`, async t => {
     const server = createServer()
     await new Promise<void>(resolve => server.listen(0, host, resolve))
     const { port } = server.address() as { port: number }
@@ -218,7 +218,7 @@ for (const [story, onSocket, want] of [
   })
 }
 
-t.test('probe: a path with blanks and line ends cannot make a second request', async t => {
+t.test('probe: a path with spaces and line breaks cannot inject a second request', async t => {
   let seen = ''
   const port = await serve(t, socket => {
     socket.once('data', data => {
@@ -352,7 +352,7 @@ for (const [story, stray, workplace, want] of [
   })
 }
 
-t.test('process table: knows this process, and one scan serves all who asked before it began', async t => {
+t.test('process table: includes this process, and concurrent callers share one scan', async t => {
   const table = new ProcessTable()
   const first = table.scan()
   t.equal(table.scan(), first)
@@ -366,7 +366,7 @@ t.test('process table: knows this process, and one scan serves all who asked bef
   t.not(table.scan(), first)
 })
 
-t.test('logs: a listing stays inside, whatever the path says', async t => {
+t.test('logs: a listing cannot escape the working directory', async t => {
   const outside = makeDir(t)
   const sandbox = join(outside, 'sandbox')
   mkdirSync(join(sandbox, 'deep'), { recursive: true })
@@ -387,7 +387,7 @@ t.test('logs: a listing stays inside, whatever the path says', async t => {
   await t.rejects(listLogs(join(outside, 'removed'), ''), { code: 'WTR_BAD_PATH' })
 })
 
-t.test('logs: a file is read in pieces, and only one within', async t => {
+t.test('logs: files are read in ranges, and only inside the working directory', async t => {
   const outside = makeDir(t)
   const sandbox = join(outside, 'sandbox')
   mkdirSync(join(sandbox, 'deep'), { recursive: true })
@@ -450,13 +450,13 @@ for (const [story, text, want] of [
   })
 }
 
-t.test('stderr: bytes that are no text stay within the limit', async t => {
+t.test('stderr: binary output stays within the limit', async t => {
   const directory = makeDir(t)
   writeFileSync(join(directory, 'stderr'), Buffer.alloc(5000, 0xff))
   t.ok(Buffer.byteLength(readLastWords(directory).stderrTail) <= 2048)
 })
 
-t.test('ownership: the last to open owns, and terms only grow, also across objects', async t => {
+t.test('ownership: the last scheduler to open the directory owns it, and terms never decrease', async t => {
   const directory = makeDir(t)
   const first = new DirectoryOwnership(directory)
   first.checkFence({ term: 4 })
@@ -507,7 +507,7 @@ t.test('a directory belongs to the highest term, even if a lower one opened it l
   t.throws(() => fifth.checkFence({ term: 5 }), { code: 'WTR_FENCED' })
 })
 
-t.test('turns: tasks go on in order, the first alone, more of them in each later turn, up to a limit', async t => {
+t.test('turns: tasks run in order, in batches that grow from one up to a limit', async t => {
   const turns = new Turns(2)
   const TASKS = 15
   let turn = 0

@@ -76,7 +76,7 @@ for (const [setup, user, want] of [
   })
 }
 
-t.test('the system is asked once for many starts, and again after a while', async t => {
+t.test('account lookups are cached, and expire', async t => {
   const { findIdentity, accounts, asked, clock } = askAs({ guestAccount: 'nobody' })
   await Promise.all([findIdentity('ann'), findIdentity('ann'), findIdentity('carol')])
   t.strictSame(asked, ['ann', 'carol', 'nobody'])
@@ -97,7 +97,7 @@ t.test('a service without an account is refused before anything starts', async t
   await t.rejects(scheduler.create(definition, 1, FENCE), { code: 'WTR_NO_ACCOUNT', retryable: false })
 })
 
-t.test('a directory above that other users may not pass is named', async t => {
+t.test('reports a parent directory that other users cannot traverse', async t => {
   const home = t.testdir({ open: { closed: { open: {} } } })
   chmodSync(join(home, 'open/closed'), 0o700)
   const barrier = findBarrier(join(home, 'open/closed/open'))

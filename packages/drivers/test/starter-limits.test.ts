@@ -84,12 +84,12 @@ for (const [membership, want] of [
   ['0::/user.slice/user-7.slice/user@7.service/app.slice/term.scope\n', null],
   ['', null],
 ] as const) {
-  t.test(`the service of systemd in ${JSON.stringify(membership)}`, async t => {
+  t.test(`finds the systemd unit in ${JSON.stringify(membership)}`, async t => {
     t.strictSame(findUnit(membership), want)
   })
 }
 
-t.test('nohup is noticed, although Node forgets that it ignored SIGHUP', async t => {
+t.test('nohup is detected although Node resets the ignored SIGHUP', async t => {
   const program = 'import("./packages/drivers/src/process/starter.ts").then(m => console.log(m.isStartedByNohup()))'
   const node = `${process.execPath} -e '${program}'`
   for (const [command, want] of [
@@ -110,7 +110,7 @@ t.test('nohup is noticed, although Node forgets that it ignored SIGHUP', async t
   t.equal(String(stdout).trim(), 'false', 'a shell in a terminal that nohup has started')
 })
 
-t.test('Node raises its own limit, and that of its shell is found all the same', async t => {
+t.test("the shell's limit is found although Node raises its own", async t => {
   const program =
     'import("./packages/drivers/src/process/starter-limits.ts").then(m => console.log(m.findOpenFilesLimit()))'
   const input = `ulimit -S -n 777; ${process.execPath} -e '${program}'`

@@ -23,7 +23,7 @@ import { BACKGROUND_DELAY_MS } from './times.ts'
 import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
 import { dropUnstarted } from './write/scale-down.ts'
 
-/** An order waits this long for the first listing. Then the leader retries it. */
+/** How long an operation waits for the initial list of objects. After that it fails, and the leader retries it. */
 const LISTING_MS_MAX = 30_000
 
 export interface KubernetesParts extends RemovalsOptions {
@@ -64,7 +64,7 @@ export class KubernetesScheduler implements Scheduler {
       if (service?.definition === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
       await sets.change(service, fence, ({ replicas }) => (to > replicas ? { spec: { replicas: to } } : undefined))
       if (service.set !== undefined) return
-      // Another client has deleted the ReplicaSet. It is created again, unless a later leader did so.
+      // Another client has deleted the ReplicaSet. Recreate it, unless a newer leader has taken over.
       await termFence.confirm(fence)
       await sets.create(service.definition, to, fence)
     })
@@ -98,7 +98,8 @@ export class KubernetesScheduler implements Scheduler {
   }
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
-    // The leader records the result of a service's first health check this way, while the first request still waits.
+    // Delay the write: the leader calls this after a service's first health check, while the first request is still
+    // waiting.
     await pause(this.#parts.timers, BACKGROUND_DELAY_MS, this.#parts.signal)
     await this.#order(definition.id, fence, async service => {
       if (service?.definition === undefined) return
@@ -123,7 +124,7 @@ export class KubernetesScheduler implements Scheduler {
     return await readPodLog(this.#parts.api, this.#requireRun(instance), path, range)
   }
 
-  /** Orders for one service run one after the other. */
+  /** Serializes the operations on one service. */
   #order<T>(id: ServiceId, fence: Fence, work: (service: KubeService | undefined) => Promise<T>): Promise<T> {
     const { lock, termFence, cache } = this.#parts
     return lock.run(id, async () => {

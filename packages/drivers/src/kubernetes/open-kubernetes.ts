@@ -17,13 +17,13 @@ import { TermFence } from './write/term-fence.ts'
 import { Upkeep } from './write/upkeep.ts'
 
 export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSpecOptions, keyof AccessPolicy> {
-  /** The default namespace. Undefined: the one that the kubeconfig names. */
+  /** The default namespace. If undefined, the kubeconfig's namespace is used. */
   readonly namespace?: string | undefined
   /** The access rules. If absent, nothing is granted. */
   readonly access?: readonly AccessRule[]
   /** The source of profiles. If absent, there are none. */
   readonly servicesConfig?: ServicesConfig
-  /** How long a service may wait for a node or for quota before that is a deployment error. Absent: not at all. */
+  /** How long a service may wait for a node or for quota before a deployment error is reported. Defaults to 0. */
   readonly capacityWaitMs?: number
   /** The leader's term, and the Raft group that elected it. */
   readonly term: Term

@@ -11,15 +11,15 @@ import type { PodFacts } from './state/read-pod.ts'
 export const LOG_BYTES_MAX: number = 32 * 1024 * 1024
 const READ_MS_MAX = 30_000
 
-/** An instance, and the pod that it is a run of. */
+/** Identifies an instance, which is one run of a pod's container. */
 export interface PodRun {
   readonly pod: PodFacts
   readonly instanceId: InstanceId
 }
 
 /**
- * The files of an instance. Kubernetes has one log for both outputs of a container: it is shown as `stdout`, and `stderr` is
- * empty.
+ * Lists an instance's log files. Kubernetes merges both output streams of a container, so `stdout` has all output and
+ * `stderr` is empty.
  */
 export async function listPodLogs(api: ApiClient, run: PodRun, path: string): Promise<readonly LogEntry[]> {
   if (path !== '') throw noSuchPath(path)
@@ -36,7 +36,7 @@ export async function readPodLog(api: ApiClient, run: PodRun, path: string, rang
   return await readWhole(api, run, { ...range, length: Math.min(range.length, LOG_PIECE_BYTES_MAX) })
 }
 
-/** The API has no byte ranges, so the whole log is read and only the piece is kept. */
+/** Reads the whole log and keeps only the requested range, because the API does not support byte ranges. */
 async function readWhole(api: ApiClient, run: PodRun, { offset, length }: LogRange): Promise<LogPiece> {
   const { pod, instanceId } = run
   const isPrevious = pod.runs.at(-1)?.instanceId !== instanceId

@@ -2,15 +2,17 @@
 export interface Times {
   /** The server ends each watch after this time, and sends a bookmark just before. */
   readonly watchSecs: number
-  /** A watch that is silent for longer than it should last has a half-open connection. */
+  /** A watch that is silent for this long, which exceeds its lifetime, is assumed to have a half-open connection. */
   readonly silenceMs: number
-  /** Waiter's own writes normally show up in a watch within milliseconds. After this time the watch is reopened. */
+  /** A watch is reopened if it does not show Waiter's own write within this time. That normally takes milliseconds. */
   readonly echoMs: number
-  /** A full list repairs anything that a watch has missed. */
+  /** The interval between full lists, which pick up any change that a watch has missed. */
   readonly listEveryMs: number
-  /** An open watch does not prove that the server works, so the Lease is read this often. */
+  /**
+   * The interval for reading the Lease as a heartbeat, because an open watch does not prove that the server is working.
+   */
   readonly heartbeatMs: number
-  /** How often unfinished work is looked for. */
+  /** The interval between rounds of background reconciliation. */
   readonly upkeepMs: number
   /** Most containers start within this time. For slower ones, the pod's events are read at this interval. */
   readonly eventsMs: number

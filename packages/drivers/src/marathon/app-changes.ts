@@ -7,9 +7,9 @@ import type { AppTable } from './app-table.ts'
 import type { MarathonApi } from './marathon-api.ts'
 import type { MarathonApp, TrackedTask } from './marathon-app.ts'
 
-/** Marathon begins a deployment, or reports the end of a task, well within this time. */
+/** How long to wait for Marathon to start a deployment or report the end of a task. It normally takes much less. */
 const SETTLE_MS = 10_000
-/** A deployment that still stops an app after the longest grace period is stuck. */
+/** A deployment that is still stopping an app after the longest grace period is considered stuck. */
 const STUCK_AFTER_MS = 300_000 + SETTLE_MS
 
 export interface AppChangesOptions extends AppSettings {
@@ -25,7 +25,10 @@ export interface Removal {
   readonly task: TrackedTask
 }
 
-/** Changes apps. Each change can be repeated after a failure or a crash. The caller runs one at a time for each app. */
+/**
+ * Changes apps. Each change can be repeated after a failure or a crash. The caller must serialize the changes to an
+ * app.
+ */
 export class AppChanges {
   readonly #options: AppChangesOptions
 
@@ -54,7 +57,9 @@ export class AppChanges {
     if (to > app.requested) await this.#setCount(app, to)
   }
 
-  /** Never goes below the number of tasks, because Marathon would then choose which ones to kill. */
+  /**
+   * Lowers the instance count, but never below the number of tasks, because Marathon would then choose which to kill.
+   */
   async lower(id: ServiceId, to: number): Promise<boolean> {
     const app = await this.#options.apps.refresh(appIdOf(id))
     const count = Math.max(to, app?.activeCount ?? 0)
@@ -63,12 +68,13 @@ export class AppChanges {
     return true
   }
 
-  /** Kills a task and lowers the count in one call. Undefined: the instance does not run. */
+  /** Kills a task and lowers the count in one call. Returns undefined if the instance is not running. */
   async remove({ serviceId, instanceId, reason }: KillRequest): Promise<Removal | undefined> {
     const { api, apps, inventory } = this.#options
     const app = await apps.refresh(appIdOf(serviceId))
     if (app?.findTask(instanceId) === undefined) return undefined
-    // A surplus task is being killed, perhaps this one by a call whose answer was lost. A second call would cost a healthy task.
+    // Wait while a surplus task is being killed. It may be this task, if the response to an earlier call was lost, and
+    // a second call would then kill a healthy task.
     if (!(await inventory.until(() => app.activeCount <= app.requested, SETTLE_MS)))
       throw schedulerError('WTR_MARATHON_BUSY', `Marathon is still stopping a task of ${app.id}.`)
     const task = app.findTask(instanceId)
@@ -77,12 +83,13 @@ export class AppChanges {
     task.isRemoved ||= await api.killTask(app.id, task.id, { scale: true })
     await apps.refresh(app.id)
     if (!task.isRemoved) return undefined
-    // The next change cancels this deployment. If it had not begun by then, Marathon would choose another task.
+    // Wait for the kill to start. The next change cancels this deployment, and Marathon could then kill a different
+    // task.
     await inventory.until(() => app.findTask(instanceId) === undefined, SETTLE_MS)
     return { app, task }
   }
 
-  /** Other changes may run meanwhile. */
+  /** Waits until the task is gone. Other changes to the app may run in the meantime. */
   async untilRemoved({ app, task }: Removal): Promise<void> {
     const { api, inventory } = this.#options
     if (await inventory.until(() => !app.tasks.has(task.id), stopMsMaxOf(app))) return
@@ -90,7 +97,7 @@ export class AppChanges {
     throw schedulerError('WTR_MARATHON_BUSY', `Marathon has not stopped the task ${task.id} yet.`)
   }
 
-  /** Marathon forgets the app at once. Its tasks are gone when the deployment ends. */
+  /** Deletes an app. Marathon removes it immediately, but its tasks run until the deployment ends. */
   async delete(id: ServiceId): Promise<void> {
     const { api, apps, timers, signal } = this.#options
     const app = await apps.refresh(appIdOf(id))

@@ -5,9 +5,11 @@ import { computeInstanceEnvironment, listPodParameters, type ServiceDefinition }
 import type { App } from './messages.ts'
 
 export const CLUSTER_LABEL = 'waiter-cluster'
-/** The next leader reads the service from this variable. A label would show the service's secrets in the Mesos UI. */
+/**
+ * The variable that stores the service definition for the next leader. A label would expose secrets in the Mesos UI.
+ */
 const DEFINITION_VARIABLE = 'WAITER_DEFINITION'
-/** Linux starts no program with a variable above 128 KiB. */
+/** Linux cannot start a program that has an environment variable larger than 128 KiB. */
 export const DEFINITION_BYTES_MAX: number = 120 * 1024
 /** The longest restart back-off. It is the same as for local processes. */
 const LAUNCH_DELAY_SECS_MAX = 60
@@ -16,12 +18,12 @@ export const UNREACHABLE_SECS = 300
 
 export interface AppSettings {
   readonly clusterName: string
-  /** The account of all tasks. Undefined: the `run-as-user` of each service. */
+  /** The account that all tasks run as. Defaults to the `run-as-user` of each service. */
   readonly user?: string | undefined
   passwordFor(id: ServiceId): string
 }
 
-/** Marathon allows few characters. Service ids end with a hash, so they stay unique. */
+/** Converts a service id to the few characters that Marathon allows. Ids end with a hash, so they stay unique. */
 export function appIdOf(id: ServiceId): string {
   return `/${id
     .toLowerCase()
@@ -35,14 +37,14 @@ export function instanceIdOf(serviceId: ServiceId, taskId: string): InstanceId {
 }
 
 /**
- * The app of a service. It has no Marathon health check, because Waiter's own checks decide.
+ * Creates the app spec of a service. It has no Marathon health check, because Waiter runs its own.
  *
  * @throws WaiterError `WTR_UNSUPPORTED_SERVICE`
  */
 export function createAppSpec(definition: ServiceDefinition, instances: number, settings: AppSettings): object {
   assertSupported(definition, settings)
   const { effective } = definition
-  // Port 0 lets Marathon choose. It then sets PORT and PORT0… itself.
+  // Port 0 lets Marathon choose the port. Marathon then sets PORT, PORT0 and so on.
   const ports = Array.from({ length: effective.ports }, () => 0)
   const { clusterName } = settings
   const password = settings.passwordFor(definition.id)
@@ -66,12 +68,15 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
     backoffFactor: effective['restart-backoff-factor'],
     maxLaunchDelaySeconds: LAUNCH_DELAY_SECS_MAX,
     taskKillGracePeriodSeconds: Math.ceil(computeStopGraceMs(effective) / 1000),
-    // With equal times Marathon kills a task that returns late, and not its replacement.
+    // With equal timeouts, Marathon kills an unreachable task that comes back late instead of its replacement.
     unreachableStrategy: { inactiveAfterSeconds: UNREACHABLE_SECS, expungeAfterSeconds: UNREACHABLE_SECS },
   }
 }
 
-/** The service of an app. Undefined: this cluster did not create the app, or somebody has copied or damaged it. */
+/**
+ * Reads an app's service definition. Returns undefined if this cluster did not create the app, or it was copied or
+ * corrupted.
+ */
 export function readDefinition(app: App, clusterName: string): ServiceDefinition | undefined {
   if (app.labels?.[CLUSTER_LABEL] !== clusterName) return undefined
   try {

@@ -10,12 +10,14 @@ export interface AppTableOptions extends AppContext {
   readonly clusterName: string
 }
 
-/** The apps of this cluster. Marathon's answers carry no sequence number, so the reads of one app never overlap. */
+/**
+ * Caches the apps of this cluster. Marathon's responses have no sequence number, so reads of one app are serialized.
+ */
 export class AppTable {
   readonly #options: AppTableOptions
   readonly #apps = new Map<string, MarathonApp>()
   readonly #lock = new KeyedLock()
-  /** Reads that have not begun. A burst of events shares one. */
+  /** Reads that have not started yet, by app id. A burst of events shares one read. */
   readonly #queued = new Map<string, Promise<MarathonApp | undefined>>()
   readonly #reading = new Set<string>()
   /** Apps that were read while the listing was under way. The listing may be older than those reads. */
@@ -36,7 +38,7 @@ export class AppTable {
     return read
   }
 
-  /** Reads all apps. Call it only once at a time. */
+  /** Reads all apps. Calls must not overlap. */
   async refreshAll(): Promise<void> {
     const { api, clusterName, inventory } = this.#options
     const overlapping = new Set(this.#reading)
@@ -52,7 +54,7 @@ export class AppTable {
     inventory.endListing()
   }
 
-  /** Asks Marathon why apps lack tasks, if any do. */
+  /** Queries Marathon's launch queue to find out why some apps have fewer tasks than requested. */
   async explainShortages(): Promise<void> {
     const short = () => [...this.#apps.values()].filter(app => app.activeCount < app.requested)
     if (short().length === 0) return

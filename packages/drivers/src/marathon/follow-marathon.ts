@@ -5,22 +5,25 @@ import type { AppTable } from './app-table.ts'
 import type { MarathonApi } from './marathon-api.ts'
 import { hasEnded, type MarathonEvent } from './messages.ts'
 
-/** Marathon drops events for slow readers, and a connection can die silently. So Waiter reconnects and lists this often. */
+/**
+ * The interval for reconnecting and listing all apps. Marathon drops events for slow readers, and a connection can die
+ * silently.
+ */
 const SESSION_MS = 30_000
-/** While an app lacks tasks, Waiter asks this often for the reason. */
+/** The interval for polling the launch queue while an app has fewer tasks than requested. */
 const QUEUE_EVERY_MS = 2_000
 
 export interface FollowOptions {
   readonly api: MarathonApi
   readonly apps: AppTable
-  /** Events of other apps are ignored. */
+  /** Events of apps without this prefix are ignored. */
   readonly servicePrefix: string
   readonly reachability: Reachability
   readonly timers: Timers
   readonly signal: AbortSignal
 }
 
-/** Keeps the table of apps current until the signal. An event only says which app to read again. */
+/** Keeps the app table up to date until the signal aborts. An event only triggers a new read of its app. */
 export async function followMarathon(options: FollowOptions): Promise<void> {
   const { reachability, timers, signal } = options
   let failures = 0
@@ -40,7 +43,7 @@ export async function followMarathon(options: FollowOptions): Promise<void> {
   }
 }
 
-/** The stream opens before the listing, so that no change falls between them. */
+/** Opens the event stream before listing the apps, so that no change is missed in between. */
 async function runSession(options: FollowOptions, session: AbortController, onListed: () => void): Promise<void> {
   const { api, apps, timers } = options
   const signal = AbortSignal.any([options.signal, session.signal])

@@ -7,7 +7,7 @@ import { CLUSTER_LABEL } from './app-spec.ts'
 import type { App, Deployment, MarathonEvent, QueueEntry } from './messages.ts'
 
 const ATTEMPTS_MAX = 5
-/** Marathon has no paging. This holds some 15,000 apps with their tasks. */
+/** The response size limit. Marathon has no paging, and this is enough for about 15,000 apps with their tasks. */
 export const ANSWER_BYTES_MAX: number = 128 * 1024 * 1024
 const EVENT_TYPES = ['status_update_event', 'app_terminated_event', 'api_post_event']
 
@@ -21,7 +21,7 @@ export interface MarathonApiOptions {
 
 interface Call {
   readonly body?: object
-  /** A status that yields undefined instead of an error. */
+  /** An HTTP status for which the call returns undefined instead of throwing. */
   readonly tolerate?: number
   readonly attempts?: number
 }
@@ -32,7 +32,7 @@ interface Call {
  */
 export class MarathonApi {
   readonly #options: MarathonApiOptions
-  /** The index of the URL in use. It moves on after a failure. */
+  /** The index of the URL in use. It advances to the next server after a failure. */
   #server = 0
 
   constructor(options: MarathonApiOptions) {
@@ -52,12 +52,14 @@ export class MarathonApi {
     return (await this.#call<{ app: App }>('GET', path, { tolerate: 404 }))?.app
   }
 
-  /** Does nothing if the app exists, or if a deployment still stops an earlier app with its id. */
+  /**
+   * Creates an app. Does nothing if it exists, or if a deployment is still stopping an earlier app with the same id.
+   */
   async createApp(body: object): Promise<void> {
     await this.#call('POST', '/v2/apps', { body, tolerate: 409 })
   }
 
-  /** A change of any other field would restart all tasks. */
+  /** Changes only the instance count. Changing any other field would restart all tasks. */
   async scaleApp(appId: string, instances: number): Promise<void> {
     await this.#call('PATCH', `/v2/apps${appId}?force=true`, { body: { instances }, tolerate: 404 })
   }
@@ -66,7 +68,10 @@ export class MarathonApi {
     await this.#call('DELETE', `/v2/apps${appId}?force=true`, { tolerate: 404 })
   }
 
-  /** With `scale` the call is not retried, because each one lowers the count. False: there is no such task. */
+  /**
+   * Kills a task. Returns false if it does not exist. With `scale` there is no retry, because each call lowers the
+   * count.
+   */
   async killTask(appId: string, taskId: string, { scale }: { scale: boolean }): Promise<boolean> {
     const path = `/v2/apps${appId}/tasks/${encodeURIComponent(taskId)}?scale=${scale}&force=true`
     return (await this.#call('DELETE', path, { tolerate: 404, attempts: scale ? 1 : ATTEMPTS_MAX })) !== undefined
@@ -97,7 +102,8 @@ export class MarathonApi {
     const { http } = this.#options
     return this.#onServer(path, async url => {
       let response = await http.open(url, undefined, options)
-      // A standby redirects this one call to the leader. The credentials must not leave TLS.
+      // A standby server redirects this call to the leader. Follow it only with the same scheme, to keep credentials on
+      // TLS.
       const leader = response.statusCode === 302 ? new URL(response.headers.location ?? '', url) : undefined
       if (leader?.protocol === url.protocol) {
         response.destroy()
@@ -147,7 +153,7 @@ function parseAnswer<T>(call: string, answer: HttpAnswer): T {
   return parseJson<T>(answer.text || '{}')
 }
 
-/** The message of a syntax error quotes the text, which can hold secrets. */
+/** Parses JSON and hides the syntax error, whose message quotes the text and could leak secrets. */
 function parseJson<T>(text: string): T {
   try {
     return JSON.parse(text) as T

@@ -14,9 +14,9 @@ const PENDING_ENDS_MAX = 1_000
 export interface AppContext {
   readonly inventory: Inventory
   readonly timers: Timers
-  /** When an earlier leader saw the instance pass its first health check. */
+  /** Returns when the instance first passed a health check under an earlier leader. */
   healthySince(id: InstanceId): Millis | null
-  /** Never rejects. */
+  /** Returns the last lines of the instance's stderr. Never rejects. */
   readStderrTail(instance: InstanceFacts): Promise<string>
   /** Kills a task, so that Marathon starts another. */
   replace(appId: string, taskId: string): void
@@ -29,16 +29,18 @@ export interface TrackedTask {
   instance?: RemoteInstance
   /** Set before Waiter asks Marathon to remove the task. */
   stopReason?: string
-  /** Marathon has lowered the count for it. It may still list the task as running during the grace period. */
+  /**
+   * True once Marathon has lowered the count for this task. It may still be listed as running during the grace period.
+   */
   isRemoved?: boolean
 }
 
-/** One app. It turns what Marathon returns into the service and the instances of the inventory. */
+/** Tracks one Marathon app, and reports it to the inventory as a service with instances. */
 export class MarathonApp {
   readonly id: string
   readonly serviceId: ServiceId
   readonly tasks: Map<string, TrackedTask> = new Map()
-  /** Waiter is deleting it. */
+  /** True while Waiter is deleting the app. */
   isDeleting = false
   readonly #context: AppContext
   readonly #ends = new Map<string, TaskEnd>()
@@ -77,7 +79,7 @@ export class MarathonApp {
     this.#publish()
   }
 
-  /** Says why Marathon has declined its latest offers for this app. */
+  /** Records why Marathon declined the latest offers for this app. */
   setDeclineReasons(reasons: readonly string[]): void {
     this.#declineReasons = reasons
     this.#publish()
@@ -116,7 +118,7 @@ export class MarathonApp {
     const isUnreachable = task.state === 'TASK_UNREACHABLE'
     if (task.state === 'TASK_KILLING') tracked.instance?.stop(tracked.stopReason ?? 'Marathon is killing the task')
     else if (tracked.instance?.hasEnded) {
-      // It has failed its health checks, and the first kill may have been lost.
+      // The task has failed its health checks. Kill it again, because the first kill may have been lost.
       if (!isUnreachable) replace(this.id, task.id)
     } else if (task.state === 'TASK_RUNNING' || (isUnreachable && task.startedAt)) {
       tracked.instance ??= inventory.addRunning(this.#factsOf(task), { onGivenUp: () => replace(this.id, task.id) })

@@ -103,7 +103,7 @@ export class MarathonScheduler implements Scheduler {
     return this.#change(id, fence, () => this.#changes.lower(id, to))
   }
 
-  /** The grace period is that of the app: Marathon takes none with a kill. */
+  /** Kills an instance with the app's grace period, because Marathon's kill call does not accept one. */
   async kill(request: KillRequest, fence: Fence): Promise<KillResult> {
     const removal = await this.#change(request.serviceId, fence, () => this.#changes.remove(request))
     if (removal === undefined) return { kind: 'no-such-instance' }
@@ -115,7 +115,10 @@ export class MarathonScheduler implements Scheduler {
     return this.#change(id, fence, () => this.#changes.delete(id))
   }
 
-  /** The app stays as it is, because a change would restart its tasks. Each new leader applies the overrides again. */
+  /**
+   * Updates only the cached definition, because changing the app would restart its tasks. Each new leader reapplies the
+   * overrides.
+   */
   update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     return this.#change(definition.id, fence, async () => this.#apps.get(appIdOf(definition.id))?.redefine(definition))
   }
@@ -149,7 +152,7 @@ export class MarathonScheduler implements Scheduler {
     })
   }
 
-  /** After a failure, the next read of the app tries again. */
+  /** Kills an unhealthy task so that Marathon replaces it. If that fails, the next read of the app retries. */
   async #replace(appId: string, taskId: string): Promise<void> {
     const { term, signal, log } = this.#options
     try {

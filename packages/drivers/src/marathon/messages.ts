@@ -41,7 +41,7 @@ export interface Deployment {
   readonly affectedApps: readonly string[]
 }
 
-/** An app that waits for offers. Entries of pods have no `app`. */
+/** A launch queue entry for an app that is waiting for offers. Entries for Marathon pods have no `app`. */
 export interface QueueEntry {
   readonly app?: { readonly id: string }
   readonly processedOffersSummary?: {

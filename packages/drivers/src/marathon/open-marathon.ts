@@ -14,7 +14,7 @@ export interface MarathonSettings {
   readonly user?: string | undefined
 }
 
-/** @throws WaiterError `WTR_CONFIG` if no leader could work with these settings */
+/** @throws WaiterError `WTR_CONFIG` if the settings are invalid */
 export function checkMarathonSettings(settings: MarathonSettings): void {
   readCaFile('marathon', settings)
   if (settings.urls.length > 0) return

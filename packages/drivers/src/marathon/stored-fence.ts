@@ -19,7 +19,7 @@ export async function admit({ store, platform, group }: StoredFenceOptions, { te
   const key = `marathon/${platform}/term`
   let entry: StoreEntry | undefined
   for await (const found of store.list(key)) entry = found
-  // A conflict means that the term was raised meanwhile, so this ends.
+  // This loop terminates, because each conflict means that the stored term has increased.
   for (;;) {
     const stored = JSON.parse(entry?.value ?? 'null') as { group: string; term: Term } | null
     const highest = stored?.group === group ? stored.term : -1

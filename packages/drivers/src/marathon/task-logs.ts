@@ -27,7 +27,7 @@ export class TaskLogs {
     return await this.#files.read(await this.#locate(instance), path, range)
   }
 
-  /** Empty if Marathon or the agent does not answer. */
+  /** Returns the last lines of stderr, or an empty string if Marathon or the agent does not respond. */
   readStderrTail(instance: InstanceFacts): Promise<string> {
     return this.#locate(instance).then(
       sandbox => this.#files.readStderrTail(sandbox),

@@ -45,7 +45,7 @@ export class EventHandler {
         this.#acknowledger.acknowledge(event.update.status)
         break
       default:
-      // A FAILURE needs no action: each task of the agent gets an update of its own.
+      // FAILURE events need no action, because each task on the agent gets its own status update.
     }
   }
 

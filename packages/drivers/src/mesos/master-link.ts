@@ -9,7 +9,7 @@ import type { FrameworkStore } from './state/framework-store.ts'
 
 /** A subscription that lasts this long resets the back-off. */
 const STABLE_MS = 5_000
-/** Mesos has no code for this error. */
+/** This error is recognized by its text, because Mesos has no code for it. */
 const FRAMEWORK_REMOVED = 'Framework has been removed'
 
 export interface MasterLinkOptions {
@@ -21,7 +21,7 @@ export interface MasterLinkOptions {
   readonly timers: Timers
   readonly signal: AbortSignal
   readonly log: Logger
-  /** Returns what handles the events of a new subscription. */
+  /** Returns the event handler for a new subscription. */
   onSubscribed(subscription: Subscription): { receive(event: MesosEvent): void }
 }
 
@@ -33,7 +33,8 @@ export interface MasterLinkOptions {
 export async function staySubscribed(options: MasterLinkOptions): Promise<void> {
   const { masters, store, reachability, timers, signal, log } = options
   for (let turn = 0, failures = 0; !signal.aborted; ) {
-    // The latest subscription wins. Only the leader can write, so a deposed one stops here.
+    // Mesos accepts whoever subscribes last. Only the leader can write to the store, so this write stops a deposed
+    // leader.
     await store.saveFrameworkId(store.frameworkId)
     const subscription = new Subscription(masters[turn % masters.length] ?? '', options)
     const beganMs = timers.nowMs()
@@ -50,13 +51,16 @@ export async function staySubscribed(options: MasterLinkOptions): Promise<void> 
       }
       turn += 1
       failures = timers.nowMs() - beganMs >= STABLE_MS ? 0 : failures + 1
-      // The back-off applies to a round through all masters.
+      // Spread the back-off delay over one round of attempts on all masters.
       await pause(timers, computeRetryDelayMs(Math.floor(failures / masters.length)) / masters.length, signal)
     }
   }
 }
 
-/** Returns only after it has registered a new framework. The next subscription then sets the real failover timeout. */
+/**
+ * Handles the events of one subscription. Returns only after registering a new framework, so that the next subscription
+ * can set the real failover timeout.
+ */
 async function follow(subscription: Subscription, options: MasterLinkOptions): Promise<void> {
   const { store, framework, reachability, log } = options
   const { frameworkId } = store
@@ -66,7 +70,8 @@ async function follow(subscription: Subscription, options: MasterLinkOptions): P
       handler?.receive(event)
       continue
     }
-    // A leader that was deposed in the meantime must not go on: it would kill the tasks of its successor as unknown.
+    // This write stops a leader that was deposed in the meantime. It would otherwise kill its successor's tasks as
+    // unknown.
     await store.saveFrameworkId(subscription.frameworkId)
     if (frameworkId === undefined) return
     reachability.succeeded()

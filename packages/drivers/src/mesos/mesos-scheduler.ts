@@ -41,8 +41,8 @@ export interface MesosSchedulerOptions extends Omit<FrameworkStoreOptions, 'time
 }
 
 /**
- * Runs instances as tasks of a Mesos framework. Orders change the stored state, so they succeed while the master is down.
- * The scheduler stops when `signal` aborts, and the tasks keep running.
+ * Runs instances as tasks of a Mesos framework. Operations only change the stored state, so they succeed while the
+ * master is down. The scheduler stops when `signal` aborts, and the tasks keep running.
  */
 export class MesosScheduler implements Scheduler {
   readonly name = 'mesos'
@@ -124,7 +124,7 @@ export class MesosScheduler implements Scheduler {
     })
   }
 
-  /** The grace period is the one that the task was launched with. */
+  /** Kills an instance, using the grace period that its task was launched with. */
   async kill({ serviceId, instanceId, reason }: KillRequest, fence: Fence): Promise<KillResult> {
     const victim = await this.#order(serviceId, fence, async service => {
       const task = this.#tracker.tasks.get(instanceId)
@@ -186,7 +186,7 @@ export class MesosScheduler implements Scheduler {
     this.#inventory.endListing()
   }
 
-  /** Runs the orders for one service one after the other. */
+  /** Serializes the operations on one service. */
   #order<T>(id: ServiceId, fence: Fence, work: (service: Service | undefined) => Promise<T>): Promise<T> {
     return this.#lock.run(id, async () => {
       await this.#loaded

@@ -23,7 +23,7 @@ export interface MesosContext extends Omit<MesosSchedulerOptions, 'masters' | 'f
   readonly clusterName: string
 }
 
-/** @throws WaiterError `WTR_CONFIG` if no leader could work with these settings */
+/** @throws WaiterError `WTR_CONFIG` if the settings are invalid */
 export function checkMesosSettings(settings: MesosSettings): void {
   if (settings.masters.length === 0)
     throw configError('mesos.masters is empty. List the masters, for example [http://mesos.example.com:5050].')

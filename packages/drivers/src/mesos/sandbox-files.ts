@@ -45,7 +45,7 @@ export class SandboxFiles {
   async read(sandbox: Sandbox, path: string, range: LogRange, signal?: AbortSignal): Promise<LogPiece> {
     const end = range.offset + Math.min(range.length, LOG_PIECE_BYTES_MAX)
     const pieces: Buffer[] = []
-    // An agent returns at most 16 pages of memory for each call.
+    // Read in a loop, because an agent returns at most 16 memory pages of data per call.
     for (let { offset } = range; ; ) {
       const call = { type: 'READ_FILE', read_file: { path: locate(sandbox, path), offset, length: end - offset } }
       const { size = 0, data = '' } = (await this.#ask(sandbox, path, call, signal)).read_file ?? {}
@@ -82,7 +82,9 @@ export class SandboxFiles {
   }
 }
 
-/** An agent serves each sandbox under this virtual path. The executor of a command has the id of its task. */
+/**
+ * Returns the virtual path under which an agent serves a sandbox file. A command executor has the same id as its task.
+ */
 function locate({ frameworkId, taskId }: Sandbox, path: string): string {
   if (path.startsWith('/') || path.includes('\0') || path.split('/').includes('..'))
     throw schedulerError(

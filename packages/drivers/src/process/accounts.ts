@@ -6,11 +6,11 @@ export interface UserIdentity {
   readonly uid: number
   /** The user's primary group. */
   readonly gid: number
-  /** Absent: the user has one group, or the machine has no program that can set more. */
+  /** Absent if the user has only one group, or if the machine has no program that can set supplementary groups. */
   readonly groups?: GroupList
 }
 
-/** All groups of a user, and the program that gives them to a process (setpriv of util-linux). */
+/** All groups of a user, and the path of setpriv (from util-linux), which applies them to a process. */
 export interface GroupList {
   readonly ids: readonly number[]
   readonly setpriv: string
@@ -25,8 +25,8 @@ const OUTPUT_BYTES_MAX = 1024 * 1024
 const ACCOUNT_NAME = /^(?![+-]?\d+$)[^-:\s][^:\s]*$/
 
 /**
- * Asks the system, so that users of LDAP, SSSD and systemd-homed are found as well as those of /etc/passwd. The last line
- * is there only if setpriv can set groups: that of BusyBox cannot.
+ * A shell script that looks up an account with getent, so that LDAP, SSSD and systemd-homed users are found too. It
+ * prints the path of setpriv only if setpriv can set groups, which the BusyBox version cannot.
  */
 const LOOKUP = `
 timeout 5 getent passwd "$1" || exit
@@ -51,7 +51,7 @@ export async function findAccount(user: string): Promise<UserIdentity | null> {
   return answer === null ? null : parseAccount(answer)
 }
 
-/** Reads a line of passwd, a line with the numbers of groups and, if it is there, the path of setpriv. */
+/** Parses the lookup output: a passwd line, a line of group ids, and optionally the path of setpriv. */
 export function parseAccount(answer: string): UserIdentity | null {
   const [entry = '', groups = '', setpriv = ''] = answer.split('\n')
   const [, , uid, gid] = entry.split(':')

@@ -106,7 +106,7 @@ function describeLost(context: InstanceContext, stored: StoredInstance): Instanc
   }
 }
 
-/** Removes files and working directories of forgotten instances that were last touched before `beforeMs`. */
+/** Removes the files and working directories of untracked instances that were last modified before `beforeMs`. */
 export async function removeForgottenDirectories(
   { files, isClosed }: InstanceContext,
   services: ReadonlyMap<ServiceId, ServiceState>,

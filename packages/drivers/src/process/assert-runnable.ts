@@ -1,7 +1,7 @@
 import { schedulerError } from '@waiter/schedulers'
 import { listPodParameters, type ServiceDefinition } from '@waiter/services'
 
-/** Names become directory names; with the unique part and `.json` they must stay below 255 bytes. */
+/** Service ids are used in file names, which must stay below 255 bytes including the instance suffix and `.json`. */
 const SERVICE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
 
 /**

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 
-/** A folder of the cgroup file system in which cgroups can be made. */
+/** A directory of the cgroup file system in which Waiter can create cgroups. */
 export interface CgroupPlace {
   readonly version: 1 | 2
   readonly folder: string
@@ -9,11 +9,11 @@ export interface CgroupPlace {
 
 /** The cgroups of this process, as Linux reports them. */
 export interface CgroupFacts {
-  /** `/proc/self/cgroup`. */
+  /** The content of `/proc/self/cgroup`. */
   readonly membership: string
-  /** `/proc/self/mountinfo`. */
+  /** The content of `/proc/self/mountinfo`. */
   readonly mounts: string
-  /** The text of a file of the cgroup file system; undefined when there is none. */
+  /** Reads a file of the cgroup file system. Returns undefined if it does not exist. */
   read(path: string): string | undefined
 }
 
@@ -56,7 +56,7 @@ export function readCgroupFacts(): CgroupFacts {
   return { membership: read('/proc/self/cgroup') ?? '', mounts: read('/proc/self/mountinfo') ?? '', read }
 }
 
-/** The folder of the cgroup of this process: that of version 2, or that of a controller of version 1. */
+/** Returns the directory of this process's cgroup: the v1 cgroup of `controller` if given, otherwise the v2 cgroup. */
 export function locateCgroup({ membership, mounts }: CgroupFacts, controller?: 'cpu' | 'memory'): string | undefined {
   for (const line of membership.split('\n')) {
     const [, id, controllers = '', path] = /^(\d+):([^:]*):(.*)$/.exec(line) ?? []

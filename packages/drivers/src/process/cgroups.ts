@@ -9,7 +9,7 @@ import type { UserIdentity } from './accounts.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
 
-/** Makes the cgroups of the instances of one data directory. */
+/** Creates the cgroups for the instances of one data directory. */
 export class Cgroups {
   readonly version: CgroupPlace['version']
   readonly #folder: string
@@ -77,7 +77,7 @@ export function removeWhenEmpty(cgroup: Cgroup, log: Logger): Promise<void> | un
 
 async function retryRemoval(cgroup: Cgroup, log: Logger): Promise<void> {
   for (let tries = 1; tries < REMOVAL_TRIES_MAX; tries++) {
-    // Wait in real time, not by the scheduler's timers, because the kernel needs it.
+    // Use a real timer instead of the scheduler's timers, because this waits for the kernel.
     await pause(REMOVAL_RETRY_MS)
     if (cgroup.remove()) return
   }

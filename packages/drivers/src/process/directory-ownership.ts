@@ -72,7 +72,9 @@ interface GuardFields {
   readonly term?: unknown
 }
 
-/** Undefined when missing or unreadable: a lost guard file must not stop services from starting. */
+/**
+ * Reads a guard file. Returns undefined if it is missing or unreadable, which must not prevent services from starting.
+ */
 function readFields(path: string): GuardFields | undefined {
   try {
     const value = parseJson(readFileSync(path, 'utf8'))

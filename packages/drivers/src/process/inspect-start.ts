@@ -7,7 +7,7 @@ const INSPECTION_FIRST_MS = 2_000
 const INSPECTION_GROWTH = 3
 const INSPECTION_MS_MAX = 60_000
 
-/** Returns the delay before the next diagnosis of a slow start: 2, 6, 18, 54, 60, 60 s … */
+/** Returns the delay before the next diagnosis of a slow start: 2, 6, 18 and 54 s, then 60 s each time. */
 export function chooseInspectionDelayMs(inspections: number): number {
   return Math.min(INSPECTION_FIRST_MS * INSPECTION_GROWTH ** inspections, INSPECTION_MS_MAX)
 }
@@ -16,7 +16,7 @@ export function chooseInspectionDelayMs(inspections: number): number {
 export interface StartInspection {
   readonly pids: readonly number[]
   readonly sandbox: string
-  /** The ports that it was given. */
+  /** The ports assigned to the instance. */
   readonly ports: readonly number[]
 }
 

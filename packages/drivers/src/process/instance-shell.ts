@@ -14,7 +14,7 @@ const PRELUDE_MODE = 0o644
 export interface InstanceShellOptions {
   readonly shell: string
   readonly dataDir: string
-  /** Soft limit of open files (`ulimit -S -n`); null: that of Waiter's own processes. */
+  /** The soft limit on open files (`ulimit -S -n`). If null, instances inherit Waiter's limit. */
   readonly openFiles: number | null
   readonly spawner: Spawner
   readonly log: Logger
@@ -46,7 +46,7 @@ export class InstanceShell {
     replaceFile(this.#prelude, renderPrelude(options.openFiles), { mode: PRELUDE_MODE, isDurable: false })
   }
 
-  /** If this throws, the command may still be running. */
+  /** Starts a command. If this throws, the command may still be running. */
   start({ command, directory, environment, identity, cgroup }: ShellStart): Promise<Child> {
     if (identity !== null) this.#warnOfBarrier()
     return this.#options.spawner.spawn({
@@ -60,7 +60,10 @@ export class InstanceShell {
     })
   }
 
-  /** Warns only once, because the problem affects all instances. */
+  /**
+   * Warns if other users cannot traverse the path to the data directory. It warns once, because all instances are
+   * affected.
+   */
   #warnOfBarrier(): void {
     if (this.#hasOtherUsers) return
     this.#hasOtherUsers = true
@@ -74,7 +77,7 @@ export class InstanceShell {
   }
 }
 
-/** Variables for the prelude, which removes them. */
+/** Returns the environment variables that configure the Bash prelude. The prelude unsets them. */
 function describePrelude(ownFile: string | undefined, cgroup: Cgroup | null): Record<string, string> {
   return {
     BASH_ENV: '/dev/fd/3',

@@ -38,7 +38,7 @@ export interface InstanceContext {
   runningCount(): number
   /** Returns a random number in [0, 1). */
   chance(): number
-  /** Whether its service has been unused for a while. */
+  /** Whether the instance's service has been unused for a while. */
   isResting(instance: Instance): boolean
   /**
    * True if the scheduler is closed or another one owns the directory. Then no signal may be sent and no file written.
@@ -52,7 +52,7 @@ export interface InstanceContext {
   onFinish(instance: Instance): void
 }
 
-/** Facts about one run. */
+/** The parameters of one instance's process. */
 export interface InstanceSetup {
   readonly definition: ServiceDefinition
   readonly record: InstanceRecord
@@ -105,7 +105,7 @@ export class Instance {
     this.#health = this.#createMonitor()
   }
 
-  /** Whether it runs and should keep running. */
+  /** Whether the instance is running and should keep running. */
   get isActive(): boolean {
     return this.#ending === null
   }
@@ -115,7 +115,7 @@ export class Instance {
     return this.#ending?.state === 'failed' && this.record.endedAtMs === null
   }
 
-  /** For how long it has been in service. */
+  /** How long the instance has been in service. */
   get healthyMs(): number {
     return this.#healthySinceMs === undefined ? 0 : this.#context.timers.nowMs() - this.#healthySinceMs
   }
@@ -153,7 +153,7 @@ export class Instance {
     this.#finished.resolve()
   }
 
-  /** Stops it on request. Repeated calls wait for the first. */
+  /** Stops the instance on request. Repeated calls wait for the first one to finish. */
   kill(reason: string, graceMs: number): Promise<void> {
     if (this.#ending === null) this.#stop({ state: 'killed', message: reason, flag: null }, graceMs)
     return this.finished
@@ -178,7 +178,7 @@ export class Instance {
     this.#context.onFailure(this)
   }
 
-  /** Checks whether the pid is free. An adopted process has no exit event. */
+  /** Detects the exit of an adopted process, which has no exit event, by checking whether its pid still exists. */
   checkGone(): void {
     if (this.setup.child !== null || this.#exit !== null) return
     if (!hasProcess(this.setup.pid)) this.#onExit({ code: null, signal: null })
@@ -205,7 +205,7 @@ export class Instance {
     const { effective, id } = this.setup.definition
     const { record } = this
     const pagePort = [record.port, ...record.extraPorts][effective['health-check-port-index']] ?? record.port
-    // Only this machine needs to reach a health page on a separate port.
+    // A health endpoint on a separate port only needs to be reachable from this machine.
     const pageHosts = [...new Set([this.#context.advertise ?? record.host, '127.0.0.1', '::1'])]
     return new HealthMonitor(
       {
@@ -423,7 +423,7 @@ export class Instance {
         record,
       })
     } catch (cause) {
-      // The instance keeps running. After a crash, the next start would find slightly older state.
+      // The instance keeps running. After a crash, Waiter would only read a slightly older state file.
       this.#context.log.error({ instanceId: record.instanceId, cause: String(cause) }, 'cannot write instance file')
     }
   }

@@ -10,7 +10,7 @@ import type { Child } from './spawn/spawn-shell.ts'
 
 /** Instances pretend to run on ten hosts, so that "fails on distinct hosts" rules can be met on one machine. */
 const LOOPBACK_HOSTS = 10
-/** The range of the random part of an id. It keeps ids from the same millisecond unique. */
+/** The range of the random suffix of an instance id. The suffix keeps ids created in the same millisecond unique. */
 const ID_CHANCE = 36 ** 6
 
 /** The inputs of a launch. */
@@ -19,7 +19,9 @@ export interface Launch {
   readonly options: ResolvedProcessOptions
   readonly definition: ServiceDefinition
   readonly streak: number
-  /** Asked before and after the spawn: the service may be scaled down or the scheduler replaced at any time. */
+  /**
+   * Checked before and after the spawn, because the service may be scaled down or the scheduler replaced at any time.
+   */
   isStillWanted(): boolean
 }
 
@@ -112,13 +114,16 @@ async function spawnInstance(
   try {
     context.files.writeInstance({ ...stored, pid, startTicks, record })
   } catch (cause) {
-    // Continue: the intent is on disk, so the next start finds the process by its environment.
+    // Continue anyway. The launch intent is on disk, so after a restart Waiter finds the process by its environment.
     context.log.error({ instanceId: allocation.instanceId, cause: String(cause) }, 'cannot write instance file')
   }
   return instance
 }
 
-/** Returns null if the instance is no longer wanted. No process is left running then, or when it throws. */
+/**
+ * Starts the instance's shell. Returns null if the instance is no longer wanted. On null or an error, no process is
+ * left running.
+ */
 async function startShell(
   launch: Launch,
   allocation: InstanceAllocation,
@@ -152,7 +157,7 @@ function createCgroup(
   } catch (cause) {
     context.log.warn(
       { instanceId: allocation.instanceId, cause: String(cause) },
-      'cannot make a cgroup for an instance',
+      'cannot create a cgroup for an instance',
     )
     return null
   }

@@ -1,6 +1,6 @@
 import { closeSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
 
-/** The limit on inspected open files, across all processes. It means about 3 ms of work. */
+/** The limit on open files inspected across all processes. Inspecting this many takes about 3 ms. */
 const FILES_MAX = 1024
 /** The limit on bytes read from a socket table, for machines with very many listeners. */
 const TABLE_BYTES_MAX = 256 * 1024
@@ -35,8 +35,8 @@ function readTable(path: string): ReadonlyMap<string, number> {
 }
 
 /**
- * Sockets that listen, by inode, from the text of `/proc/net/tcp` or `tcp6`. Linux lists them before all others, so the
- * first line of another state ends the search.
+ * Parses `/proc/net/tcp` or `tcp6` into a map from the inode of each listening socket to its port. Linux lists
+ * listening sockets first, so parsing stops at the first line with another state.
  */
 export function parseListeners(text: string): ReadonlyMap<string, number> {
   const portBySocket = new Map<string, number>()
@@ -72,14 +72,14 @@ function readHead(path: string): string {
   let text = ''
   try {
     file = openSync(path, 'r')
-    // The kernel gives whole lines.
+    // The kernel returns only complete lines.
     while (text.length < TABLE_BYTES_MAX && (text === '' || LISTENING_LAST.test(text))) {
       const bytes = readSync(file, chunk, 0, chunk.length, null)
       if (bytes === 0) break
       text += chunk.toString('latin1', 0, bytes)
     }
   } catch {
-    // No such table: a kernel without IPv6, or the process has ended.
+    // The table does not exist, because the kernel has no IPv6 or the process has exited.
   } finally {
     if (file >= 0) closeSync(file)
   }

@@ -21,7 +21,7 @@ const TAIL_LINES_MAX = 20
 /** The limit on entries in one directory listing. */
 const LOG_ENTRIES_MAX = 1000
 const COPY_CHUNK_BYTES = 1024 * 1024
-/** Old copies kept of each of stdout and stderr. */
+/** The number of rotated copies to keep of stdout and of stderr. */
 export const LOG_COPIES_KEPT = 2
 
 /** The last output of an instance. */
@@ -58,7 +58,7 @@ function readTail(sandbox: string, name: (typeof OUTPUT_NAMES)[number]): string 
 function lastLines(text: string): string {
   const lines = text.trimEnd().split('\n').slice(-TAIL_LINES_MAX)
   const joined = lines.join('\n')
-  // Replacement characters are longer than the broken bytes they stand for.
+  // Truncate again, because U+FFFD takes more bytes than the invalid bytes that it replaces.
   const cut = Buffer.byteLength(joined) - TAIL_BYTES_MAX
   return cut > 0
     ? Buffer.from(joined)
@@ -176,7 +176,7 @@ export async function readLogPiece(sandbox: string, path: string, { offset, leng
     const stats = await file.stat()
     const opened = await realpath(`/proc/self/fd/${file.fd}`).catch(() => null)
     const { root } = await confine(sandbox, '')
-    // A hard link may name another user's file, which Waiter may be able to read where the instance is not.
+    // Reject hard links. One could point to another user's file that Waiter can read but the instance cannot.
     if (!stats.isFile() || stats.nlink > 1 || opened === null || !isWithin(root, opened)) throw badPath(path, 'file')
     const wanted = Math.max(0, Math.min(length, LOG_PIECE_BYTES_MAX, stats.size - offset))
     const buffer = Buffer.alloc(wanted)

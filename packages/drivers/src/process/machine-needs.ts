@@ -6,7 +6,7 @@ import { readBootId } from './process-table.ts'
 /** The usual path of Bash. Other distributions (NixOS) have it elsewhere in the PATH. */
 const USUAL_SHELL = '/bin/bash'
 
-/** The path of Bash, which starts instances; null: this machine has none. */
+/** Returns the path of Bash, which starts instances, or null if it is not installed. */
 export function findShell(path: string = process.env.PATH ?? '', usual: string = USUAL_SHELL): string | null {
   const folders = path.split(delimiter).filter(isAbsolute)
   return [usual, ...folders.map(folder => join(folder, 'bash'))].find(isProgram) ?? null

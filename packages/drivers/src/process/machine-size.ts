@@ -14,8 +14,8 @@ export function readMachineSize(facts: CgroupFacts = readCgroupFacts()): HostCap
 }
 
 /**
- * Limits of the cgroup of this process and of those above it. Node looks at its own only, and the limits of a systemd
- * service with `DelegateSubgroup=` are one above.
+ * Returns the memory limits of this process's cgroup and its ancestors. Node checks only its own cgroup, but a systemd
+ * service with `DelegateSubgroup=` has its limits on the parent.
  */
 export function findMemoryLimits(facts: CgroupFacts): number[] {
   const v1 = /^hierarchical_memory_limit (\d+)$/m.exec(facts.read(`${locateCgroup(facts, 'memory')}/memory.stat`) ?? '')

@@ -9,16 +9,16 @@ import type { ProcessEntry } from './process-table.ts'
 import type { ServiceState } from './service-state.ts'
 import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
-/** Memory is checked this many times for each check of the output files' sizes. */
+/** Output file sizes are checked once per this many memory checks. */
 const ROTATION_CHECK_RARITY = 5
-/** Memory is checked this many times for each sweep of unused directories. */
+/** Unused directories are removed once per this many memory checks. */
 const SWEEP_RARITY = 600
 /**
- * The share of a core that one kind of round may use. Rounds become rarer with many processes: checking a thousand
- * takes 20 ms, and happens every 20 s.
+ * The share of a CPU core that each periodic check may use. With many processes the interval grows: checking a thousand
+ * takes 20 ms, so it runs every 20 s.
  */
 const ROUND_SHARE_MAX = 0.001
-/** Only these rounds detect the exit of an adopted process. */
+/** A higher CPU share for the check that detects the exit of adopted processes, because nothing else detects it. */
 const GONE_SHARE_MAX = 0.0025
 /** The longest interval between two rounds. */
 const ROUND_INTERVAL_MS_MAX = 30_000
@@ -116,7 +116,10 @@ function chooseDelayMs(intervalMs: number, cost: NodeJS.CpuUsage, shareMax: numb
   return Math.max(intervalMs, Math.min(tookMs / shareMax, ROUND_INTERVAL_MS_MAX))
 }
 
-/** Tracks which instances may have written output. One that used no CPU time since the last check has not. */
+/**
+ * Tracks which instances may have written output. An instance that has used no CPU time since the last check is
+ * skipped.
+ */
 class OutputWatch {
   readonly #used = new WeakMap<Instance, { now: string; atLook: string }>()
 
@@ -173,7 +176,7 @@ async function rotateOutputs(checks: PeriodicCheckOptions, outputs: OutputWatch)
     for (const name of OUTPUT_NAMES) {
       const archiveRest = (): void => checks.output?.beforeTruncation(instance.record.instanceId, name)
       await rotateOutput(instance.setup.sandbox, name, checks.options.outputBytesMax, archiveRest).catch(cause =>
-        log.warn({ instanceId: instance.record.instanceId, name, cause: String(cause) }, 'cannot rotate output'),
+        log.warn({ instanceId: instance.record.instanceId, name, cause: String(cause) }, 'cannot rotate the output file of an instance'),
       )
     }
   }

@@ -2,7 +2,7 @@ import { createServer } from 'node:net'
 import type { Millis, Prng } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 
-/** First and last port that instances may get, both included. */
+/** The inclusive range of ports that instances may use. */
 export interface PortRange {
   readonly first: number
   readonly last: number
@@ -67,7 +67,7 @@ export class PortPool {
     return false
   }
 
-  /** Marks ports of an instance that runs already. */
+  /** Marks the ports of an adopted instance as used. */
   adopt(ports: readonly number[]): void {
     for (const port of ports) this.#used.add(port)
   }
@@ -103,7 +103,9 @@ export class PortPool {
   }
 }
 
-/** Listening on all addresses of both families conflicts with any listener on any of them. */
+/**
+ * Tests a port by binding it on all IPv4 and IPv6 addresses, which fails if any address has a listener on that port.
+ */
 function canBind(port: number): Promise<boolean> {
   return new Promise(resolve => {
     const server = createServer(socket => socket.destroy())

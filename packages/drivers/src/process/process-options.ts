@@ -16,13 +16,13 @@ export interface InstanceAllocation {
   /** The address that clients connect to. */
   readonly host: string
   readonly ports: readonly number[]
-  /** Its private working directory. */
+  /** The instance's private working directory. */
   readonly directory: string
   /** The password of the user `waiter`, which Waiter sends to the instance (`WAITER_PASSWORD`). */
   readonly password: string
 }
 
-/** How other hosts reach instances of this one. */
+/** How other hosts reach the instances on this host. */
 export interface InstanceNetwork {
   /** The address that other hosts connect to. Instances must accept connections there. */
   readonly advertise: string
@@ -32,7 +32,7 @@ export interface InstanceNetwork {
 
 /** The options of the process scheduler. All but `dataDir` have defaults. */
 export interface ProcessSchedulerOptions {
-  /** Where working directories and the scheduler's own files lie. One scheduler per directory at a time. */
+  /** The directory for working directories and state files. Only one scheduler may use it at a time. */
   readonly dataDir: string
   /** Name of this scheduler in records and messages. Default `process`. */
   readonly name?: string
@@ -45,17 +45,20 @@ export interface ProcessSchedulerOptions {
   readonly prng?: Prng
   readonly log?: Logger
   /**
-   * Environment of an instance; default: `computeInstanceEnvironment` for a cluster called `waiter` and the
-   * working directory as HOME. `PORT0`…, `WAITER_SANDBOX`, `MESOS_SANDBOX` and `MESOS_DIRECTORY` are added
-   * by the scheduler, and HOST (where to listen) and `starterEnvironment` unless given here.
+   * Returns an instance's environment. Defaults to `computeInstanceEnvironment` with the cluster name `waiter` and the
+   * working directory as HOME. The scheduler adds `PORT0`…, `WAITER_SANDBOX`, `MESOS_SANDBOX` and `MESOS_DIRECTORY`. It
+   * also adds HOST (the listen address) and `starterEnvironment`, unless this function sets them.
    */
   readonly environmentFor?: (
     definition: ServiceDefinition,
     allocation: InstanceAllocation,
   ) => Readonly<Record<string, string>>
-  /** Default: PATH, locale and time zone of the shell that started Waiter. */
+  /** The variables that instances inherit. Default: the PATH, locale and time zone of the shell that started Waiter. */
   readonly starterEnvironment?: Readonly<Record<string, string>>
-  /** Soft limit of open files for instances; null: that of this process. Default: of the shell that started Waiter. */
+  /**
+   * The soft limit on open files for instances, or null to inherit this process's. Default: that of the shell that
+   * started Waiter.
+   */
   readonly openFiles?: number | null
   /**
    * The parent of the instances' cgroups, or null for no cgroups. Default: a place where this process may create them.
@@ -73,7 +76,7 @@ export interface ProcessSchedulerOptions {
   readonly portQuarantineMs?: number
   /** The interval between memory checks. Default 1 s. */
   readonly memoryCheckIntervalMs?: number
-  /** How soon the end of an adopted process is noticed. Default 200 ms. */
+  /** The interval for checking whether adopted processes have exited. Default 200 ms. */
   readonly adoptedPollIntervalMs?: number
   /** Size at which stdout and stderr are rotated. Default 16 MiB. */
   readonly outputBytesMax?: number
@@ -81,7 +84,7 @@ export interface ProcessSchedulerOptions {
   readonly output?: OutputSettings | null
   /** The limit on concurrent starts. Default 64. */
   readonly startsMax?: number
-  /** Working directories that no record names any more (deleted services) are removed after this. Default 1 h. */
+  /** How long unreferenced working directories, such as those of deleted services, are kept. Default 1 h. */
   readonly deletedDirectoryKeepMs?: number
   /** Default: `/bin/bash`, or the first `bash` of the PATH. */
   readonly shell?: string
@@ -126,7 +129,10 @@ function computePlainEnvironment(
   return computeInstanceEnvironment({ definition, clusterName: 'waiter', password, home, ports })
 }
 
-/** Computes an instance's environment. The service's variables override the starter's, and allocated values win. */
+/**
+ * Computes an instance's environment. The service's variables override inherited ones, and assigned values override
+ * both.
+ */
 export function computeEnvironment(
   options: ResolvedProcessOptions,
   definition: ServiceDefinition,

@@ -66,7 +66,10 @@ export async function createProcessScheduler(options: ProcessSchedulerOptions): 
   return scheduler
 }
 
-/** In a burst, a lower value favours the first services and a higher one the last. A launch takes milliseconds. */
+/**
+ * Launches per event loop turn; each takes milliseconds. In a burst, a low value favours the first services, a high one
+ * the last.
+ */
 const LAUNCHES_PER_TURN = 4
 
 /** The scheduler that runs services as processes of this machine; made by {@link createProcessScheduler}. */
@@ -211,7 +214,10 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#publishService(service)
   }
 
-  /** The previous owner of the directory does not read it again: it knows what was adopted from it, and nothing newer. */
+  /**
+   * Whether the directory's previous owner does not know this instance. It knows only the instances that were adopted
+   * from it.
+   */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return !this.#adoptedIds.has(instanceId)
   }
@@ -372,7 +378,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     try {
       this.#writeService(service, requested)
     } catch (cause) {
-      // A full disk must not prevent a stop. At worst, the next Waiter starts one instance too many.
+      // A full disk must not prevent an instance from stopping. At worst, Waiter starts one extra instance after a
+      // restart.
       this.#log.error(
         { serviceId: service.definition.id, cause: String(cause) },
         'cannot save the lowered instance count',
@@ -482,7 +489,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         definition: service.definition,
         streak: service.streak,
         isStillWanted: () => {
-          // Settle immediately. Otherwise the next launch would count this one and be dropped too.
+          // Remove this launch from the pending count immediately. Otherwise the next launch would count it and be
+          // dropped too.
           if (!this.#isStillWanted(service)) settle()
           return isPending
         },
@@ -499,7 +507,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     }
   }
 
-  /** The launch itself is among the pending ones. */
+  /** Whether the service still needs this launch, which is already included in `service.pending`. */
   #isStillWanted(service: ServiceState): boolean {
     if (!this.#checkOwner() || service.deletion !== undefined) return false
     let active = service.pending

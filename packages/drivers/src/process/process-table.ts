@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 const PROCESSES_PER_TURN_MAX = 200
 /** A stat line is about 350 bytes; the name inside it is at most 64. */
 const STAT_BYTES_MAX = 2048
-/** The limit on environment bytes searched. Waiter's WAITER_SANDBOX is in the inherited part. */
+/** The limit on bytes searched in a process's environment. WAITER_SANDBOX is among the inherited variables. */
 const ENVIRON_BYTES_MAX = 256 * 1024
 const SANDBOX_PREFIX = 'WAITER_SANDBOX='
 
@@ -15,26 +15,26 @@ export interface ProcessEntry {
   readonly parentPid: number
   readonly group: number
   readonly session: number
-  /** Number of its controlling terminal; 0: none. */
+  /** The device number of the controlling terminal, or 0 if there is none. */
   readonly terminal: number
   /** The start time in clock ticks since boot. Together with the pid, it identifies a process within one boot. */
   readonly startTicks: number
   readonly rssBytes: number
-  /** CPU time it has used, in clock ticks (10 ms). */
+  /** The CPU time used, in clock ticks (10 ms). */
   readonly cpuTicks: number
-  /** Dead, but not yet reaped by its parent. */
+  /** True if the process has exited but its parent has not reaped it yet. */
   readonly isZombie: boolean
   readonly name: string
   /** The value of `WAITER_SANDBOX` in its environment. Null if that is unset or unreadable. */
   readonly sandbox: string | null
 }
 
-/** All processes of one moment, by pid. */
+/** A snapshot of all processes, by pid. */
 export type ProcessSnapshot = ReadonlyMap<number, ProcessEntry>
 
 /**
- * Reads `/proc`. One scan serves everybody who asked before it began, so that killing a thousand instances at once
- * costs a handful of scans, not thousands. Environments are read once per process and cached while it lives.
+ * Reads `/proc`. All callers that are waiting when a scan starts share it, so killing a thousand instances at once
+ * takes only a few scans. Each process's environment is read once and cached until it exits.
  */
 export class ProcessTable {
   readonly #environmentCache = new Map<number, { key: string; sandbox: string | null }>()
@@ -67,7 +67,10 @@ export class ProcessTable {
     return snapshot
   }
 
-  /** A forked child still shows its parent's environment until it executes its program, which changes its name. */
+  /**
+   * Returns the cached sandbox of a process. The cache key includes the name, because a forked child shows its parent's
+   * environment until exec, which changes the name.
+   */
   #sandboxOf(stat: ProcessStat): string | null {
     const key = `${stat.startTicks} ${stat.name}`
     const cached = this.#environmentCache.get(stat.pid)
@@ -83,7 +86,7 @@ export type ProcessStat = Omit<ProcessEntry, 'sandbox'>
 
 const statBuffer = Buffer.allocUnsafe(STAT_BYTES_MAX)
 
-/** Reads one process; null when there is none with this pid. */
+/** Reads `/proc/PID/stat`. Returns null if no process has this pid. */
 export function readStat(pid: number): ProcessStat | null {
   const bytes = readInto(statBuffer, `/proc/${pid}/stat`)
   if (bytes <= 0) return null
@@ -133,7 +136,7 @@ function readNumbers(bytes: Buffer, start: number, end: number): readonly number
   return statNumbers
 }
 
-/** True while the process that had this pid and start time runs (zombies do not). */
+/** Whether the process with this pid and start time is still running. Zombies count as exited. */
 export function isAlive(pid: number, startTicks: number): boolean {
   const stat = readStat(pid)
   return stat !== null && stat.startTicks === startTicks && !stat.isZombie

@@ -27,9 +27,9 @@ export function processKey(entry: { readonly pid: number; readonly startTicks: n
  * Finds the live processes of every tree in one pass over the snapshot.
  *
  * A process is a member if it is already known as one, is in the instance's session, has the instance's directory in
- * its environment, or has a member as its parent. So is an orphan without a terminal that is younger than the instance
- * and works in its directory, because many daemons drop their session and environment. Only a cgroup can track a daemon
- * that also leaves the directory before it is seen.
+ * its environment, or has a member as its parent. An orphan without a terminal is also a member if it started after the
+ * instance and uses its directory, because many daemons drop their session and environment. Only a cgroup can track a
+ * daemon that also leaves the directory before it is seen.
  */
 export function findMembers(
   snapshot: ProcessSnapshot,
@@ -52,7 +52,7 @@ interface TreeIndex {
   readonly trees: readonly ProcessTree[]
   /** The processes that adopt orphans: init, and a user's systemd above this process. */
   readonly reapers: ReadonlySet<number>
-  /** When the oldest tree began. */
+  /** The start time of the oldest tree, in clock ticks. */
   readonly firstTicks: number
   readonly readWorkplace: ReadWorkplace
   readonly byKnown: ReadonlyMap<string, ProcessTree>
@@ -69,7 +69,7 @@ function indexTrees(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Om
     bySandbox.set(tree.sandbox, tree)
     for (const key of tree.known) byKnown.set(key, tree)
     if (tree.pid === null) continue
-    // A later process that was given the same pid makes the session number meaningless.
+    // Ignore the session id if the pid has been reused by a newer process.
     const leader = snapshot.get(tree.pid)
     if (leader === undefined || leader.startTicks === tree.startTicks) bySession.set(tree.pid, tree)
   }
@@ -114,7 +114,7 @@ function ownerBySession(index: TreeIndex, entry: ProcessEntry): ProcessTree | un
 }
 
 function ownerByWorkplace(index: TreeIndex, entry: ProcessEntry): ProcessTree | undefined {
-  // A shell that a user opened there has a terminal or a parent, and so do its commands.
+  // Exclude a user's shell in that directory, and its commands: they have a terminal or a live parent.
   if (entry.terminal !== 0 || entry.startTicks < index.firstTicks || !index.reapers.has(entry.parentPid))
     return undefined
   const tree = index.bySandbox.get(index.readWorkplace(entry) ?? '')

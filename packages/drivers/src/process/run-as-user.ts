@@ -13,11 +13,11 @@ const LANES = 8
 export type FindIdentity = (user: string) => Promise<UserIdentity | null>
 
 export interface RunAsUserOptions {
-  /** Only root can become another user. */
+  /** Whether Waiter runs as root, which is required to switch to another user. */
   readonly isRoot: boolean
   /** The account for users who have none on this machine. If undefined, their services are refused. */
   readonly guestAccount: string | undefined
-  /** Asks the system; null: there is no such user. */
+  /** Looks up a system account. Returns null if the user does not exist. */
   findAccount(user: string): Promise<UserIdentity | null>
   nowMs(): Millis
 }

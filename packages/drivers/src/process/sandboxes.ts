@@ -55,7 +55,7 @@ export class Sandboxes {
 }
 
 /**
- * The first `names` of a path below a folder, with the folder.
+ * Truncates a path to its first `names` components below `folder`.
  *
  * @example cutPath('/d/work/a/logs/b', '/d/work', 1) // '/d/work/a'
  */

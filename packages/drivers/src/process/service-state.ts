@@ -13,7 +13,7 @@ export interface ServiceState {
   readonly running: Map<InstanceId, Instance>
   /** Ended instances, oldest first. */
   ended: InstanceRecord[]
-  /** Failed starts in a row, counted in rounds: ten instances that fail together count once. */
+  /** The number of consecutive failed starts. Instances that fail together count once. */
   streak: number
   /** The earliest time at which a replacement may start. */
   startsFromMs: Millis
@@ -43,7 +43,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
   }
 }
 
-/** After this many failed starts in a row, further starts are pointless unless a request waits. */
+/** After this many consecutive failed starts, a service is restarted only if a request is waiting. */
 const VAIN_STREAK = 5
 
 /**
@@ -120,7 +120,7 @@ export function applyEnded(service: ServiceState, record: InstanceRecord): reado
 
 /** A service counts as idle after this time without use. */
 const IDLE_AFTER_MS = 1_000
-/** After an idle instance has exited with code 0, the leader has this long to say that it needs no replacement. */
+/** The restart delay after an idle instance exits with code 0. It gives the leader time to cancel the replacement. */
 const IDLE_EXIT_PAUSE_MS = 500
 
 /** Records a failure and schedules the next start: immediately after the first failure, then with back-off. */

@@ -14,8 +14,8 @@ export function selectStarterEnvironment(
 }
 
 /**
- * The PATH that npm was started with. For `npm start` and `npx` it puts `node_modules/.bin` of the project and of every
- * folder above it in front, then its own `node-gyp-bin`: services would find Waiter's Node before the machine's.
+ * Restores the PATH that npm was started with. `npm start` and `npx` prepend the `node_modules/.bin` of the project and
+ * of every parent directory, then `node-gyp-bin`, so services would find Waiter's Node before the system's.
  *
  * @example removeNpmFolders('/w/node_modules/.bin:/node_modules/.bin:/npm/node-gyp-bin:/usr/bin') // '/usr/bin'
  */

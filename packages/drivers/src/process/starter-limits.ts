@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readCgroupFacts } from './cgroup-place.ts'
 import { isNode, type LookAtAncestor, listStarters } from './starter.ts'
 
-/** The time limit of each try. On a loaded machine the first may time out, which says nothing about the limit. */
+/** The timeout of each systemctl attempt. There are two, because the first may time out on a loaded machine. */
 const SYSTEMCTL_TRIES_MS = [2_000, 10_000]
 
 /**
@@ -40,7 +40,7 @@ function askUnitLimit(): number | null {
   )
 }
 
-/** Parses the answer of systemctl, and asks again after a time-out. Null: instances get the limit that Waiter has. */
+/** Reads the limit from systemctl, and retries after a timeout. On null, instances inherit Waiter's own limit. */
 export function readUnitLimit(ask: (timeoutMs: number) => string): number | null {
   for (const timeoutMs of SYSTEMCTL_TRIES_MS) {
     try {

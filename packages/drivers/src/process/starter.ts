@@ -4,7 +4,7 @@ import { readStat } from './process-table.ts'
 
 /** The limit on ancestors searched. `npm start` has only three processes between the shell and Waiter. */
 const ANCESTORS_MAX = 16
-/** The last digit of the ignored signals, in hexadecimal: SIGHUP is the first of them. */
+/** Matches a `SigIgn` mask whose lowest bit, SIGHUP, is set. */
 const IGNORES_HANG_UP = /^SigIgn:\s*[\da-f]*[13579bdf]$/m
 /** Shells put the path of the called program into the variable `_`. */
 const CALLED_NOHUP = /(?:^|\0)_=(?:[^\0]*\/)?nohup(?:\0|$)/
@@ -14,16 +14,16 @@ export interface Ancestor {
   readonly parentPid: number
   /** The file name of its executable. Empty if that is unreadable. */
   readonly program: string
-  /** Runs one command that it was given (`sh -c`), as npm runs scripts. */
+  /** True for a shell that runs a single command (`sh -c`), which is how npm runs scripts. */
   readonly isForCommand: boolean
-  /** Its soft limit of open files; null: none. */
+  /** The soft limit on open files, or null if there is none. */
   readonly openFiles: number | null
   readonly ignoresHangUp: boolean
   /** Whether its environment shows that `nohup` executed it. Its children may inherit that. */
   readonly wasNohup: boolean
 }
 
-/** Reads a process; null when there is none. */
+/** Reads a process's details. Returns null if it does not exist. */
 export type LookAtAncestor = (pid: number) => Ancestor | null
 
 /**

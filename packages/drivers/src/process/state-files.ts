@@ -19,10 +19,10 @@ import { Sandboxes } from './sandboxes.ts'
 
 /** The limit on unreadable files kept for inspection. The oldest is removed first. */
 const CORRUPT_FILES_MAX = 20
-/** A state file larger than this is not one of ours. */
+/** A larger file cannot be a valid state file. */
 const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
 
-/** Processes do not survive a power loss, so their state need not survive it either. */
+/** State files are not fsynced, because the processes that they describe do not survive a power loss either. */
 export const STATE_FILE: ReplaceOptions = { mode: 0o600, isDurable: false }
 
 /** The stored state of one instance. It is written before the spawn (`pid` is null) and after every lasting change. */
@@ -33,7 +33,7 @@ export interface StoredInstance {
   readonly pid: number | null
   readonly startTicks: number | null
   readonly hasEnded: boolean
-  /** Path of its cgroup; absent: it has none. */
+  /** The path of the instance's cgroup, if it has one. */
   readonly cgroup?: string
   readonly definition: ServiceDefinition
   readonly record: InstanceRecord
@@ -112,12 +112,12 @@ export class StateFiles {
     })
   }
 
-  /** Forgets the directory of a deleted service once its instances' directories are gone. */
+  /** Removes the directory of a deleted service if it is empty. */
   removeServiceDirIfEmpty(id: ServiceId): void {
     try {
       rmdirSync(this.serviceDir(id))
     } catch {
-      // Not empty yet.
+      // The directory is not empty yet.
     }
   }
 
@@ -188,7 +188,7 @@ export class StateFiles {
   }
 }
 
-/** When a file was changed last; never, if it has gone. */
+/** Returns a file's modification time, or infinity if it does not exist. */
 export function readChangeMs(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY
 }
@@ -199,7 +199,7 @@ function makePassable(path: string): void {
   chmodSync(path, 0o711)
 }
 
-/** The value, or undefined when the text is not JSON. */
+/** Parses JSON. Returns undefined if the text is invalid. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)

@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import type { ProcessEntry, ProcessSnapshot } from './process-table.ts'
 
-/** Inherited descriptors come first, so a daemon with thousands of open files need not be searched completely. */
+/**
+ * The limit on file descriptors inspected per process. The inherited ones, which matter here, have the lowest numbers.
+ */
 const FILES_MAX = 256
 /** The access mode is the last octal digit of the flags. 0 means read-only. */
 const FOR_WRITING = /^flags:\s*\d*[1-3]$/m
@@ -11,11 +13,11 @@ const REAL_USER = /^Uid:\s*(\d+)/m
 export type ReadWorkplace = (entry: ProcessEntry) => string | null
 
 /**
- * Finds the instance directory that an orphan works in. The orphan must run as the directory's owner, and have it as
- * its working directory or have a file there open for writing. This identifies daemons that have dropped all other
- * marks.
+ * Finds the instance directory that an orphan uses. The orphan must run as the directory's owner, and have it as its
+ * working directory or have a file there open for writing. This identifies daemons that have dropped their session and
+ * environment.
  *
- * Each process is checked once. It stays a member if it leaves later, and does not become one if it arrives later.
+ * Each process is checked only once, so later changes of its working directory have no effect.
  */
 export class Workplaces {
   readonly #sandboxOf: (path: string) => string | null

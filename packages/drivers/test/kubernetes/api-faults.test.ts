@@ -88,7 +88,7 @@ t.test('the first listing waits for the API and for all pages', async t => {
   t.equal(view.instances('s').length, 260)
 })
 
-t.test('429, 5xx and lost responses are waited out', async t => {
+t.test('calls are retried after 429, 5xx and lost responses', async t => {
   const { cluster, lead, replicas } = await createWorld(t)
   const { start, view } = await lead()
   for (const [outcome, count] of [
@@ -138,7 +138,7 @@ t.test('a deposed leader stops nothing, and its last ReplicaSet is adopted', asy
 const SEEDS = Number(process.env.SEEDS ?? 2)
 
 for (let seed = 1; seed <= SEEDS; seed++) {
-  t.test(`under seeded faults exactly the chosen pods go (seed ${seed})`, async t => {
+  t.test(`exactly the chosen pods are deleted under random faults (seed ${seed})`, async t => {
     const { cluster, lead, podNames, replicas } = await createWorld(t)
     const { scheduler, view, fence, kill } = await lead({ times: { echoMs: 200, silenceMs: 1_000, upkeepMs: 100 } })
     const retry = (call: () => Promise<unknown>) => eventually(() => call().then(() => true), 'an order to succeed')

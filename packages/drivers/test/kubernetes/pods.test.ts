@@ -117,7 +117,7 @@ t.test('options reach the pod', async t => {
   t.throws(() => assertRunnable(createExampleDefinition('s', 'true', { gpus: 1 })), /runs no pods: remove gpus/)
 })
 
-t.test('a user gets only what a rule grants him in that namespace', async t => {
+t.test('a user gets only what a rule grants in that namespace', async t => {
   const access: AccessRule[] = [
     { users: ['*'], secrets: ['{user}.*'] },
     { users: ['alice'], namespaces: ['ml'], secrets: ['model'], 'service-accounts': ['reader'] },

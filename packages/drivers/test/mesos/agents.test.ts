@@ -4,7 +4,7 @@ import { idsOf, startRig, until } from './rig.ts'
 
 const ORDER = { graceMs: 0, reason: 'test' }
 
-t.test('an unreachable task serves on and is replaced; when it returns, both count', async t => {
+t.test('an unreachable task keeps serving and is replaced; when it returns, both count', async t => {
   const { mesos, lead, runningIds } = await startRig(t, { agents: [{}, {}] })
   const first = lead()
   const [{ instanceId }] = await first.serve(1)

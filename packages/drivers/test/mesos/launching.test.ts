@@ -62,7 +62,7 @@ t.test('declined offers tell which resource has run out', async t => {
   t.strictSame(view.services.get('s')?.noRoom?.resources, ['mem'])
 })
 
-t.test('a service that fits nowhere says so, blocks no other, and starts when an agent comes', async t => {
+t.test('a service that fits on no agent reports it, blocks no other, and starts when an agent is added', async t => {
   const { mesos, lead, callsOf, skipUntil } = await startRig(t, { agents: [{ cpus: 1 }] })
   const { scheduler, view } = lead()
   await scheduler.create(define({ cpus: 4 }, 'large'), 1, FENCE)
@@ -111,7 +111,7 @@ for (const fault of ['rescind', 'refuse', 'ignore', 'cut'] as const)
     t.equal(accepts, fault === 'cut' ? 1 : 2)
   })
 
-t.test('a task that never leaves staging is given up', async t => {
+t.test('a task that never leaves staging is abandoned', async t => {
   const { mesos, lead, skipUntil, callsOf } = await startRig(t, { agents: [] })
   const agent = await mesos.addAgent()
   agent.onUpdate = () => undefined

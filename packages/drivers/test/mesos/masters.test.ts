@@ -42,7 +42,7 @@ t.test('settings that cannot work are refused at the start', async t => {
   t.throws(() => checkMesosSettings({ ...settings, masters: ['m'], 'ca-file': '/absent' }), /ca-file cannot be read/)
 })
 
-t.test('a refused subscription is reported in the words of the master', async t => {
+t.test("a rejected subscription is reported with the master's message", async t => {
   const { lead, skipUntil } = await startRig(t)
   const { scheduler } = lead({ framework: { ...FRAMEWORK, roles: ['-bad'] } })
   await skipUntil('an outage', () => scheduler.outage())
@@ -68,7 +68,7 @@ t.test('without a master a new leader knows its instances, and its orders take e
 })
 
 for (const registry of ['recovered', 'unknown'] as const)
-  t.test(`a new master to which the agent is ${registry} is asked until it knows the tasks`, async t => {
+  t.test(`reconciliation is repeated until a new master knows the tasks (agent is ${registry})`, async t => {
     const { mesos, lead, runningIds, callsOf, skipUntil } = await startRig(t)
     const { view, serve, logged } = lead()
     const before = await serve(2)

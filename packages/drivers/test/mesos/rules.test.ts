@@ -29,7 +29,7 @@ t.test('records are split by their length in bytes, wherever a chunk ends', asyn
   await t.rejects(readRecords([Buffer.from('999999999\n')]).next(), /larger than/)
 })
 
-t.test('a pool gives out each port and each thousandth once, reserved resources first', async t => {
+t.test('a pool allocates each port and scalar unit once, reserved resources first', async t => {
   for (const chance of [0, 0.5, 0.999]) {
     const offered = [
       scalar('cpus', 0.25),
@@ -91,7 +91,7 @@ t.test('an update is acknowledged again only if the agent repeats it later', asy
   t.equal(sent.length, 2)
 })
 
-t.test('the end of a task', async t => {
+t.test('describes how a task ended', async t => {
   t.match(describeEnd({ state: 'TASK_FAILED', message: 'Container exited with status 7' }, true), { exitCode: 7 })
   t.equal(describeEnd({ state: 'TASK_FINISHED' }, true).state, 'killed')
   t.equal(describeEnd({ state: 'TASK_FINISHED' }, false).state, 'failed')

@@ -4,11 +4,15 @@ import { computeRetryDelayMs, pause } from '@waiter/schedulers/driver'
 import { ApiError, readApiError } from './api-error.ts'
 import type { Connection } from './connection.ts'
 
-/** An overloaded server queues a call for up to 15 s before it answers 429. No retry begins after this time either. */
+/**
+ * The timeout of a call, including retries. An overloaded server queues a call for up to 15 s before it returns 429.
+ */
 export const CALL_MS_MAX = 20_000
-/** A page of ReplicaSets with the largest definitions fits. */
+/** The response size limit. It is large enough for a page of ReplicaSets with the largest service definitions. */
 const BODY_BYTES_MAX = 128 * 1024 * 1024
-/** For 5xx and broken connections. Then the leader retries, with what it wants by then. */
+/**
+ * The attempt limit for 5xx responses and broken connections. After that, the leader retries with its current target.
+ */
 const ATTEMPTS_MAX = 4
 
 export type Query = Readonly<Record<string, string | number | undefined>>
@@ -23,7 +27,7 @@ interface Call {
 export interface ApiClientOptions {
   readonly connection: Connection
   readonly timers: Timers
-  /** Ends all calls: a deposed leader must not retry its writes. */
+  /** Aborts all calls, because a deposed leader must not retry its writes. */
   readonly signal: AbortSignal
 }
 
@@ -48,7 +52,7 @@ export class ApiClient {
     return this.#call<T>({ method: 'PUT', path, body })
   }
 
-  /** A list is sent as a JSON patch, an object as a merge patch. */
+  /** Sends an array as a JSON patch, and an object as a merge patch. */
   patch<T>(path: string, body: object): Promise<T> {
     return this.#call<T>({ method: 'PATCH', path, body })
   }
@@ -106,7 +110,7 @@ export class ApiClient {
   async #send(call: Call, kind: 'call' | 'stream', signal: AbortSignal): Promise<IncomingMessage> {
     const { url, options, send } = this.#options.connection
     const base = await options(kind).catch(cause => {
-      // Users see the message. The output of a credential plugin goes only to the log.
+      // This message is shown to users. The output of a credential plugin goes only to the log.
       throw new ApiError('Waiter cannot get the credentials that its kubeconfig names', { httpStatus: 0, cause })
     })
     const text = call.body === undefined ? undefined : JSON.stringify(call.body)

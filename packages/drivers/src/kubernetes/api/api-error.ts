@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { Status } from './objects.ts'
 
 const MESSAGE_CHARS_MAX = 2_000
-/** A proxy's `Retry-After` must not stop a watch for hours. */
+/** Caps `Retry-After`, so that a proxy cannot suspend a watch for hours. */
 const RETRY_AFTER_MS_MAX = 60_000
 
 /** A call that the API server refused, or did not answer. */
@@ -21,7 +21,7 @@ export class ApiError extends WaiterError {
     super(message, {
       code: isUnavailable ? 'WTR_KUBERNETES_UNAVAILABLE' : 'WTR_KUBERNETES_REFUSED',
       status: 503,
-      // A conflict is transient, and expired credentials are reloaded.
+      // A conflict (409) is transient, and expired credentials (401) are reloaded, so both can be retried.
       retryable: isUnavailable || httpStatus === 409 || httpStatus === 401,
       ...(cause === undefined ? {} : { cause }),
     })
@@ -31,7 +31,7 @@ export class ApiError extends WaiterError {
   }
 }
 
-/** Parses the API server's response to a failed call. Not every answer is a `Status`: 429 comes as plain text. */
+/** Parses the API server's error response. The body is not always a `Status` object: a 429 is plain text. */
 export function readApiError(call: string, httpStatus: number, body: string, retryAfter: string | undefined): ApiError {
   const status = parseStatus(body)
   const text = String(status.message ?? body)
@@ -63,7 +63,7 @@ export function hasStatus(error: unknown, httpStatus: number): boolean {
   return error instanceof ApiError && error.httpStatus === httpStatus
 }
 
-/** The result of a call, or undefined if its object does not exist. */
+/** Returns the result of a call, or undefined if the object does not exist. */
 export async function unlessGone<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call

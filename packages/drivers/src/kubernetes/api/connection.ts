@@ -7,26 +7,26 @@ import { decodeText, WaiterError } from '@waiter/base'
 import { systemTimers } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
 
-/** Certificates and tokens are read again after this: files are replaced while Waiter runs. */
+/** The interval for reloading certificates and tokens, because their files can be rotated while Waiter runs. */
 const CREDENTIALS_MS_MAX = 10_000
-/** A credential plugin that waits for a login would block every call. */
+/** The timeout for a credential plugin. A plugin that waits for a login would otherwise block every call. */
 const PLUGIN_MS_MAX = 20_000
-/** Connections for calls. Each watch has one of its own. */
+/** The size of the connection pool for API calls. Each watch has a separate connection. */
 const CALLS_AT_ONCE_MAX = 32
 
 export interface ConnectionSettings {
-  /** Undefined: `$KUBECONFIG`, `~/.kube/config`, or the service account of the pod that Waiter runs in. */
+  /** The kubeconfig path. Defaults to `$KUBECONFIG`, `~/.kube/config`, or the service account of Waiter's pod. */
   readonly kubeconfig?: string | undefined
-  /** A context of the kubeconfig; undefined: the current one. */
+  /** The kubeconfig context to use. Defaults to the current context. */
   readonly context?: string | undefined
 }
 
-/** How the API server is reached. */
+/** A connection to the Kubernetes API server. */
 export interface Connection {
   readonly url: URL
   /** The namespace that the kubeconfig names. */
   readonly namespace: string
-  /** The credentials and the agent for a request. A stream gets a connection of its own. */
+  /** Returns the credentials and HTTP agent for a request. A stream gets a dedicated connection. */
   options(kind: 'call' | 'stream'): Promise<RequestOptions>
   send(options: RequestOptions): ClientRequest
   close(): void
@@ -61,7 +61,7 @@ export async function openConnection(settings: ConnectionSettings): Promise<Conn
   return { url: new URL(cluster.server), namespace, ...createTransport(config, cluster.server, isProxied) }
 }
 
-/** The library's own method would decode every file as UTF-8. */
+/** Loads a kubeconfig with encoding detection. The client library would decode every file as UTF-8. */
 function loadFile(config: KubeConfig, file: string): void {
   try {
     config.loadFromString(decodeText(readFileSync(file)))
@@ -71,7 +71,7 @@ function loadFile(config: KubeConfig, file: string): void {
   config.makePathsAbsolute(dirname(file))
 }
 
-/** Without any configuration the library would try a port of this machine. */
+/** Detects the client library's fallback: without any kubeconfig, it would connect to a port on localhost. */
 function isFallback(config: KubeConfig): boolean {
   return config.getCurrentContext() === 'loaded-context'
 }
@@ -104,7 +104,7 @@ function createTransport(
     }
     try {
       const options = await known
-      // The library's own agents keep no connection open, which would cost every call a TLS handshake.
+      // Use our own agent. The library's agents have no keep-alive, so every call would need a TLS handshake.
       return isProxied ? options : { ...options, agent: agents[kind] }
     } catch (cause) {
       known = undefined

@@ -6,9 +6,9 @@ import type { ApiClient } from './api-client.ts'
 import { ApiError, hasStatus } from './api-error.ts'
 import type { KubeObject, ObjectList, Status } from './objects.ts'
 
-/** Small pages keep the memory low and the event loop responsive. */
+/** The page size of lists. Small pages keep memory use low and the event loop responsive. */
 const PAGE_OBJECTS_MAX = 250
-/** A watch that ends sooner without an event counts as a failure, so that it is not reopened in a tight loop. */
+/** A watch that ends within this time without an event counts as failed, so that it is not reopened in a tight loop. */
 const WATCH_MS_MIN = 1_000
 const EXPIRED = 410
 
@@ -18,10 +18,10 @@ export interface ListAndWatchOptions<T extends KubeObject> {
   readonly labelSelector: string
   readonly times: Times
   readonly timers: Timers
-  /** `listedAtMs` is set if the object comes from a list that began then. */
+  /** Called for an added or changed object. If it comes from a list, `listedAtMs` is the start time of that list. */
   onChange(object: T, listedAtMs?: Millis): void
   onDeleted(uid: string): void
-  /** A list is complete. Objects that have not been reported since `listedAtMs` are gone. */
+  /** Called when a list is complete. Objects that have not been reported since `listedAtMs` no longer exist. */
   onListed(listedAtMs: Millis): void
   /** Reports a failure of the watch, or null when the watch has recovered. */
   onProblem(problem: Error | null): void
@@ -37,10 +37,10 @@ export class ListAndWatch<T extends KubeObject> {
   readonly #options: ListAndWatchOptions<T>
   #version = ''
   #nextListMs: Millis = Number.NEGATIVE_INFINITY
-  /** The latest watch delivered nothing or broke, so the server may not know `#version`. */
+  /** True if the last watch failed or delivered no event, in which case the server may not know `#version`. */
   #isInDoubt = false
   #failures = 0
-  /** Interrupts the present watch or pause. */
+  /** Interrupts the current watch or back-off. */
   #interrupt = new AbortController()
   #echo: Timer | undefined
 
@@ -48,7 +48,7 @@ export class ListAndWatch<T extends KubeObject> {
     this.#options = options
   }
 
-  /** Call it before a write. If no event follows, the watch has stalled and is reopened. */
+  /** Call this before a write. If no event follows, the watch is considered stalled and is reopened. */
   expectEvent(): void {
     this.#echo ??= this.#options.timers.setTimer(this.#options.times.echoMs, () => {
       this.#echo = undefined
@@ -87,14 +87,14 @@ export class ListAndWatch<T extends KubeObject> {
     else if (!hasStatus(error, 429)) this.#options.onProblem(error)
   }
 
-  /** After etcd is restored from a backup, a watch from a later version succeeds but stays silent. */
+  /** Detects an etcd restore from backup. After one, a watch from a newer version succeeds but delivers no events. */
   async #isVersionFromFuture(): Promise<boolean> {
     if (!this.#isInDoubt) return false
     const { metadata } = await this.#options.api.get<ObjectList<T>>(this.#options.path, { limit: 1 })
     return Number(metadata.resourceVersion) < Number(this.#version)
   }
 
-  /** A consistent read. With `resourceVersion=0` the server could answer from a stale cache, and without pages. */
+  /** Lists with a consistent read. With `resourceVersion=0` the server could use a stale cache and ignore paging. */
   async #list(): Promise<void> {
     const { api, path, labelSelector, timers, times, onChange, onListed } = this.#options
     const listedAtMs = timers.nowMs()
@@ -153,7 +153,7 @@ export class ListAndWatch<T extends KubeObject> {
   }
 }
 
-/** The message of a `SyntaxError` would quote the line, which may contain a pod's variables. */
+/** Parses a watch event. It hides the `SyntaxError`, which would quote the line and could leak a pod's environment. */
 function parseEvent<T>(line: string): WatchEvent<T> {
   try {
     return JSON.parse(line) as WatchEvent<T>

@@ -23,7 +23,7 @@ export interface Condition {
 }
 
 export interface ReplicaSet extends KubeObject {
-  /** `replicas` is left out when it is 0. */
+  /** The API server omits `replicas` when it is 0. */
   readonly spec?: { readonly replicas?: number }
   readonly status?: { readonly observedGeneration?: number; readonly conditions?: readonly Condition[] }
 }

@@ -12,21 +12,21 @@ import { ALL_NAMESPACES } from '../api/paths.ts'
 import { DNS_LABEL } from './names.ts'
 
 /**
- * Grants to services that run as one of `users`, in `namespaces` (absent: the default one). A name may end with `*` and may
- * contain `{user}`.
+ * An access rule for services that run as one of `users`. It applies in `namespaces`, or in the default namespace if
+ * that is absent. A name may end with `*` and may contain `{user}`.
  */
 export type AccessRule = { readonly users: readonly string[] } & {
   readonly [Kind in GrantKind | 'namespaces']?: readonly string[] | undefined
 }
 
 export interface AccessPolicy {
-  /** Every user may run pods here. */
+  /** The default namespace, in which every user may run pods. */
   readonly namespace: string
   readonly access: readonly AccessRule[]
 }
 
 export interface AdoptionPolicy extends AccessPolicy {
-  /** A profile may choose the namespace. */
+  /** Needed because a service's profile may set its namespace. */
   readonly servicesConfig: ServicesConfig
 }
 
@@ -35,11 +35,11 @@ const DENIALS_SHOWN_MAX = 10
 const HOW_TO_GRANT = 'An administrator can grant it in scheduler-config.kubernetes.access.'
 
 export function namespaceOf(effective: EffectiveDescription, policy: AccessPolicy): string {
-  // Routers resolve `*` in a token, but not in a profile.
+  // The namespace `*` means the run-as-user. Routers resolve it in tokens, but not in profiles.
   return effective.namespace === '*' ? effective['run-as-user'] : (effective.namespace ?? policy.namespace)
 }
 
-/** Why a service may not run. Undefined: it may. */
+/** Returns the reason why a service may not run, or undefined if it may. */
 export function findDenial(effective: EffectiveDescription, policy: AccessPolicy): string | undefined {
   const user = effective['run-as-user']
   const namespace = namespaceOf(effective, policy)
@@ -48,7 +48,7 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
   const rules = findRules(user, namespace, policy)
   if (namespace !== policy.namespace) {
     if (rules.length === 0) return `User ${user} may not use namespace ${namespace}. ${HOW_TO_GRANT}`
-    // The user might read the pod with kubectl there.
+    // In that namespace, the user might be able to read another user's env from the pod with kubectl.
     if (envOwnersOf(effective).length > 0)
       return `This service has the env of another user's token, so it cannot run in namespace ${namespace}. Use the token unchanged, or create your own.`
   }
@@ -82,7 +82,10 @@ export function belongsIn(
   )
 }
 
-/** Named namespaces are watched one by one, which needs only Roles. Patterns need one watch of the whole cluster. */
+/**
+ * Lists the namespaces to watch. Literal names are watched individually, which needs only Roles. A pattern requires a
+ * cluster-wide watch.
+ */
 export function listWatchedNamespaces({ namespace, access }: AccessPolicy): readonly string[] {
   const names = new Set([namespace, ...access.flatMap(rule => rule.namespaces ?? [])])
   return [...names].every(name => DNS_LABEL.test(name)) ? [...names] : [ALL_NAMESPACES]

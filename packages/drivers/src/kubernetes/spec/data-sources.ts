@@ -8,7 +8,10 @@ export interface DataFields {
   readonly volumes: object[]
 }
 
-/** Pods only refer to the data. The kubelet reads it, so Waiter needs no right to read Secrets. */
+/**
+ * Renders references to Secrets and ConfigMaps. The kubelet reads their data, so Waiter needs no permission to read
+ * Secrets.
+ */
 export function renderDataSources(effective: EffectiveDescription): DataFields {
   const fields: DataFields = { env: [], envFrom: [], volumeMounts: [], volumes: [] }
   for (const source of effective['config-maps'] ?? []) add(fields, 'configMap', source)

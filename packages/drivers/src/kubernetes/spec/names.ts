@@ -12,9 +12,9 @@ const ENDS_WITH_HASH = /-[0-9a-f]{32}$/
 export const LABELS = {
   /** Identifies the Waiter cluster that owns the object. */
   cluster: 'waiter/cluster',
-  /** The ReplicaSet's name: pods are found by it. */
+  /** The ReplicaSet's name, used to select its pods. */
   service: 'waiter/service',
-  /** `run-as-user`, for people and network policies. */
+  /** The service's `run-as-user`, for use by operators and network policies. */
   user: 'waiter/user',
 } as const
 
@@ -24,11 +24,11 @@ export const ANNOTATIONS = {
   definition: 'waiter/definition',
   /** The leader that changed the ReplicaSet last: its group and its term. */
   leader: 'waiter/leader',
-  /** The `uid` of each pod for which the replica count was lowered. */
+  /** The `uid` of each pod that a scale-down has removed from the replica count. */
   removed: 'waiter/removed-pods',
   /** When Waiter last made the controller retry pods that a quota had refused. */
   retried: 'waiter/retried-at',
-  /** The first passed health check of a pod's present instance. */
+  /** Records when the pod's current instance first passed a health check. */
   healthy: 'waiter/healthy',
   /** Why a pod was chosen for removal. It is set and cleared together with the deletion cost. */
   stopReason: 'waiter/stop-reason',
@@ -60,7 +60,7 @@ export function labelValue(text: string): string {
   return joinName(text.slice(0, LABEL_VALUE_CHARS_MAX - HASH_CHARS - 1).toLowerCase(), md5(text))
 }
 
-/** The id of one run of a pod's container. A container that was restarted is another instance. */
+/** Returns the instance id for one run of a pod's container. Each restart creates a new instance. */
 export function instanceIdOf(serviceId: ServiceId, podName: string, restarts: number): string {
   return `${serviceId}.${podName}-${restarts}`
 }

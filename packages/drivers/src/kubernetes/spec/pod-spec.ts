@@ -11,7 +11,7 @@ import { type DataFields, renderDataSources } from './data-sources.ts'
 /** Each pod has its own address, so all instances can use the same `$PORT0`. */
 const DEFAULT_PORT = 8080
 const PORT_MAX = 65_535
-/** Routing does not depend on the probe. Kubernetes uses it to choose the pods that go first. */
+/** Waiter does not use the readiness probe for routing. Kubernetes uses it to choose which pods to delete first. */
 const READINESS_PERIOD_SECS = 1
 const MILLICPUS = 1000
 const GPU = 'nvidia.com/gpu'
@@ -19,13 +19,13 @@ const GPU = 'nvidia.com/gpu'
 export interface PodSpecOptions {
   /** The image for services that name none. If undefined, such services are rejected. */
   readonly defaultImage: string | undefined
-  /** Pods then meet the `restricted` Pod Security Standard instead of `baseline`. */
+  /** If true, pods meet the `restricted` Pod Security Standard instead of `baseline`. */
   readonly requiresNonRoot: boolean
-  /** The variables of an instance. They contain the service's password: never log them. */
+  /** Returns an instance's environment variables. Never log them, because they contain the service's password. */
   environmentFor(definition: ServiceDefinition, ports: readonly number[]): Readonly<Record<string, string>>
 }
 
-/** The ports of every instance, `$PORT0` first. The variable `PORT` chooses the first one. */
+/** Returns an instance's ports, starting with `$PORT0`. The service can set the first port with the variable `PORT`. */
 export function portsOf({ effective }: ServiceDefinition): readonly number[] {
   const chosen = Number(effective.env.PORT)
   const first =
@@ -33,7 +33,9 @@ export function portsOf({ effective }: ServiceDefinition): readonly number[] {
   return Array.from({ length: effective.ports }, (_, index) => first + index)
 }
 
-/** Waiter's fields are written over the user's template. Undefined fields disappear in JSON. */
+/**
+ * Creates the pod spec. Waiter's fields override the user's template, and undefined fields are omitted from the JSON.
+ */
 export function createPodSpec(definition: ServiceDefinition, options: PodSpecOptions): object {
   const { effective } = definition
   const { containers = [], initContainers, volumes = [], ...template } = effective['pod-template']?.spec ?? {}
@@ -54,7 +56,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
     serviceAccountName: effective['service-account'],
     automountServiceAccountToken: effective['service-account'] !== undefined,
     terminationGracePeriodSeconds: Math.ceil(computeStopGraceMs(effective) / 1000),
-    // Otherwise the pod gets variables for every Service of its namespace.
+    // Service links would add environment variables for every Service in the namespace.
     enableServiceLinks: false,
     securityContext: {
       ...template.securityContext,
@@ -95,7 +97,7 @@ function createAppContainer(
       limits: { ...template.resources?.limits, memory, ...(effective.gpus ? { [GPU]: String(effective.gpus) } : {}) },
     },
     readinessProbe: { tcpSocket: { port: ports[0] }, periodSeconds: READINESS_PERIOD_SECS },
-    // The status of a failed container then has its last lines.
+    // Makes Kubernetes include the last log lines in the status of a failed container.
     terminationMessagePolicy: 'FallbackToLogsOnError',
   }
 }

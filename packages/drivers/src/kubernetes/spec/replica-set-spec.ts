@@ -5,7 +5,10 @@ import { type AccessPolicy, findDenial, namespaceOf } from './access.ts'
 import { ANNOTATIONS, LABELS, labelValue, replicaSetName } from './names.ts'
 import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
 
-/** Kubernetes allows 256 KiB of annotations. The rest is kept for the list of pods that are being removed. */
+/**
+ * The size limit of a definition. Kubernetes allows 256 KiB of annotations; the rest is reserved for the list of
+ * removed pods.
+ */
 export const DEFINITION_BYTES_MAX: number = 176 * 1024
 
 export interface ReplicaSetSpecOptions extends PodSpecOptions, AccessPolicy {

@@ -10,7 +10,7 @@ import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
 import { isLackOfRoom, toStartError } from './trouble.ts'
 
-/** Late events arrive within seconds. Far fewer ReplicaSets are deleted in that time. */
+/** The tombstone limit. Late events arrive within seconds, and far fewer ReplicaSets are deleted in that time. */
 const TOMBSTONES_MAX = 10_000
 
 export interface ClusterCacheOptions extends InstanceContext {
@@ -33,7 +33,10 @@ export class ClusterCache {
   podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
   readonly #options: ClusterCacheOptions
   readonly #serviceOfUid = new Map<string, KubeService>()
-  /** When ReplicaSets were deleted, by `uid`. A late event or response must not bring one back. */
+  /**
+   * The deletion times of ReplicaSets, by `uid`. They keep a late event or response from restoring a deleted
+   * ReplicaSet.
+   */
   readonly #tombstones = new Map<string, Millis>()
   #relisting: NodeJS.Immediate | undefined
 
@@ -41,7 +44,7 @@ export class ClusterCache {
     this.#options = options
   }
 
-  /** @param readAtMs when the consistent read began that returned the object, if one did */
+  /** @param readAtMs the start time of the consistent read that returned the object, if it came from one */
   changeSet(object: ReplicaSet, readAtMs: Millis = Number.NEGATIVE_INFINITY): void {
     const { policy, timers, log } = this.#options
     const { uid, namespace, name, deletionTimestamp } = object.metadata
@@ -55,7 +58,7 @@ export class ClusterCache {
         { namespace, name },
         'ignoring a ReplicaSet: its definition is damaged, or has no access to this namespace',
       )
-      // Otherwise the cache would keep an old version, with which every write conflicts.
+      // Drop the cached version. It is outdated, so every write based on it would conflict.
       this.removeSet(uid)
       return
     }
@@ -70,7 +73,9 @@ export class ClusterCache {
     this.#sync(service)
   }
 
-  /** The service stays, with no instances requested. If the leader scales it up, it gets a new ReplicaSet. */
+  /**
+   * Removes a ReplicaSet but keeps its service, with no instances requested. A later scale-up creates a new ReplicaSet.
+   */
   removeSet(uid: string): void {
     this.#tombstones.set(uid, this.#options.timers.nowMs())
     if (this.#tombstones.size > TOMBSTONES_MAX) this.#tombstones.delete(this.#tombstones.keys().next().value ?? '')
@@ -81,7 +86,7 @@ export class ClusterCache {
     this.#sync(service)
   }
 
-  /** The leader has deleted the service. */
+  /** Removes a service that the leader has deleted. */
   removeService(service: KubeService): void {
     service.definition = undefined
     this.#options.inventory.removeService(service.id)
@@ -133,7 +138,9 @@ export class ClusterCache {
         if (seenAtMs < listedAtMs && isIn(scope, facts.namespace)) this.removePod(facts.uid)
   }
 
-  /** Reports the service's count and trouble. The inventory publishes them only if they have changed. */
+  /**
+   * Reports the service's requested count and start problems. The inventory publishes them only if they have changed.
+   */
   report(service: KubeService): void {
     const { inventory, timers, capacityWaitMs } = this.#options
     const { definition } = service
@@ -160,7 +167,10 @@ export class ClusterCache {
     for (const entry of service.pods.values()) syncInstances(service, entry, this.#options)
   }
 
-  /** The leader adopts services only from listings. A former leader's last call may create one after the first listing. */
+  /**
+   * Schedules a new listing, because the leader adopts services only from listings. A former leader's last call may
+   * create a service after the first listing.
+   */
   #relistSoon(): void {
     if (!this.#options.inventory.isListed) return
     this.#relisting ??= setImmediate(() => {
@@ -180,7 +190,10 @@ export class ClusterCache {
   }
 }
 
-/** A consistent read wins over everything seen before it, even with a lower version: etcd may have been restored. */
+/**
+ * Whether `next` replaces the cached ReplicaSet. A consistent read replaces anything seen earlier, even with a lower
+ * version, because etcd may have been restored.
+ */
 function supersedes(next: SetFacts, readAtMs: Millis, { set, setSeenAtMs }: KubeService): boolean {
   if (set === undefined) return true
   if (next.namespace !== set.namespace || next.name !== set.name) return false

@@ -21,9 +21,9 @@ export interface ClusterWatchOptions {
   readonly timers: Timers
   readonly signal: AbortSignal
   readonly log: Logger
-  /** A small call that fails if the API does not work. */
+  /** Makes a cheap API call to check that the API server is available. */
   heartbeat(): Promise<void>
-  /** Every watched namespace has been listed. */
+  /** Called when every watched namespace has been listed. */
   onListed(): void
 }
 
@@ -35,7 +35,7 @@ interface Feed {
   problem: Error | null
 }
 
-/** Keeps the cache up to date, and knows whether the API works. */
+/** Keeps the cache up to date, and tracks whether the API server is available. */
 export class ClusterWatch {
   readonly #options: ClusterWatchOptions
   readonly #reachability: Reachability
@@ -69,7 +69,7 @@ export class ClusterWatch {
     void this.#beat()
   }
 
-  /** Call it before a write, so that a stalled watch is noticed. */
+  /** Call this before a write, so that a stalled watch is detected. */
   expectEvent(resource: Resource, namespace: string): void {
     for (const feed of this.#feedsOf(namespace)) if (feed.resource === resource) feed.watch.expectEvent()
   }
@@ -132,7 +132,8 @@ export class ClusterWatch {
         (error: Error) => error,
       )
       if (signal.aborted) return
-      // The watches may still hang on the old server, and the new one may have been restored from a backup.
+      // List again after an outage: the watches may be stuck on the old server, and the new one may have been restored
+      // from a backup.
       if (problem === null && this.#heartbeatProblem !== null) for (const { watch } of this.#feeds) watch.listAgain()
       this.#heartbeatProblem = problem
       this.#review()

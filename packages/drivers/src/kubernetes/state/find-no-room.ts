@@ -2,7 +2,7 @@ import type { NoRoom, PlatformResource } from '@waiter/schedulers'
 import type { SetFacts } from './read-replica-set.ts'
 import { isLackOfRoom, type Trouble } from './trouble.ts'
 
-/** Kubernetes names the missing resources only in its messages: those of the scheduler, and those of a quota. */
+/** Patterns for exhausted resources. Kubernetes names them only in the text of scheduler and quota messages. */
 const PATTERNS: readonly (readonly [PlatformResource, RegExp])[] = [
   ['cpus', /Insufficient cpu\b|limited: .*\bcpu=/],
   ['mem', /Insufficient memory\b|limited: .*\bmemory=/],
@@ -10,10 +10,12 @@ const PATTERNS: readonly (readonly [PlatformResource, RegExp])[] = [
   ['instances', /Too many pods|limited: .*\bpods=/],
 ]
 
-/** The scheduler says this of a node that is too small even if it is empty. */
+/** Matches the kube-scheduler message for a pod that would not fit on any node, even an empty one. */
 const FITS_NO_NODE = /preemption: 0\/(\d+) nodes are available: \1 Preemption is not helpful/
 
-/** Undefined if stopping other pods cannot help, for example because no node matches the selector. */
+/**
+ * Returns the exhausted resources, or undefined if stopping other pods cannot help (e.g. no node matches the selector).
+ */
 export function findNoRoom(trouble: Trouble | null, set: SetFacts | undefined): NoRoom | undefined {
   if (trouble === null || set === undefined || !isLackOfRoom(trouble) || FITS_NO_NODE.test(trouble.message))
     return undefined

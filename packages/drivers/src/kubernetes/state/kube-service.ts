@@ -8,9 +8,9 @@ import type { Trouble } from './trouble.ts'
 export interface PodEntry {
   facts: PodFacts
   seenAtMs: Millis
-  /** Undefined while the container does not run. An ended instance here means that the pod must be deleted. */
+  /** Undefined while the container is not running. If this instance has ended, the pod must be deleted. */
   instance: RemoteInstance | undefined
-  /** Runs with fewer restarts have been reported as ended. */
+  /** All runs with a restart count below this value have been reported as ended. */
   endedBelow: number
   /** The latest warning in the pod's events, and when the events were last read. */
   warning: Trouble | null
@@ -20,12 +20,12 @@ export interface PodEntry {
 /** The Kubernetes objects of one service. */
 export interface KubeService {
   readonly id: ServiceId
-  /** Undefined: the ReplicaSet is deleted, or its pods were seen first. */
+  /** Undefined if the ReplicaSet was deleted, or if only its pods have been seen so far. */
   set: SetFacts | undefined
   setSeenAtMs: Millis
-  /** Set as long as the service exists for the leader, even if somebody else deletes its ReplicaSet. */
+  /** Set while the leader considers the service to exist, even if another client deletes its ReplicaSet. */
   definition: ServiceDefinition | undefined
-  /** By `uid`: all pods that claim to belong to the service. */
+  /** All pods that claim to belong to the service, by `uid`. */
   readonly pods: Map<string, PodEntry>
   /** The `uid` of each pod that the leader has asked to remove, until the replica count is lowered. */
   readonly pendingRemovals: Set<string>
@@ -65,7 +65,7 @@ export function isActive(pod: PodFacts | undefined): boolean {
   return pod !== undefined && !pod.isTerminating && !pod.isFinished
 }
 
-/** The replica count has been lowered for this pod. */
+/** Whether the replica count has already been lowered for this pod. */
 export function isRemoved({ set }: KubeService, { uid }: PodFacts): boolean {
   return set?.removed.has(uid) === true
 }
@@ -87,13 +87,16 @@ export function isServing(entry: PodEntry): boolean {
   return isRunning(entry) && entry.instance?.record.state !== 'starting'
 }
 
-/** The leader lowers its count when it asks for a removal. Events must not raise it again while the removal is under way. */
+/**
+ * Returns the replica count minus pending removals. The leader lowers its own count when it requests a removal, and
+ * events must not raise it again while the removal is in progress.
+ */
 export function countRequested({ set, pendingRemovals }: KubeService): number {
   if (set === undefined) return 0
   return Math.max(0, set.replicas - [...pendingRemovals].filter(uid => !set.removed.has(uid)).length)
 }
 
-/** Why pods do not start. `isBlocked`: no pod is making progress. */
+/** Finds out why pods do not start. `isBlocked` is true if no pod is making progress. */
 export function findTrouble(service: KubeService): { readonly trouble: Trouble | null; readonly isBlocked: boolean } {
   const troubles = stayingPods(service).map(({ facts, instance, warning }) =>
     instance === undefined ? (facts.trouble ?? (facts.runs.length === 0 ? warning : null)) : null,

@@ -6,7 +6,7 @@ import { readPodTrouble, type Trouble } from './trouble.ts'
 
 /** One run of the pod's container, which is one instance. */
 export interface Run {
-  /** How often the container had been restarted before. */
+  /** The container's restart count at the start of this run. */
   readonly restarts: number
   readonly instanceId: InstanceId
   readonly startedAtMs: Millis
@@ -18,7 +18,7 @@ export interface RunEnd {
   readonly atMs: Millis
   readonly exitCode: number
   readonly isOutOfMemory: boolean
-  /** The last lines that it wrote, if it failed. */
+  /** The container's last output lines, if it failed. */
   readonly output: string
 }
 
@@ -32,14 +32,14 @@ export interface PodFacts {
   readonly ip: string | null
   readonly node: string | null
   readonly isTerminating: boolean
-  /** Its containers will not start again, for example after an eviction. */
+  /** True if the pod's containers will not start again, for example after an eviction. */
   readonly isFinished: boolean
-  /** Why Kubernetes ends it: an eviction, a preemption, a drained node. */
+  /** Why Kubernetes is terminating the pod, such as eviction, preemption or a node drain. */
   readonly disruption: string | null
   readonly isReady: boolean
   /** Kubernetes has lost contact with the pod's node. */
   readonly isNodeLost: boolean
-  /** Set if Waiter has marked it for removal. */
+  /** Set if Waiter has marked the pod for removal. */
   readonly stopReason: string | null
   /** The instance that has passed a health check of Waiter, and when. */
   readonly healthy: { readonly instanceId: InstanceId; readonly atMs: Millis } | null
@@ -75,8 +75,8 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
 }
 
 /**
- * The kubelet changes `Ready` and `ContainersReady` together, unless a readiness gate is closed. The node controller
- * changes only `Ready`, when the node is NotReady. So this needs no permission to read nodes.
+ * Detects a NotReady node without needing permission to read nodes. The kubelet changes `Ready` and `ContainersReady`
+ * together, unless a readiness gate is closed, but the node controller changes only `Ready`.
  */
 function isNodeLost({ conditions = [] }: Pod['status'] = {}): boolean {
   const ready = conditions.find(({ type }) => type === 'Ready')
@@ -84,7 +84,7 @@ function isNodeLost({ conditions = [] }: Pod['status'] = {}): boolean {
   return conditions.some(({ type, status }) => type === 'ContainersReady' && status === 'True')
 }
 
-/** The annotation that tells later leaders when an instance first passed a health check. */
+/** Renders the annotation that records, for later leaders, when an instance first passed a health check. */
 export function renderHealthy(instanceId: InstanceId, atMs: Millis): string {
   return `${Math.floor(atMs)} ${instanceId}`
 }
@@ -94,7 +94,7 @@ function readHealthy(text = ''): PodFacts['healthy'] {
   return found === null ? null : { instanceId: String(found[2]), atMs: Number(found[1]) }
 }
 
-/** The newest run last. While a container waits for its next start, its `lastState` is that of its latest run. */
+/** Returns the container's runs, newest last. While it waits to restart, `lastState` describes its latest run. */
 function readRuns(container: ContainerStatus, serviceId: ServiceId, podName: string): readonly Run[] {
   const { state = {}, lastState = {}, restartCount = 0 } = container
   const hasBegun = state.running !== undefined || state.terminated !== undefined
@@ -120,7 +120,7 @@ function readEnd({ exitCode, reason, message, finishedAt }: ContainerEnd): RunEn
   }
 }
 
-/** A container that could not be started has 1970 as its start time. */
+/** Parses a timestamp. The Unix epoch counts as missing: Kubernetes reports it for a container that failed to start. */
 function readTime(text: string | null | undefined): Millis | undefined {
   return Date.parse(text ?? '') || undefined
 }

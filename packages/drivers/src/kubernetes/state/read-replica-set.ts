@@ -28,16 +28,16 @@ export interface SetFacts {
   readonly uid: string
   readonly version: string
   readonly replicas: number
-  /** The `uid` of each pod for which `replicas` was lowered. */
+  /** The `uid` of each pod that a scale-down has removed from `replicas`. */
   readonly removed: ReadonlySet<string>
   readonly definition: ServiceDefinition
   /** The annotation that `definition` was read from. */
   readonly definitionText: string
-  /** The leader that changed it last. */
+  /** The leader that last changed the ReplicaSet. */
   readonly leader: LeaderMark
-  /** Why it cannot create pods: a quota, a missing service account. */
+  /** Why the ReplicaSet cannot create pods, such as an exceeded quota or a missing service account. */
   readonly trouble: Trouble | null
-  /** The controller has seen the present `replicas`. */
+  /** True if the ReplicaSet controller has observed the current `replicas`. */
   readonly isObserved: boolean
 }
 
@@ -77,7 +77,10 @@ function readLeader(text = ''): LeaderMark {
   return { group, term: Number(term) }
 }
 
-/** Anybody with access to the namespace can edit the annotation. A damaged one must not break the leader. */
+/**
+ * Parses the definition defensively: anyone with access to the namespace can edit it, and that must not crash the
+ * leader.
+ */
 function parseDefinition(text: string): ServiceDefinition | undefined {
   try {
     const definition = JSON.parse(text) as ServiceDefinition

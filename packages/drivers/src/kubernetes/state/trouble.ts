@@ -3,7 +3,7 @@ import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 
-/** The deployment errors of pods, with their advice. */
+/** Advice for users, by deployment error code. */
 const ADVICE = {
   'image-pull-failed': 'Check the name and tag in image. A private registry needs imagePullSecrets in pod-template.',
   'pod-misconfigured': 'Create what is missing in the namespace, or correct the token.',
@@ -17,12 +17,15 @@ const ADVICE = {
 export interface Trouble {
   /** The message from Kubernetes, as `kubectl describe` shows it. */
   readonly message: string
-  /** Null if the problem may be transient, so requests keep waiting. */
+  /** The deployment error code. Null if the problem may be transient, in which case requests keep waiting. */
   readonly code: keyof typeof ADVICE | null
 }
 
 const NORMAL_WAITS: ReadonlySet<string> = new Set(['ContainerCreating', 'PodInitializing'])
-/** A crash loop is not listed: the leader reports it from the failed instances, with their exit code and output. */
+/**
+ * Maps container wait reasons to error codes. Crash loops are omitted, because the leader reports them from the failed
+ * instances, with exit code and output.
+ */
 const CODE_OF_REASON: ReadonlyMap<string, Trouble['code']> = new Map([
   ['ErrImagePull', 'image-pull-failed'],
   ['ImagePullBackOff', 'image-pull-failed'],
@@ -43,14 +46,17 @@ export function readPodTrouble(status: Pod['status'] = {}): Trouble | null {
   return waiting?.reason === undefined ? null : describe(waiting.reason, waiting.message)
 }
 
-/** A quota or a missing service account does not fail a call. It shows only in a condition of the ReplicaSet. */
+/** Describes a failed pod creation. Quota and service account errors appear only in a condition of the ReplicaSet. */
 export function describeFailedCreate(message = ''): Trouble {
   const isRefused = /is (forbidden|invalid)|denied/.test(message)
   const code = message.includes('exceeded quota') ? 'quota-exceeded' : isRefused ? 'pod-misconfigured' : null
   return { ...describe('FailedCreate', message), code }
 }
 
-/** A volume or network that cannot be set up shows only in the pod's events. A warning counts until another event follows. */
+/**
+ * Finds volume and network setup failures, which appear only in pod events. A warning applies until a newer event
+ * follows.
+ */
 export function readEventTrouble(events: readonly KubeEvent[]): Trouble | null {
   const latest = events
     // The scheduler's events may be written after the kubelet's first one.

@@ -4,7 +4,7 @@ import { objectPath } from '../api/paths.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { PodFacts } from '../state/read-pod.ts'
 
-/** Writes pods. The results reach the cache through the watch. A pod that is gone is no error. */
+/** Updates and deletes pods. The changes reach the cache through the watch. A missing pod is not an error. */
 export class Pods {
   readonly #api: ApiClient
   readonly #watch: ClusterWatch
@@ -14,15 +14,15 @@ export class Pods {
     this.#watch = watch
   }
 
-  /** Null removes an annotation. */
+  /** Sets annotations on a pod. A null value removes the annotation. */
   async annotate(pod: PodFacts, annotations: Readonly<Record<string, string | null>>): Promise<void> {
     this.#watch.expectEvent('pods', pod.namespace)
     await unlessGone(this.#api.patch(objectPath('pods', pod), { metadata: { annotations } }))
   }
 
-  /** For a terminating pod, this can only shorten the grace period. */
+  /** Deletes a pod. If it is already terminating, this can only shorten the grace period. */
   async delete(pod: PodFacts, graceMs?: number): Promise<void> {
-    // With a grace period of 0, Kubernetes forgets the pod while it may still run.
+    // Never use a grace period of 0: Kubernetes would remove the pod object while the pod may still be running.
     const gracePeriodSeconds = graceMs === undefined ? undefined : Math.max(1, Math.ceil(graceMs / 1000))
     this.#watch.expectEvent('pods', pod.namespace)
     try {

@@ -6,9 +6,9 @@ import { isActive, isRunning, type KubeService, type PodEntry } from '../state/k
 import { removePods, type ScaleDownTools } from './scale-down.ts'
 import type { TermFence } from './term-fence.ts'
 
-/** By default the controller deletes only 20 pods a second. */
+/** How long to wait for the ReplicaSet controller, which by default deletes only 20 pods per second. */
 const CONTROLLER_MS_MAX = 10_000
-/** How long to wait for a pod to disappear after its grace period. On a lost node it never does. */
+/** How long to wait for a pod to disappear after its grace period. A pod on a lost node never disappears. */
 export const GONE_MS_MAX = 10_000
 const NO_SUCH_INSTANCE: KillResult = { kind: 'no-such-instance' }
 
@@ -18,7 +18,7 @@ interface Order extends KillRequest {
 
 interface Batch {
   readonly orders: Order[]
-  /** Resolves with the orders that were carried out. */
+  /** Resolves with the kill requests that were executed. */
   readonly done: Promise<readonly Order[]>
 }
 
@@ -29,11 +29,13 @@ export interface RemovalsOptions extends ScaleDownTools {
   readonly log: Logger
 }
 
-/** Stops chosen instances. Orders for one service are batched, so that its count is lowered once for all of them. */
+/**
+ * Stops specific instances. Kill requests for one service are batched, so that its replica count is lowered only once.
+ */
 export class Removals {
   readonly #options: RemovalsOptions
   readonly #results = new Map<InstanceId, Promise<KillResult>>()
-  /** Batches that still accept orders. */
+  /** Batches that still accept kill requests. */
   readonly #open = new Map<KubeService, Batch>()
 
   constructor(options: RemovalsOptions) {
@@ -64,7 +66,7 @@ export class Removals {
       if (!(await batch.done).includes(order)) return NO_SUCH_INSTANCE
     } finally {
       service.pendingRemovals.delete(uid)
-      // The leader raises its own count when a removal fails. The true count must arrive after that.
+      // The leader raises its own count when a removal fails, so report the actual count after that has happened.
       setImmediate(() => cache.report(service))
     }
     await this.#verify(service, order)
@@ -90,9 +92,9 @@ export class Removals {
     const isLeft = (): boolean => isActive(service.pods.get(facts.uid)?.facts)
     await inventory.until(() => !isLeft() || service.set?.isObserved !== false, CONTROLLER_MS_MAX)
     const ownGraceMs = service.definition === undefined ? 0 : computeStopGraceMs(service.definition.effective)
-    // The count is lowered already, so the order must not fail now. The upkeep deletes the pod if this call cannot.
+    // The count is already lowered, so the kill must not fail now. If this call fails, `Upkeep` deletes the pod later.
     if (isLeft() || graceMs < ownGraceMs)
-      await pods.delete(facts, graceMs).catch(error => log.warn({ err: error, instanceId }, 'cannot delete a pod yet'))
+      await pods.delete(facts, graceMs).catch(error => log.warn({ err: error, instanceId }, 'cannot delete a pod; retrying in the background'))
     await inventory.until(() => !service.pods.has(facts.uid), graceMs + GONE_MS_MAX)
   }
 }

@@ -60,8 +60,8 @@ export class ReplicaSets {
   }
 
   /**
-   * `choose` is asked again after a conflict. The conflict may come from this very change if a response was lost, so `choose`
-   * must be idempotent. Undefined: nothing is written.
+   * Applies the change that `choose` returns, or nothing if it returns undefined. `choose` is called again after a
+   * conflict and must be idempotent, because a write whose response was lost conflicts with its own retry.
    */
   async change(service: KubeService, fence: Fence, choose: (set: SetFacts) => SetChange | undefined): Promise<void> {
     const { api, cache } = this.#options
@@ -79,13 +79,16 @@ export class ReplicaSets {
     })
   }
 
-  /** Only new pods get the new template. */
+  /** Updates the service definition and the pod template. Existing pods keep the old template. */
   async redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
     const { metadata, spec } = createReplicaSetSpec(definition, this.#options.specOptions)
     await this.change(service, fence, () => ({ annotations: metadata.annotations, spec: { template: spec.template } }))
   }
 
-  /** After a refused pod, the controller backs off for up to 16 minutes. Any change makes it try again at once. */
+  /**
+   * Touches the ReplicaSet so that the controller retries a rejected pod at once, instead of backing off for up to 16
+   * minutes.
+   */
   async retry({ set }: KubeService): Promise<void> {
     if (set === undefined) return
     const { api, timers } = this.#options
@@ -95,7 +98,7 @@ export class ReplicaSets {
     await unlessGone(api.patch(objectPath('replicasets', set), operations))
   }
 
-  /** The garbage collector deletes the pods. */
+  /** Deletes the ReplicaSet. The Kubernetes garbage collector then deletes its pods. */
   async delete(service: KubeService, fence: Fence): Promise<void> {
     await this.#compareAndSet(service, fence, async set => {
       const preconditions = { uid: set.uid, resourceVersion: set.version }
@@ -127,7 +130,10 @@ export class ReplicaSets {
     }
   }
 
-  /** The name is taken: by an earlier attempt, or by another Waiter in the same namespace. */
+  /**
+   * Handles a name conflict. The existing ReplicaSet comes from an earlier attempt, or from another Waiter in the
+   * namespace.
+   */
   async #adopt({ id }: ServiceDefinition, { namespace, name }: ObjectName): Promise<void> {
     const { api, cache, specOptions } = this.#options
     const existing = await unlessGone(api.get<ReplicaSet>(objectPath('replicasets', { namespace, name })))

@@ -15,9 +15,9 @@ import type { SetFacts } from '../state/read-replica-set.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets, SetChange } from './replica-sets.ts'
 
-/** Long enough to notice a stalled watch and reopen it. */
+/** How long to wait for a write to appear in the watch. This is enough to detect a stalled watch and reopen it. */
 const ECHO_MS_MAX = 10_000
-/** A pod that serves becomes Ready after a probe or two. */
+/** How long to wait for a serving pod to become Ready, which takes one or two probes. */
 const READY_MS_MAX = 5_000
 
 export interface ScaleDownTools {
@@ -33,10 +33,11 @@ export interface Victim {
 }
 
 /**
- * Lowers the replica count so that exactly these pods go. The controller chooses the pods, and follows their deletion cost only
- * if it has seen the cost before the count. Any other order loses healthy pods.
+ * Lowers the replica count so that exactly these pods are deleted. The controller respects a pod's deletion cost only
+ * if it sees the cost before the new count. In any other order, it could delete healthy pods.
  *
- * A crash before the last step leaves the count as it was. After it, the next leader finds the victims in the ReplicaSet.
+ * A crash before the last step leaves the count unchanged. After that step, the next leader finds the victims listed in
+ * the ReplicaSet.
  */
 export async function removePods(
   service: KubeService,
@@ -49,8 +50,8 @@ export async function removePods(
   const unready = (): PodEntry[] => stayingPods(service).filter(entry => !entry.facts.isReady && !chosen.has(entry))
   await mark(service, victims, tools)
   await inventory.until(() => !unready().some(isServing), READY_MS_MAX)
-  // The controller removes unready pods first, whatever their cost. To keep one that is starting, the victims are deleted by
-  // name. The lower count then removes their replacements, which are newer.
+  // The controller deletes unready pods first, regardless of deletion cost. To keep a starting pod, delete the victims
+  // by name. Lowering the count then removes their replacements, which are newer.
   if (unready().length > 0) {
     await Promise.all(victims.map(({ entry, graceMs }) => pods.delete(entry.facts, graceMs)))
     await untilSeen(inventory, () => !stayingPods(service).some(entry => chosen.has(entry)))
@@ -68,7 +69,7 @@ export async function dropUnstarted(
   const target = (): number => Math.max(to, stayingPods(service).filter(isRunning).length)
   const before = service.set?.replicas ?? 0
   if (target() >= before) return false
-  // The controller removes pods without a node first, whatever their cost.
+  // The controller deletes unscheduled pods first, regardless of deletion cost.
   const unstarted = stayingPods(service)
     .filter(entry => !isRunning(entry))
     .sort((a, b) => Number(isPlaced(a)) - Number(isPlaced(b)))
@@ -87,7 +88,7 @@ export async function dropUnstarted(
 function planRemoval(service: KubeService, set: SetFacts, chosen: ReadonlySet<PodEntry>): SetChange | undefined {
   const added = [...chosen].map(({ facts }) => facts.uid).filter(uid => !set.removed.has(uid))
   if (added.length === 0) return undefined
-  // If the API was slow, the replacement of a victim may serve already.
+  // If the API was slow, a victim's replacement may already be serving requests.
   const serving = stayingPods(service).filter(entry => isServing(entry) && !chosen.has(entry)).length
   const replicas = Math.min(set.replicas, Math.max(set.replicas - added.length, serving))
   const earlier = [...set.removed].filter(uid => isActive(service.pods.get(uid)?.facts))
@@ -114,7 +115,10 @@ async function mark(
   await untilSeen(inventory, () => wrong().length === 0)
 }
 
-/** Once our watch shows a write, the controller's watch has been sent it too, and our view of the pods is current. */
+/**
+ * Waits until our watch shows a write. By then the controller has been sent the event too, and our pod cache is
+ * current.
+ */
 async function untilSeen(inventory: Inventory, isSeen: () => boolean): Promise<void> {
   if (await inventory.until(isSeen, ECHO_MS_MAX)) return
   throw new ApiError('The watch of pods is behind, so the ReplicaSet was not scaled down.', { httpStatus: 0 })

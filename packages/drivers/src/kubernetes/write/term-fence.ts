@@ -6,7 +6,7 @@ import type { Lease } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 
-/** Only leaders write the Lease, once each. */
+/** The conflict retry limit. Conflicts are rare, because each leader writes the Lease only once. */
 const CONFLICTS_MAX = 5
 
 export interface TermFenceOptions {

@@ -14,14 +14,17 @@ import { BACKGROUND_DELAY_MS, type Times } from '../times.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets } from './replica-sets.ts'
 
-/** Leaves most connections free for calls that requests wait for. */
+/** The concurrency limit for background calls. It leaves most connections free for calls that requests wait for. */
 const CALLS_AT_ONCE_MAX = 4
-/** The server scans all events of a namespace for each query, so a round asks about few pods. */
+/** The limit on event queries per round. The server scans all events of a namespace for each query. */
 const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
-/** Kubernetes updates the usage of a quota a little after a pod has gone, so refused pods are retried for some rounds. */
+/** Kubernetes updates quota usage shortly after a pod is deleted, so rejected pods are retried for this many rounds. */
 const QUOTA_RETRY_ROUNDS = 3
-/** Each retry is a write, and makes the controller create pods. Further services get their turn in the next rounds. */
+/**
+ * The limit on quota retries per round, because each is a write that makes the controller create pods. The remaining
+ * services are retried in later rounds.
+ */
 const QUOTA_RETRIES_MAX = 20
 
 export interface UpkeepOptions {
@@ -40,7 +43,9 @@ export interface UpkeepOptions {
 
 type Task = () => Promise<void>
 
-/** Does the work that no caller waits for. Each round derives it from the cache, so nothing is lost in an outage or a crash. */
+/**
+ * Runs background reconciliation. Each round derives its work from the cache, so an outage or a crash loses nothing.
+ */
 export class Upkeep {
   readonly #options: UpkeepOptions
   #wake = new AbortController()
@@ -102,11 +107,11 @@ export class Upkeep {
 
   #findWrite(service: KubeService, { facts, instance }: PodEntry): Task | undefined {
     const { pods, confirmTerm } = this.#options
-    // The controller has skipped a removed pod, or the instance has failed its health checks.
+    // Delete the pod if the controller skipped it in a scale-down, or if its instance has failed its health checks.
     const mustGo = isRemoved(service, facts) ? service.set?.isObserved : instance?.hasEnded
     if (mustGo) return () => confirmTerm().then(() => pods.delete(facts))
     if (instance === undefined) return undefined
-    // The next leader can then route to the instance before it has checked it.
+    // Record the health on the pod, so that the next leader can route to the instance before checking it.
     const { instanceId, healthyAtMs } = instance.record
     if (healthyAtMs === null || facts.healthy?.instanceId === instanceId) return undefined
     return () => pods.annotate(facts, { [ANNOTATIONS.healthy]: renderHealthy(instanceId, healthyAtMs) })
@@ -122,12 +127,12 @@ export class Upkeep {
   }
 }
 
-/** The pod has a node, but its status does not say why nothing runs yet. */
+/** Whether the pod is scheduled but not running yet, and its status gives no reason. */
 function isCreating({ facts }: PodEntry): boolean {
   return facts.node !== null && facts.runs.length === 0 && facts.trouble === null
 }
 
-/** Resolves with the first error. One failed task does not stop the others. */
+/** Runs all tasks, even if some fail. Resolves with the first error. */
 async function runAll(tasks: readonly Task[]): Promise<unknown> {
   const queue = tasks.values()
   let first: unknown

@@ -1,14 +1,14 @@
 import type { Agent, IncomingMessage } from 'node:http'
 
-// An import would also load Node's WebSocket client, which is slow.
+// A static import of `node:http` would also load Node's WebSocket client, which slows startup.
 const http = process.getBuiltinModule('node:http')
 const https = process.getBuiltinModule('node:https')
 
-/** A burst of calls shares this many connections to one server. */
+/** The limit on concurrent connections to one server. */
 const CONNECTIONS_MAX = 16
 /** Idle connections are closed before a proxy or firewall drops them silently. */
 const IDLE_MS_MAX = 4_000
-/** Mesos answers calls from memory. A server that takes this long is treated as down. */
+/** The response timeout. Mesos responds from memory, so a server that takes this long is treated as down. */
 export const ANSWER_MS_MAX = 15_000
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 
@@ -44,7 +44,7 @@ export class HttpClient {
   constructor({ credentials, ca }: HttpClientOptions = {}) {
     const basic = credentials && Buffer.from(`${credentials.principal}:${credentials.secret}`).toString('base64')
     this.#headers = {
-      // Mesos answers 415 if the type has a charset.
+      // Mesos responds with 415 if the content type has a charset.
       'content-type': 'application/json',
       accept: 'application/json',
       ...(basic === undefined ? {} : { authorization: `Basic ${basic}` }),
@@ -67,7 +67,7 @@ export class HttpClient {
       const abort = (): void => void request.destroy()
       let timer: NodeJS.Timeout | undefined
       signal?.addEventListener('abort', abort)
-      // The wait for a free connection does not count.
+      // Start the timeout only when a socket is assigned, so that time spent waiting for the pool does not count.
       request.once('socket', () => {
         timer = setTimeout(() => request.destroy(tooSlow()), ANSWER_MS_MAX)
       })
@@ -80,7 +80,7 @@ export class HttpClient {
         signal?.removeEventListener('abort', abort)
       })
       request.on('error', reject)
-      // The JSON parser of Mesos refuses half a surrogate pair.
+      // The Mesos JSON parser rejects lone surrogates.
       request.end(JSON.stringify(body, (_, value) => (typeof value === 'string' ? value.toWellFormed() : value)))
     })
   }
@@ -114,7 +114,7 @@ export async function readAnswer(response: IncomingMessage, bytesMax: number = B
 /** Describes an unexpected response in one human-readable line. */
 export function describeAnswer({ status, text }: HttpAnswer): string {
   if (status === 401) return 'status 401: the principal and the secret are missing or wrong'
-  // After a syntax error Mesos quotes the call, which can hold secrets.
+  // After a syntax error, Mesos quotes the request, which can contain secrets. Cut that part off.
   const reason = text.slice(0, 300).split(/ near: |\n/)[0]
   return reason ? `status ${status}: ${reason}` : `status ${status}`
 }

@@ -15,7 +15,7 @@ export interface Resource {
   readonly name: string
   readonly scalar?: { readonly value: number }
   readonly ranges?: { readonly range?: readonly Range[] }
-  /** The role that it is reserved for, or `*`. */
+  /** The role that the resource is reserved for, or `*` if it is unreserved. */
   readonly role?: string
 }
 

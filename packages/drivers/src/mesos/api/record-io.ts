@@ -6,7 +6,7 @@ const LENGTH = /^\d{1,10}$/
 export async function* readRecords(chunks: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<string, void> {
   let digits = ''
   let pieces: Buffer[] = []
-  /** How many bytes of the record are still to come. Undefined: its length is being read. */
+  /** The number of bytes left in the current record, or undefined while its length prefix is being read. */
   let missing: number | undefined
   for await (let rest of chunks) {
     while (rest.length > 0) {

@@ -1,4 +1,4 @@
-/** How Waiter presents itself to Mesos. */
+/** The settings with which Waiter registers as a Mesos framework. */
 export interface FrameworkSettings {
   readonly name: string
   readonly roles: readonly string[]

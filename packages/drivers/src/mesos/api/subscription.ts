@@ -8,15 +8,16 @@ import { readRecords } from './record-io.ts'
 /** During an election, masters can redirect to each other. */
 const REDIRECTS_MAX = 3
 const DEFAULT_HEARTBEAT_SECS = 15
-/** A half-open connection shows only by its silence. */
+/** The connection is considered half-open after this many missed heartbeats. */
 const MISSED_HEARTBEATS_MAX = 3
 const PENDING_CALLS_MAX = 50_000
 
 /**
  * One subscription to the leading master: its events, and the calls that carry its stream id.
  *
- * A failed call may have taken effect, so it is never repeated. It ends the subscription instead. The next subscription
- * makes the master void all offers and refuse calls that are still under way, and starts with a reconciliation.
+ * A failed call may have taken effect, so it is never retried and ends the subscription instead. On the next
+ * subscription, the master invalidates all offers and rejects calls that are still in flight, and Waiter reconciles its
+ * tasks.
  */
 export class Subscription {
   /** Aborts when the subscription ends. */
@@ -44,7 +45,7 @@ export class Subscription {
     return this.#url.origin
   }
 
-  /** Subscribes and yields the events. It ends only by an error, which gives the reason. */
+  /** Subscribes and yields the events. The generator ends only by throwing an error that gives the reason. */
   async *events(subscribeCall: object): AsyncGenerator<MesosEvent, never> {
     try {
       const response = await this.#connect(subscribeCall)
@@ -100,7 +101,7 @@ export class Subscription {
       }
       const answer = await readAnswer(response)
       if (answer.status !== 307 || location === undefined) throw new Error(describeAnswer(answer))
-      // A master names the leader without a scheme. The secret must not leave TLS.
+      // The master's redirect has no scheme. Reject a change of scheme, so that the secret is never sent without TLS.
       const leader = new URL(location, this.#url)
       if (leader.protocol !== this.#url.protocol) throw new Error(`it redirects to another scheme: ${leader.origin}`)
       this.#url = leader

@@ -3,11 +3,15 @@ import type { Timer, Timers } from '@waiter/schedulers'
 import type { InverseOffer, Unavailability } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
 
-/** Instances leave an agent this long before its maintenance, so that slow ones can start elsewhere. */
+/** Instances are moved off an agent this long before its maintenance, so that slow replacements have time to start. */
 const LEAD_MS = 15 * 60_000
-/** The master repeats an inverse offer after this time, while the maintenance is planned and tasks are left. */
+/**
+ * The master repeats an inverse offer at this interval while maintenance is scheduled and the agent still has tasks.
+ */
 const REPEAT_SECS = 30
-/** The master does not announce a cancelled maintenance. It only stops repeating the inverse offer. */
+/**
+ * An inverse offer expires after this time. When maintenance is cancelled, the master just stops repeating the offer.
+ */
 const EXPIRY_MS = 3 * REPEAT_SECS * 1000
 
 /** Whether a maintenance window is near or has begun. */
@@ -18,7 +22,7 @@ export function isMaintenanceDue(window: Unavailability | undefined, wallMs: Mil
   return wallMs >= startMs - LEAD_MS && wallMs < endMs
 }
 
-/** Follows the inverse offers, by which the master asks for agents to be drained. */
+/** Tracks inverse offers, which the master sends to request that agents be drained. */
 export class Maintenance {
   readonly #expiries = new Map<string, Timer>()
   readonly #timers: Timers

@@ -10,7 +10,7 @@ import { isMaintenanceDue } from './maintenance.ts'
 import { type Demand, LAUNCHES_PER_ROUND_MAX, type Placement, placeTasks } from './place-tasks.ts'
 import { ResourcePool } from './resource-pool.ts'
 
-/** Other frameworks get what Waiter cannot use. New demand clears the filter, and freed resources pass it. */
+/** Declined resources go to other frameworks. New demand clears this filter, and newly freed resources bypass it. */
 const FILTERS = { refuse_seconds: 30 }
 
 export interface OfferLoopOptions {
@@ -21,15 +21,18 @@ export interface OfferLoopOptions {
 }
 
 /**
- * Answers every offer of one subscription at once, and asks for offers only while instances are missing. One round runs at
- * a time, so that a DECLINE or SUPPRESS never overtakes a later REVIVE.
+ * Responds to every offer of one subscription immediately, and requests offers only while instances are missing. Rounds
+ * do not overlap, so a DECLINE or SUPPRESS never arrives after a later REVIVE.
  */
 export class OfferLoop {
   readonly #options: OfferLoopOptions
   readonly #subscription: Subscription
   readonly #reconciler: Reconciler
   readonly #offers = new Map<string, Offer>()
-  /** The services that every offer since the last REVIVE was tried for. For any other, a filter may hide a fitting one. */
+  /**
+   * The services that were matched against every offer since the last REVIVE. For other services, a decline filter may
+   * be hiding a suitable offer.
+   */
   #covered = new Set<Service>()
   #isSuppressed = true
   #isRunning = false
@@ -50,7 +53,7 @@ export class OfferLoop {
     this.#offers.delete(offerId)
   }
 
-  /** The demand may have changed. */
+  /** Schedules a round, because the demand for instances may have changed. */
   wake(): void {
     this.#isDue = true
     if (this.#isRunning) return
@@ -103,7 +106,10 @@ export class OfferLoop {
     }
   }
 
-  /** An offer shows that an agent is back. Returns the services that had tasks there, which may need no replacement. */
+  /**
+   * Reconciles unreachable tasks whose agent is sending offers again. Returns their services, which may not need
+   * replacements.
+   */
   #askAboutReturnedTasks(offers: readonly Offer[]): Set<Service> {
     const agentIds = new Set(offers.map(offer => offer.agent_id.value))
     const tasks = this.#options.services.waiting().flatMap(service => [...service.tasks])

@@ -1,14 +1,14 @@
 import type { Offer } from '../api/messages.ts'
 import { type Needs, ResourcePool, type Share } from './resource-pool.ts'
 
-/** Limits the size of a call, and of the burst of writes to the store. The rest follows with the next offers. */
+/** Limits the size of a call and the burst of store writes. The remaining tasks are launched with the next offers. */
 export const LAUNCHES_PER_ROUND_MAX = 256
 
 export interface Demand<S> {
   readonly service: S
   readonly needs: Needs
   readonly missing: number
-  /** The agent of each task that the service has. */
+  /** The agent id of each existing task of the service. */
   readonly agentIds: readonly string[]
 }
 
@@ -44,7 +44,10 @@ export function placeTasks<S>(
   return candidates.filter(({ launches }) => launches.length > 0)
 }
 
-/** Places one task with each step, on the agent that has the fewest of this service. Agents with free GPUs come last. */
+/**
+ * Places one task per iteration, on the agent with the fewest tasks of this service. Agents with free GPUs are used
+ * last.
+ */
 function* placeService<S>(
   { service, needs, missing, agentIds }: Demand<S>,
   candidates: readonly Candidate<S>[],

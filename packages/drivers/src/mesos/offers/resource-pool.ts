@@ -20,7 +20,7 @@ export interface Share {
 
 interface Stock {
   readonly resource: Resource
-  /** Thousandths of a scalar, or the number of ports. */
+  /** The remaining amount: thousandths for a scalar resource, or a count for ports. */
   left: number
   readonly ranges: Range[]
 }
@@ -79,7 +79,7 @@ export class ResourcePool {
     return this.#stocks.reduce((sum, { resource, left }) => (resource.name === name ? sum + left : sum), 0)
   }
 
-  /** Subtracts an amount, and yields how much of it each stock has given. */
+  /** Subtracts an amount from the pool, and yields how much was taken from each offered resource. */
   *#draw(name: string, amount: number): Generator<[Stock, number]> {
     let missing = amount
     for (const stock of this.#stocks) {

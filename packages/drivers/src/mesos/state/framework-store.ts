@@ -9,7 +9,7 @@ export interface StoredService {
 }
 
 export interface StoredTask {
-  /** Its task id and instance id. */
+  /** The Mesos task id, which is also the instance id. */
   readonly id: InstanceId
   readonly serviceId: ServiceId
   readonly frameworkId: string
@@ -43,8 +43,8 @@ export interface FrameworkStoreOptions {
 }
 
 /**
- * What the next leader needs and Mesos does not keep: the framework id, the services, and the tasks that should run.
- * Writes to one key happen in order. They are retried for as long as this node leads.
+ * Stores the state that the next leader needs and Mesos does not keep: the framework id, the services, and the tasks
+ * that should run. Writes to one key are ordered, and are retried while this node is the leader.
  */
 export class FrameworkStore {
   readonly #options: FrameworkStoreOptions
@@ -136,7 +136,7 @@ export class FrameworkStore {
     }
   }
 
-  /** Parses the record, and notices whether a later leader wrote it. */
+  /** Parses the framework record, and detects whether a newer leader wrote it. */
   #readFramework(value: string): StoredFramework {
     const stored = JSON.parse(value) as StoredFramework
     if (stored.group === this.#framework.group && stored.term > this.#framework.term) this.#successorTerm = stored.term

@@ -4,17 +4,17 @@ import type { Inventory, RemoteInstance } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { StoredService, StoredTask } from './framework-store.ts'
 
-/** A master allocates once a second. If no offer fits for this long, this is reported to users. */
+/** Users are told about a resource shortage if no offer fits for this long. A master allocates once per second. */
 const OFFER_PATIENCE_MS = 3_000
 
 export interface Task {
   stored: StoredTask
   readonly service: Service
-  /** The `streak` of its service at its launch. Tasks that fail together count once. */
+  /** The service's count of consecutive failures when this task was launched. Tasks that fail together count once. */
   readonly streak: number
   /** Set once Mesos has reported TASK_RUNNING. */
   instance?: RemoteInstance
-  /** Set once Waiter has decided to stop it. */
+  /** Set once Waiter has decided to stop the task. */
   stopReason?: string
 }
 
@@ -22,11 +22,11 @@ export interface Service {
   definition: ServiceDefinition
   requested: number
   readonly tasks: Set<Task>
-  /** Failed starts in a row. */
+  /** The number of consecutive failed starts. */
   streak: number
-  /** The end of its back-off. */
+  /** The time at which the restart back-off ends. */
   startsFromMs: Millis
-  /** Why Mesos could not launch its latest task. */
+  /** Why Mesos could not launch the service's latest task. */
   startError: NonNullable<ServiceRecord['startError']> | null
   /** The resources that the latest declined offers lacked for this service. */
   lacks?: readonly PlatformResource[]
@@ -113,7 +113,7 @@ export class ServiceTable {
   }
 }
 
-/** A full agent is not offered at all. Without offers, it is unknown what has run out. */
+/** Describes a resource shortage. A full agent sends no offers, in which case the exhausted resource is unknown. */
 function describeShortage({ definition, lacks }: Service): Pick<ServiceRecord, 'startTrouble' | 'noRoom'> {
   const { cpus, mem, gpus, ports } = definition.effective
   const needs = `cpus ${cpus}, mem ${mem}, ${gpus ? `gpus ${gpus}, ` : ''}ports ${ports}`

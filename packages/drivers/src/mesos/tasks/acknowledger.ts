@@ -3,10 +3,10 @@ import type { Timers } from '@waiter/schedulers'
 import type { TaskStatus } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
 
-/** An agent repeats an update after 10 s if the acknowledgement was lost. An earlier copy is a duplicate. */
+/** An agent resends an update after 10 s if the acknowledgement was lost. A copy that arrives sooner is a duplicate. */
 const DUPLICATE_MS = 8_000
 
-/** Acknowledges each status update once. An agent holds the next update of the task back until then. */
+/** Acknowledges each status update once. An agent withholds a task's next update until the last one is acknowledged. */
 export class Acknowledger {
   /** When each acknowledgement was sent, by uuid, oldest first. */
   readonly #sentAtMs = new Map<string, Millis>()

@@ -7,7 +7,7 @@ const EXIT = /^(?:Command|Container) exited with status (\d+)/
 /** 128 + SIGKILL. */
 const KILLED_EXIT_CODE = 137
 
-/** The end of a task that Waiter did not stop. */
+/** Describes the end of a task that Waiter did not stop. */
 export function describeEnd(
   status: Pick<TaskStatus, 'state' | 'reason' | 'message' | 'healthy'>,
   wasHealthy: boolean,
@@ -17,7 +17,7 @@ export function describeEnd(
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY' || message.startsWith('Memory limit exceeded'))
     return describeExit({ exitCode: KILLED_EXIT_CODE, isOutOfMemory: true }, wasHealthy)
   const report = `Mesos reports ${state}${message && `: ${message}`}`
-  // An operator has drained the agent, for example. Mesos also reports a failed health check as TASK_KILLED.
+  // The task was killed externally, e.g. by an agent drain. Mesos also reports a failed health check as TASK_KILLED.
   if (state === 'TASK_KILLED' || state === 'TASK_KILLING')
     return { state: healthy === false ? 'failed' : 'killed', message: report }
   const exitCode = state === 'TASK_FINISHED' ? '0' : EXIT.exec(message)?.[1]

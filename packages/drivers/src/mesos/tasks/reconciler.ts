@@ -6,14 +6,17 @@ import type { Task } from '../state/service-table.ts'
 import { nameOf } from './task-records.ts'
 import type { TaskTracker } from './task-tracker.ts'
 
-/** The waits between two rounds double from the first to the longest. */
+/** An exponential back-off: the delay between rounds doubles from `firstMs` up to `longestMs`. */
 interface Pace {
   readonly firstMs: number
   readonly longestMs: number
 }
 
 const OPEN_QUESTIONS: Pace = { firstMs: 1_000, longestMs: 10_000 }
-/** After a failover, agents return within minutes and the master announces none of their tasks. */
+/**
+ * The back-off for implicit reconciliation. After a master failover, agents reregister within minutes, but the master
+ * does not announce their tasks.
+ */
 const ALL_TASKS: Pace = { firstMs: 15_000, longestMs: 120_000 }
 const TASKS_PER_CALL_MAX = 1_000
 
@@ -24,16 +27,17 @@ export interface ReconcilerOptions {
 }
 
 /**
- * Compares Waiter's tasks with the master's during one subscription. Explicit reconciliation finds tasks that are gone, and
- * implicit reconciliation finds tasks that should not run. Mesos can drop any call, and a new master is silent about agents
- * that have not returned. So questions and kills are repeated until they are answered.
+ * Reconciles Waiter's tasks with the master during one subscription. Explicit reconciliation finds tasks that are gone,
+ * and implicit reconciliation finds tasks that should not run. Mesos can drop any call, and a new master reports
+ * nothing about agents that have not reregistered, so reconciliation and kill calls are repeated until a status update
+ * arrives.
  */
 export class Reconciler {
   readonly #subscription: Subscription
   readonly #options: ReconcilerOptions
   /** Tasks that are not confirmed as running. */
   readonly #open: Set<string>
-  /** Tasks from before this subscription that the master has said nothing about. */
+  /** Tasks from before this subscription for which the master has not sent a status update yet. */
   readonly #unanswered: Set<string>
 
   constructor(subscription: Subscription, options: ReconcilerOptions) {
@@ -65,9 +69,10 @@ export class Reconciler {
     }
   }
 
-  /** Tasks that the implicit reconciliation does not confirm are asked about by name in the next round. */
+  /** Starts an implicit reconciliation. Tasks that it does not confirm are reconciled explicitly in the next round. */
   #doubtAll(): void {
-    // Other tasks are open already, or their ACCEPT is under way and the master would call them gone.
+    // Skip tasks without an instance. They are already in `#open`, or their ACCEPT is in flight and the master would
+    // report them as gone.
     for (const [id, { instance }] of this.#options.tracker.tasks) if (instance !== undefined) this.#open.add(id)
     void this.#subscription.send({ type: 'RECONCILE', reconcile: { tasks: [] } })
   }

@@ -8,15 +8,15 @@ import { nameOf } from './task-records.ts'
 /** Only the agent knows the path of the sandbox, so a shell sets the variables that hold it. */
 const SET_SANDBOX = 'export WAITER_SANDBOX="$MESOS_SANDBOX";'
 const SET_HOME = 'export HOME="$MESOS_SANDBOX";'
-/** Waiter sets these in `env` itself, and no executor reads them. */
+/** Matches the variables that Waiter itself sets in `env`. They are safe, because no executor reads them. */
 const WAITER_VARIABLES = 'WAITER_*'
 
 export interface TaskSettings {
   /** Which containerizer of the agents runs images. */
   readonly containerizer: 'mesos' | 'docker'
-  /** The account of all tasks. Undefined: the `run-as-user` of each service. */
+  /** The account that all tasks run as. Defaults to the `run-as-user` of each service. */
   readonly user?: string | undefined
-  /** The variables that a service with an image may set. A name may end with `*`. Undefined: none. */
+  /** The variables that a service with an image may set. A name may end with `*`. By default none are allowed. */
   readonly imageEnv?: readonly string[] | undefined
   environmentFor(definition: ServiceDefinition, ports: readonly number[]): Readonly<Record<string, string>>
 }
@@ -40,8 +40,9 @@ export function assertLaunchable({ effective }: ServiceDefinition, settings: Tas
 }
 
 /**
- * Mesos passes the variables of a task to its executor, which can run as root on the agent if the task has an image. Too many
- * variables load code or write files (LD_PRELOAD, GCONV_PATH, GLOG_log_dir) for a deny-list.
+ * Checks `env` against an allowlist. Mesos passes a task's variables to its executor, which can run as root on the
+ * agent if the task has an image. A denylist would not do, because too many variables load code or write files
+ * (LD_PRELOAD, GCONV_PATH, GLOG_log_dir).
  */
 function assertImageEnv({ env }: EffectiveDescription, { imageEnv = [] }: TaskSettings): void {
   const allowed = [WAITER_VARIABLES, ...imageEnv]
@@ -55,7 +56,7 @@ function assertImageEnv({ env }: EffectiveDescription, { imageEnv = [] }: TaskSe
   )
 }
 
-/** The task has no Mesos health check: Waiter's own checks decide. */
+/** Creates the TaskInfo of a task. It has no Mesos health check, because Waiter runs its own. */
 export function createTaskInfo(
   { stored, service: { definition } }: Task,
   resources: readonly Resource[],

@@ -11,7 +11,7 @@ const PHASES: Readonly<Record<string, TaskPhase>> = {
   TASK_RUNNING: 'running',
   TASK_KILLING: 'killing',
   TASK_UNREACHABLE: 'unreachable',
-  // A master that has lost its registry says this about tasks that still run.
+  // A master that has lost its registry reports this state for tasks that are still running.
   TASK_UNKNOWN: 'unreachable',
   TASK_LOST: 'gone',
   TASK_DROPPED: 'gone',
@@ -23,7 +23,7 @@ const PHASES: Readonly<Record<string, TaskPhase>> = {
   TASK_ERROR: 'ended',
 }
 
-/** A state of a future Mesos counts as `launching`, which changes nothing. */
+/** Maps a Mesos task state to a phase. Unknown states map to `launching`, which has no effect. */
 export function phaseOf(state: string): TaskPhase {
   return PHASES[state] ?? 'launching'
 }

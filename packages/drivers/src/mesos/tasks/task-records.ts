@@ -13,7 +13,7 @@ export function createStoredTask(
 ): StoredTask {
   const { scheme = 'http', address } = url ?? {}
   const host = address?.ip ?? hostname
-  // Certificates name the host, not its address.
+  // Use the host name for HTTPS, because certificates are issued for names, not IP addresses.
   const agentHost = scheme === 'https' ? hostname : host
   const agentUrl = `${scheme}://${agentHost.includes(':') ? `[${agentHost}]` : agentHost}:${address?.port ?? DEFAULT_AGENT_PORT}`
   const id = `${launch.serviceId}.${randomBytes(8).toString('hex')}`

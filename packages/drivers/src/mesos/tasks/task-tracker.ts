@@ -16,13 +16,16 @@ import { describeEnd } from './describe-end.ts'
 import { isKillable, phaseOf } from './task-phase.ts'
 import { factsOf, nameOf, sandboxOf } from './task-records.ts'
 
-/** Long enough to pull a large image. */
+/** The launch timeout in minutes. It is long enough to pull a large image. */
 export const LAUNCH_MINS_MAX = 15
-/** Keeps an agent that drops every task from causing a busy loop. */
+/** The delay before a relaunch. It prevents a busy loop if an agent drops every task. */
 const RELAUNCH_MS = 500
 /** If a kill is not confirmed this long after its grace period, the agent or the master is down. */
 const CONFIRMATION_MS_MAX = 10_000
-/** Routers use an instance until its end is reported, so the report of one that served hardly waits for its output. */
+/**
+ * How long to wait for the stderr of an instance that served requests. It is short, because routers keep using the
+ * instance until its end is reported.
+ */
 const SERVING_TAIL_MS_MAX = 250
 const LAUNCH_ADVICE = 'Check the image and the run-as-user of the service.'
 
@@ -39,10 +42,11 @@ export interface TaskTrackerOptions {
 }
 
 /**
- * Follows tasks from their launch to their end.
+ * Tracks tasks from launch to termination.
  *
- * A task is stored before it is launched, and removed from the store before it is killed. Any other task that Mesos reports
- * as alive is killed. This rule repairs a crash at any point, and makes an end final even if the state moves backwards.
+ * A task is stored before it is launched, and removed from the store before it is killed. Any unstored task that Mesos
+ * reports as alive is killed. This rule recovers from a crash at any point, and keeps an ended task ended even if Mesos
+ * later reports an older state.
  */
 export class TaskTracker {
   readonly tasks: Map<string, Task> = new Map()
@@ -69,7 +73,7 @@ export class TaskTracker {
     }
   }
 
-  /** The task counts at once. It may be launched when the promise resolves. */
+  /** Adds a task, which counts as active immediately. Launch it only after the promise resolves. */
   async add(service: Service, stored: StoredTask): Promise<Task> {
     const task = this.#track(service, stored)
     this.#options.services.refresh(service)
@@ -99,7 +103,8 @@ export class TaskTracker {
   apply(status: TaskStatus): void {
     const { task_id, agent_id, state } = status
     const task = this.tasks.get(task_id.value)
-    // This refuses a second launch of the id, for example one that a proxy repeated. The first task goes on.
+    // Mesos has rejected a duplicate launch of this id, for example one that a proxy retried. The first task keeps
+    // running.
     if (task?.instance !== undefined && (state === 'TASK_ERROR' || status.reason === 'REASON_INVALID_OFFERS')) return
     const isAlive = isKillable(phaseOf(state))
     if (!isAlive) this.pendingKills.delete(task_id.value)
@@ -144,7 +149,10 @@ export class TaskTracker {
     if (task.stored.isUnreachable) task.instance.setHostContact('given-up')
   }
 
-  /** An unreachable task is replaced, but it serves for as long as it passes its health checks. */
+  /**
+   * Updates a task's reachability. An unreachable task is replaced, but keeps serving while it passes its health
+   * checks.
+   */
   #setUnreachable(task: Task, isUnreachable: boolean): void {
     if (isUnreachable === (task.stored.isUnreachable ?? false)) return
     this.#amend(task, { isUnreachable })
@@ -152,7 +160,10 @@ export class TaskTracker {
     this.#coverActive(task.service)
   }
 
-  /** Surplus tasks may be serving requests. They count as requested, so that the leader drains and stops them. */
+  /**
+   * Raises the requested count to include surplus tasks. They may be serving requests, so the leader must drain them
+   * first.
+   */
   #coverActive(service: Service): void {
     const active = countActive(service)
     if (active > service.requested) {
@@ -176,7 +187,7 @@ export class TaskTracker {
     this.#kill(nameOf(task.stored))
   }
 
-  /** The launch was lost, for example because its offer was rescinded. That is no failure of the service. */
+  /** Retries a lost launch, for example after a rescinded offer. This does not count as a failure of the service. */
   #relaunch(task: Task, { state, message }: TaskStatus): void {
     const { log, timers } = this.#options
     log.info({ instanceId: task.stored.id, state, reason: message }, 'Mesos did not launch a task; launching another')

@@ -4,14 +4,16 @@ import { join } from 'node:path'
 import type { Millis, ServiceId } from '@waiter/base'
 import type { OutputChunk } from '@waiter/schedulers'
 
-/** A reader parses a whole segment at once. */
+/** The size limit of a segment. It is small, because readers parse a whole segment at once. */
 const SEGMENT_BYTES_MAX = 256 * 1024
 /** Retention removes whole segments, so each one covers at most this share of a service's limits. */
 const SEGMENT_SHARE = 1 / 4
-/** Each segment has an entry in memory. */
+/** The limit on the number of segments, because each one has an entry in memory. */
 export const SEGMENTS_MAX = 50_000
 const SEGMENT_NAME = /^(.+)\.([0-9a-z]{1,11})\.jsonl$/
-/** Positions begin at the time in microseconds. If the clock was set back, they begin this far after the newest segment. */
+/**
+ * Positions start at the current time in microseconds, or this far past the newest segment if the clock was set back.
+ */
 const POSITION_GAP = 1_000_000
 
 export interface OutputRetention {
@@ -24,12 +26,14 @@ export interface OutputRetention {
 export interface Segment {
   readonly serviceId: ServiceId
   readonly first: number
-  /** No chunk in it has a higher position. */
+  /** The upper bound on the positions of the segment's chunks. */
   last: number
   bytes: number
-  /** Infinite until the file of an earlier process has been measured. */
+  /**
+   * The time of the last write. For a file left by an earlier process, it is infinite until the file is first checked.
+   */
   writtenAtMs: Millis
-  /** Zero if the segment accepts no more chunks, because its last line may be torn. */
+  /** When the segment stops accepting chunks. Zero if it is closed because its last line may be incomplete. */
   openUntilMs: Millis
 }
 
@@ -38,7 +42,7 @@ export class OutputArchive {
   readonly #directory: string
   readonly #retention: OutputRetention
   readonly #wallMs: () => Millis
-  /** Oldest first. */
+  /** The segments of each service, oldest first. */
   readonly #segments = new Map<ServiceId, Segment[]>()
   #position: number
   #bytesSincePrune = 0
@@ -124,7 +128,8 @@ export class OutputArchive {
     const bytesMax = Math.min(SEGMENT_BYTES_MAX, Math.min(serviceBytesMax, hostBytesMax) * SEGMENT_SHARE)
     const newest = this.segmentsOf(serviceId).at(-1)
     if (newest !== undefined && newest.bytes < bytesMax && this.#wallMs() < newest.openUntilMs) return newest
-    // Not in the constructor: a full disk must not keep the scheduler from opening.
+    // Create the directory here, not in the constructor, so that a full disk does not prevent the scheduler from
+    // starting.
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 })
     const segment = this.#addSegment(serviceId, this.#position)
     segment.openUntilMs = this.#wallMs() + ageMsMax * SEGMENT_SHARE

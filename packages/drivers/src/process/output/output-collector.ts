@@ -14,14 +14,14 @@ import { readArchive } from './read-archive.ts'
 const ROUND_MS = 1_000
 /** The pause after a round that left output unread. */
 const CATCH_UP_MS = 100
-/** With more instances than this, they take turns, so a round costs the same on any host. */
+/** The limit on instances read per round. Any others wait for a later round, which bounds the cost of a round. */
 const INSTANCES_PER_ROUND = 50
 const PRUNE_EVERY_MS = 600_000
 /** Limits the rate of warnings, because a full disk fails every write. */
 const WARN_EVERY_MS = 60_000
 
 export interface OutputSettings extends OutputRetention {
-  /** Also gets everything that is archived. It must not block. */
+  /** Receives a copy of every archived chunk. It must not block. */
   readonly forward?: (chunk: Omit<OutputChunk, 'position'>, definition: ServiceDefinition) => void
 }
 
@@ -40,7 +40,10 @@ interface Followed {
   readonly tails: readonly { readonly stream: OutputChunk['stream']; readonly tail: OutputTail }[]
 }
 
-/** Lets the next process continue where this one stopped. It is written after the chunks, so a crash may repeat lines. */
+/**
+ * The read offsets from which the next process resumes. They are saved after the chunks, so a crash may duplicate
+ * lines.
+ */
 interface Progress {
   readonly source: string
   readonly offsets: Readonly<Record<InstanceId, readonly number[]>>
@@ -55,9 +58,9 @@ export class OutputCollector {
   readonly #archive: OutputArchive
   readonly #progressPath: string
   readonly #progress: Progress
-  /** The instance whose turn is next comes first. */
+  /** The instances whose output is collected, in round-robin order. */
   readonly #followed = new Map<InstanceId, Followed>()
-  /** Instances with a backlog. Their turn must come soon, however many others there are. */
+  /** Instances with unread output. They get priority, regardless of how many other instances there are. */
   readonly #behind = new Set<Followed>()
   #timer: Timer
   #isRoundCut = false
@@ -149,7 +152,7 @@ export class OutputCollector {
     if (this.#isUnsaved) this.#attempt(() => this.#saveProgress())
   }
 
-  /** Returns how many characters it has copied. */
+  /** Archives an instance's new output. Returns the number of characters copied. */
   #collect(followed: Followed, isLast: boolean): number {
     const news = followed.tails.flatMap(({ stream, tail }) => {
       const output = this.#attempt(() => tail.read(this.#options.timers.wallMs(), isLast))
@@ -183,7 +186,7 @@ export class OutputCollector {
     this.#isUnsaved = false
   }
 
-  /** A problem with logs must not keep instances from starting or stopping. */
+  /** Runs `work` and logs any error, because a logging problem must not prevent instances from starting or stopping. */
   #attempt<Value>(work: () => Value): Value | undefined {
     try {
       return work()
@@ -207,7 +210,7 @@ function readProgress(path: string): Progress {
     if (typeof source === 'string' && Object.values(offsets).flat().every(Number.isSafeInteger))
       return { source, offsets }
   } catch {
-    // The file is missing or torn. Running instances are read from their beginning.
+    // The progress file is missing or corrupt, so the output of running instances is read from the beginning.
   }
   return { source: randomBytes(4).toString('hex'), offsets: {} }
 }

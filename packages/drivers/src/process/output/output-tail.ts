@@ -28,7 +28,10 @@ export class OutputTail {
     this.offset = offset
   }
 
-  /** Returns undefined if nothing is new, or if the instance has put something else in the file's place. */
+  /**
+   * Reads new output. Returns undefined if there is none, or if the instance has replaced the file with a link or
+   * directory.
+   */
   read(wallMs: Millis, isLast: boolean): NewOutput | undefined {
     const stats = lstatSync(this.#path, { throwIfNoEntry: false })
     if (stats === undefined || !stats.isFile() || stats.nlink > 1) return undefined

@@ -7,7 +7,7 @@ import type { OutputArchive, Segment } from './output-archive.ts'
 export async function readArchive(archive: OutputArchive, source: string, query: OutputQuery): Promise<OutputPage> {
   const all = query.serviceIds.flatMap(id => archive.segmentsOf(id))
   const after = query.after?.[source] ?? 0
-  // Chunks that are appended during this read belong to the next one.
+  // Chunks that are appended during this read are left for the next read.
   const end = all.reduce((highest, segment) => Math.max(highest, segment.last), after)
   const isWanted = ({ position, timeMs, instanceId }: OutputChunk): boolean =>
     position > after &&
@@ -23,7 +23,7 @@ export async function readArchive(archive: OutputArchive, source: string, query:
   let chunks: OutputChunk[] = []
   let limit = Number.POSITIVE_INFINITY
   for (const segment of segments) {
-    // Segments of different services overlap, so a full page can still change.
+    // Segments of different services overlap, so even a full page may need chunks from the next segment.
     if (nearestOf(segment) > limit) break
     chunks = chunks.concat((await readSegment(archive, segment)).filter(isWanted))
     chunks.sort((a, b) => direction * (a.position - b.position))
@@ -44,7 +44,7 @@ function countWithinLimits(chunks: readonly OutputChunk[], { linesMax, charsMax 
   return chunks.length
 }
 
-/** Skips lines that a crash has torn. */
+/** Reads a segment, skipping lines that a crash left incomplete. */
 async function readSegment(archive: OutputArchive, segment: Segment): Promise<OutputChunk[]> {
   const text = await readFile(archive.pathOf(segment), 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return ''

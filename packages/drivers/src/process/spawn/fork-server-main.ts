@@ -1,4 +1,4 @@
-/** The program of the fork server. It imports little, because a fork costs in proportion to its memory. */
+/** The fork server's entry point. It has few imports, because the cost of a fork grows with the process's memory. */
 import { flushCompileCache } from 'node:module'
 import { type Exit, type ShellSpawn, spawnShell, type Warn } from './spawn-shell.ts'
 
@@ -20,10 +20,10 @@ function serve(): void {
   const schedulerPid = process.ppid
   process.on('disconnect', () => process.exit())
   process.on('message', (request: ForkRequest) => {
-    // Requests of a scheduler that has died are dropped: its successor would not know the processes.
+    // Drop requests from a scheduler that has died, because its successor would not know about these processes.
     if (process.ppid === schedulerPid) void start(request)
   })
-  // Node writes the cache at a normal exit, but the server is killed.
+  // Flush the compile cache now. Node would write it on a normal exit, but this server is always killed.
   flushCompileCache()
   report({ kind: 'ready' })
 }

@@ -4,11 +4,11 @@ import type { ForkReport, ForkRequest } from './fork-server-main.ts'
 import type { Child, Exit, ShellSpawn } from './spawn-shell.ts'
 
 /**
- * A fork takes milliseconds. A server that is silent for this long is stuck if a request is pending, and unused if it
- * has no child.
+ * The inactivity timeout. After it, the server is considered stuck if a request is pending, and unused if it has no
+ * children. A fork takes only milliseconds.
  */
 const SILENCE_MS_MAX = 30_000
-/** They keep the server's memory small. */
+/** V8 flags that keep the fork server's memory use low. */
 const ENGINE_FLAGS = ['--max-semi-space-size=1', '--single-threaded', '--no-opt', '--no-maglev']
 
 /**
@@ -50,7 +50,7 @@ export class ForkServer {
     return this.#isOpen
   }
 
-  /** Call it when the server has started and is open. If it throws, the shell may still be running. */
+  /** Starts a shell. The server must be started and open. If this throws, the shell may still be running. */
   spawn(wanted: ShellSpawn): Promise<Child> {
     if (this.#starts.size === 0) this.#silence.refresh()
     const request: ForkRequest = { id: this.#nextId++, wanted }

@@ -17,13 +17,13 @@ export interface ShellSpawn {
   readonly directory: string
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
-  /** The file that the shell finds open as descriptor 3. */
+  /** The path of the Bash prelude, which is passed to the shell as file descriptor 3. */
   readonly prelude: string
-  /** A cgroup of version 2. The shell waits at descriptor 4 until it has been moved there. */
+  /** The path of a v2 cgroup. The shell blocks on file descriptor 4 until it has been moved into this cgroup. */
   readonly gatedCgroup: string | null
 }
 
-/** How a process ended. Both are null when that is not known. */
+/** How a process exited. Both fields are null if that is unknown. */
 export interface Exit {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
@@ -33,7 +33,9 @@ export interface Exit {
 export interface Child {
   readonly pid: number
   readonly startTicks: number
-  /** Resolves with null when its parent has gone: the process may still run, but nothing will report its exit. */
+  /**
+   * Resolves with the exit status, or with null if the fork server has exited. The process may then still be running.
+   */
   readonly exited: Promise<Exit | null>
   /** Lets Waiter's process end while the child runs. */
   unref(): void
@@ -42,7 +44,7 @@ export interface Child {
 /** Reports a problem that does not prevent the start. */
 export type Warn = (details: { readonly pid: number; readonly cause: string }, message: string) => void
 
-/** Starts a shell as a child of this process. Nothing runs when it throws. */
+/** Starts a shell as a child of this process. If this throws, no process was started. */
 export async function spawnShell(wanted: ShellSpawn, warn: Warn): Promise<Child> {
   const child = spawnWithFiles(wanted)
   const { pid } = child
@@ -82,7 +84,9 @@ function spawnWithFiles(wanted: ShellSpawn): ChildProcess {
   }
 }
 
-/** In append mode the child writes at the right place after a rotation, and after Waiter has died. */
+/**
+ * Opens an output file in append mode, so that the child writes at the end even after a rotation or a crash of Waiter.
+ */
 function openOutput(directory: string, name: string, owner: UserIdentity | null): number {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW
   const file = openSync(join(directory, name), flags, 0o600)

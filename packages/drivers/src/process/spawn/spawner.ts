@@ -2,12 +2,12 @@ import type { Logger, Millis } from '@waiter/base'
 import { ForkServer } from './fork-server.ts'
 import { type Child, type ShellSpawn, spawnShell } from './spawn-shell.ts'
 
-/** This many consecutive starts are a burst. Starting the fork server costs about as much as they do. */
+/** This many consecutive starts count as a burst. Starting the fork server costs about as much as these starts. */
 const BURST_STARTS = 10
 /** A longer pause between two starts ends the burst. */
 const BURST_PAUSE_MS_MAX = 1000
 
-/** Starts shells: single ones in this process, and those of a burst in a fork server. */
+/** Starts shells. Occasional ones are spawned by this process, and bursts by a fork server. */
 export class Spawner {
   readonly #log: Logger
   readonly #nowMs: () => Millis
@@ -20,7 +20,7 @@ export class Spawner {
     this.#nowMs = nowMs
   }
 
-  /** If this throws, the shell may still be running. */
+  /** Starts a shell. If this throws, the shell may still be running. */
   async spawn(wanted: ShellSpawn): Promise<Child> {
     const server = this.#server
     if (server !== undefined) await server.started
@@ -29,7 +29,7 @@ export class Spawner {
     return await spawnShell(wanted, (details, message) => this.#log.warn(details, message))
   }
 
-  /** The shells keep running. */
+  /** Closes the fork server. The shells keep running. */
   close(): void {
     this.#server?.close()
   }
