@@ -25,7 +25,7 @@ import { Http2UpstreamPool } from './upstream/http2-pool.ts'
 import { SuspectBackends } from './upstream/suspect-backends.ts'
 import { UpstreamPool } from './upstream/upstream-pool.ts'
 
-/** Connections the kernel holds for us while we are busy; the kernel's own limit (somaxconn) may be lower. */
+/** The length of the accept queue. The kernel's own limit (somaxconn) may be lower. */
 const LISTEN_BACKLOG = 4096
 
 /**
@@ -40,7 +40,7 @@ const plainError: RenderError = (status, message) => ({
   body: `${status}: ${message}\n`,
 })
 
-/** Makes a proxy engine. It owns its sockets, pool and timers until `close` resolves. */
+/** Creates a proxy server. It owns its sockets, connection pools and timers until `close` resolves. */
 export function createProxyServer(options: ProxyServerOptions): ProxyServer {
   return new NetProxyServer(options)
 }

@@ -1,8 +1,9 @@
 /**
- * The wire engine of the data plane: HTTP/1.1 and HTTP/2 on raw sockets in, exchanges out.
+ * The proxy engine of the data plane. It parses HTTP/1.1 and HTTP/2 from raw sockets, and presents each request as an
+ * `Exchange`.
  *
- * **Purpose.** Parse strictly, relay fast, and say exactly once how each request ended. The owner decides where a request
- * goes; the engine knows hosts and ports, never services.
+ * **Purpose.** Parse strictly, relay fast, and report each request's outcome exactly once. The owner (the code that
+ * embeds the engine) decides where a request goes; the engine knows hosts and ports, never services.
  *
  * **Contract.** `createProxyServer({ onExchange, headerPolicy, log })`, then `listen`. `onExchange` runs synchronously
  * for each valid request; the owner calls `forward` or `respond`/`respondStream` at once or later, and again after each

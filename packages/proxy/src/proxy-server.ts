@@ -14,7 +14,7 @@ export type RenderError = (
   head: RequestHead | null,
 ) => { readonly headers: readonly (readonly [name: string, value: string])[]; readonly body: string }
 
-/** An unacceptable request, and the response that it got. */
+/** Describes a request that the engine rejected, and the error response. */
 export interface Refusal {
   readonly status: number
   readonly message: string
@@ -26,20 +26,20 @@ export interface Refusal {
 export interface ProxyServerOptions {
   readonly limits?: Partial<ProxyLimits>
   readonly headerPolicy: HeaderPolicy
-  /** Called synchronously for every valid request. A throw answers 500 and is logged. */
+  /** Called synchronously for every valid request. If it throws, the error is logged and the client gets 500. */
   readonly onExchange: (exchange: Exchange) => void
   readonly log: Logger
   readonly renderError?: RenderError
-  /** Called for every refusal that has no exchange, so that it can be logged. */
+  /** Called for every request that is rejected before an exchange exists, so that it can be logged. */
   readonly onRefusal?: (refusal: Refusal) => void
   readonly clock?: Clock
   /** The TLS settings for connections to backends. */
   readonly upstreamTls?: UpstreamTls
-  /** Overrides what HTTP/2 connections, of clients and to backends, take from `limits` and their own defaults. */
+  /** Overrides the limits of client and backend HTTP/2 connections. By default they are derived from `limits`. */
   readonly http2Limits?: Partial<Http2Limits>
 }
 
-/** Counters and gauges; a fresh plain object per call. */
+/** The counters and gauges of a server. Each call of `stats` returns a new object. */
 export interface ProxyStats {
   readonly clientConnections: number
   readonly activeExchanges: number
@@ -55,7 +55,7 @@ export interface ProxyStats {
   /** The handshakes in progress. */
   readonly tlsHandshakes: number
   readonly tlsHandshakesFailedTotal: number
-  /** Bytes held in user space right now: unread input plus unsent output, both sides. */
+  /** The bytes currently buffered in user space: unread input and unsent output, for clients and backends. */
   readonly bufferedBytes: number
 }
 
@@ -64,25 +64,28 @@ export interface ListenOptions {
   readonly host: string
   readonly port: number
   /**
-   * The port may be shared, by other processes and by several sockets of this one, balanced by the kernel (Node >= 23.1,
-   * Linux). The caller makes sure that no other program listens there.
+   * Sets SO_REUSEPORT, so that the kernel balances connections across all sockets on this port (Node >= 23.1, Linux).
+   * The caller must ensure that no other program listens there.
    */
   readonly reusePort?: boolean
   /** If set, the port accepts only TLS, with these settings. */
   readonly tls?: TlsTerms
 }
 
-/** A listening engine. */
+/** A running proxy server. */
 export interface ProxyServer {
-  /** May be called more than once: one server can listen on several ports. */
+  /** Listens on a port. Call it repeatedly to listen on several ports. */
   listen(options: ListenOptions): Promise<{ readonly port: number }>
   /** Replaces the certificates of TLS listeners, for new connections. */
   setCertificates(certificates: Certificates): void
-  /** With false, HTTP/1 responses say `connection: close`, while the ports stay open. */
+  /**
+   * Enables or disables keep-alive. While it is off, HTTP/1 responses have `connection: close`. The ports stay open.
+   */
   setKeepAlive(isAllowed: boolean): void
   /**
-   * Leaves shared ports to another process, before `close`. Unlike `drain` it cuts no handshake and no idle connection, where a
-   * request may be on its way. Responses say `connection: close`. Resolves when all clients have left, or after `lingerMs`.
+   * Hands shared ports over to another process; call it before `close`. Unlike `drain`, it keeps handshakes and idle
+   * connections open, because a request may be in flight on them. Responses have `connection: close`. Resolves when all
+   * clients have disconnected, or after `lingerMs`.
    */
   stopAccepting(lingerMs: number): Promise<void>
   /** Stops accepting, closes idle connections, and answers requests in flight with `connection: close`. */
@@ -94,8 +97,8 @@ export interface ProxyServer {
   /** Drops pooled connections to a retired instance and keeps those in use out of the pool. */
   closeUpstream(host: string, port: number): void
   /**
-   * Breaks the present connections to a backend as soon as it fails a probe. Their requests end as after the error
-   * EHOSTUNREACH. Requests that still wait for a connection end at once.
+   * Probes a backend, and aborts its current connections as soon as a probe fails. Their requests fail as with
+   * EHOSTUNREACH. Requests that are still waiting for a connection fail immediately.
    */
   breakUpstream(host: string, port: number): void
   stats(): ProxyStats

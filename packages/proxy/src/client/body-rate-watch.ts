@@ -10,7 +10,7 @@ export interface WatchedBody {
   onTooSlow(): void
 }
 
-/** Enforces `bodyBytesPerSecondMin` for one request body at a time. */
+/** Enforces the minimum upload rate (`bodyBytesPerSecondMin`) for one request body at a time. */
 export class BodyRateWatch {
   readonly #limits: ProxyLimits
   readonly #body: WatchedBody

@@ -1,13 +1,15 @@
 /** The consumer of a request body. */
 export interface BodySink {
-  /** True for payload ranges, false for the bytes as framed. */
+  /** Whether the sink receives the decoded payload (true) or the raw bytes with their chunk framing (false). */
   readonly wantsPayload: boolean
-  /** `bytes` are valid only during the call. */
+  /** Receives a range of the body. `bytes` is valid only during the call. */
   onRequestBody(bytes: Buffer, start: number, end: number): void
-  /** For a chunked body that keeps its framing, the decoder shows whether the final CRLF was included. */
+  /**
+   * Called at the end of the body. For a raw chunked body, the decoder reports whether the final CRLF was delivered.
+   */
   onRequestEnd(): void
   onRequestMalformed(detail: string): void
-  /** The client sends too slowly. */
+  /** Called if the client sends the body too slowly. */
   onRequestStalled(): void
 }
 

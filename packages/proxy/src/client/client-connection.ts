@@ -13,13 +13,13 @@ import type { ExchangeSide } from './exchange-side.ts'
 import { type ChunkWriter, CONTINUE, HalfCloseProbe } from './half-close-probe.ts'
 import { RequestBody } from './request-body.ts'
 
-/** At 2 s per round, this matches how long nginx waits for the rest of a request that it has already answered. */
+/** The maximum number of 2 s linger periods. The total matches nginx's `lingering_time`. */
 const LINGER_ROUNDS_MAX = 15
 
-/** A client that half-closes only to finish sending does so within this time of its request. */
+/** A FIN within this time of the request counts as a half-close. A later FIN suggests that the client has left. */
 const FINISHING_MS_MAX = 1_000
 
-/** One client's HTTP/1.1 connection: scans heads, carries one exchange at a time, answers pipelined requests in order. */
+/** An HTTP/1.1 client connection. It parses request heads and serves one request at a time, in pipeline order. */
 export class ClientConnection implements SocketListener {
   readonly context: EngineContext
   readonly body: RequestBody
@@ -41,11 +41,11 @@ export class ClientConnection implements SocketListener {
   #probe: HalfCloseProbe | null = null
   #begunAtTick = 0
   #lastWritableLength = 0
-  /** No request has come yet. */
+  /** True until the first request arrives. */
   #isFirst = true
-  /** A final response's first byte has been written. */
+  /** Whether the first byte of the final response has been written. */
   hasResponseStarted = false
-  /** The connection may carry another request after this one. */
+  /** Whether the connection may be reused after this request. */
   keepAlive = false
   /** Set if the current response is chunked. */
   chunks: ChunkWriter | null = null
@@ -122,7 +122,7 @@ export class ClientConnection implements SocketListener {
     this.#socket.writePair(this.#probe === null ? text : this.#withoutLetters(text), bytes, onSent)
   }
 
-  /** Removes from the start of a response the letters that half-close probes have already sent. */
+  /** Strips the leading characters of the status line that were already sent as half-close probes. */
   #withoutLetters(text: string): string {
     const { letters } = this.#probe!
     if (letters === 0) return text
@@ -142,7 +142,7 @@ export class ClientConnection implements SocketListener {
     this.writeText(CONTINUE)
   }
 
-  /** Hands the body to `sink`, beginning with what has already arrived. */
+  /** Streams the request body to `sink`, starting with the buffered bytes. */
   attachSink(sink: BodySink): void {
     this.body.attach(sink)
     if (this.#isPumping) {
@@ -150,7 +150,7 @@ export class ClientConnection implements SocketListener {
       return
     }
     this.#pump()
-    // A body that waited for its sink may have filled the input and paused the socket.
+    // The buffered body may have filled the input buffer and paused the socket, so check whether to resume.
     this.#updateFlow()
   }
 
@@ -166,7 +166,7 @@ export class ClientConnection implements SocketListener {
     this.#showFirstOctet()
   }
 
-  /** Back-pressure: the sink gets nothing until `releaseBody`; the socket is paused once the input is full. */
+  /** Pauses delivery of the body until `releaseBody`. The socket is paused once the input buffer is full. */
   holdBody(): void {
     if (this.#isTunnel) this.#socket.pause()
     else this.body.hold()
@@ -193,15 +193,17 @@ export class ClientConnection implements SocketListener {
   }
 
   /**
-   * Whether this connection can be reused after the response that begins now. The decision on `keepAlive` is final,
-   * because the response head announces it.
+   * Decides whether the connection stays open after the response that is about to start. The decision is final, because
+   * the response headers announce it.
    */
   settleKeepAlive(isFramed: boolean): boolean {
     if (!isFramed || this.context.refusesKeepAlive || !this.body.canBeSkipped()) this.keepAlive = false
     return this.keepAlive
   }
 
-  /** Continues after a response: reads the next request, first discards the rest of this one, or closes. */
+  /**
+   * Ends the current exchange. Then reads the next request, discards the rest of this one, or closes the connection.
+   */
   finishExchange(): void {
     if (this.#side === null) return
     this.#side = null
@@ -239,7 +241,7 @@ export class ClientConnection implements SocketListener {
     this.#linger()
   }
 
-  /** Aborts the response visibly. A clean close could make a truncated response look complete. */
+  /** Aborts the response so that the client notices. A clean close could make a truncated response look complete. */
   breakOff(isCloseDelimited: boolean): void {
     this.#leaveExchange()
     if (isCloseDelimited) this.#socket.reset()
@@ -334,7 +336,9 @@ export class ClientConnection implements SocketListener {
     return this.#socket.writableLength <= this.context.limits.writeBufferBytesMax && this.#readHead()
   }
 
-  /** Returns false if the first octet was not requested or has not arrived. */
+  /**
+   * Passes the first body byte to a pending `peekBody` callback. Returns false if there is no callback or no byte yet.
+   */
   #showFirstOctet(): boolean {
     const peek = this.#peek
     const octet = peek === null ? null : this.body.firstOctet(this.#input)
@@ -387,7 +391,7 @@ export class ClientConnection implements SocketListener {
     return true
   }
 
-  /** HTTP/2 with prior knowledge looks like a bad request until all of its preface has come. */
+  /** Handles an invalid request head, which may also be the (partial) connection preface of an HTTP/2 client. */
   #onBadHead(input: InputBuffer, wasInside: boolean): void {
     const { bytes, start, end } = input
     const guess = this.#isFirst ? guessPreface(bytes, start, end) : 'not-h2'
@@ -425,7 +429,7 @@ export class ClientConnection implements SocketListener {
     if (this.#hasHalfClosed && this.#side === side) this.#onNothingMore()
   }
 
-  /** Continues to discard an unwanted body. */
+  /** Discards more of an unread request body. Returns true when the body has ended. */
   #discard(): boolean {
     const discarded = this.body.discard(this.#input)
     if (discarded === 'done') this.#awaitHead()
@@ -448,7 +452,7 @@ export class ClientConnection implements SocketListener {
     this.#onNothingMore()
   }
 
-  /** The input has ended while a request is in progress. */
+  /** Handles the end of the client's input while a request is in progress. */
   #onNothingMore(): void {
     const { wheel, limits } = this.context
     // A probe cannot be inserted into a body that has a fixed length or is delimited by the close.

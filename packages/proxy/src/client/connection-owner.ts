@@ -6,9 +6,9 @@ import type { ExchangeSide } from './exchange-side.ts'
 
 /** The server's view of a client connection of any protocol. */
 export interface ClientPeer {
-  /** Bytes held in user space. */
+  /** The number of bytes buffered in user space. */
   readonly bufferedBytes: number
-  /** No request is in progress on this connection. */
+  /** Whether no request is in progress on this connection. */
   readonly isIdle: boolean
   /** The oldest request in progress, or null if there is none. It is only compared by identity. */
   readonly oldestRequest: object | null

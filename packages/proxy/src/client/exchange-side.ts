@@ -3,7 +3,7 @@ export interface ExchangeSide {
   /** Called at most once, when the client has disconnected. No other callback follows. */
   onGone(): void
   onDrain(): void
-  /** Bytes of an upgraded connection; valid only during the call. */
+  /** Receives data of an upgraded connection. `bytes` is valid only during the call. */
   onTunnelBytes(bytes: Buffer): void
   onTunnelEnd(): void
   onTunnelDrain(): void

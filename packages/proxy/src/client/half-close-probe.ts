@@ -1,10 +1,13 @@
-/** Every client must skip this interim response (RFC 9110 §15.2). */
+/** A safe probe, because clients must ignore this interim response (RFC 9110 §15.2). */
 export const CONTINUE = 'HTTP/1.1 100 Continue\r\n\r\n'
 
 /** The prefix of every response. */
 const RESPONSE_START = 'HTTP/1.1 '
 const INTERVAL_MS_MAX = 8_000
-/** The first zero makes a closed peer send RST, and the second write detects it. A chunk size allows few digits. */
+/**
+ * The number of leading zeros sent as probes. The first makes a closed peer send RST, and the second write detects it.
+ * Clients limit the digits of a chunk size, so no more are sent.
+ */
 const ZEROS_MAX = 2
 
 /** Writes the chunks of a response. */
@@ -29,7 +32,7 @@ export class HalfCloseProbe {
     this.#intervalMs = firstMs
   }
 
-  /** The number of letters of the status line that have been sent as probes. */
+  /** The number of status line characters that have been sent as probes. */
   get letters(): number {
     return this.#letters
   }

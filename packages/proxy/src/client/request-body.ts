@@ -9,7 +9,7 @@ import type { BodySink } from './body-sink.ts'
 /** The result of discarding unwanted input. */
 export type Discarded = 'more' | 'done' | 'too-much'
 
-/** The body of an HTTP/1.1 client's current request: how much has arrived, and its consumer. */
+/** Tracks the body of the current HTTP/1.1 request: how much has arrived, and who consumes it. */
 export class RequestBody implements WatchedBody {
   readonly decoder: BodyDecoder
   readonly #limits: ProxyLimits
@@ -18,7 +18,7 @@ export class RequestBody implements WatchedBody {
   #sink: BodySink | null = null
   #isHeld = false
   #discardedBytes = -1
-  /** The request has been read to its end. */
+  /** Whether the whole request has been read. */
   isComplete = true
   /** Whether part of the body has been passed to a consumer. */
   hasBeenTaken = false
@@ -53,7 +53,7 @@ export class RequestBody implements WatchedBody {
     return this.#discardedBytes >= 0
   }
 
-  /** The client waits for `100 Continue`. Some clients send the body at once anyway. */
+  /** Whether the client is waiting for `100 Continue`. Some clients send the body without waiting. */
   get awaitsContinue(): boolean {
     return this.expectsContinue && !this.hasSentContinue && !this.hasBeenTaken
   }
@@ -89,7 +89,7 @@ export class RequestBody implements WatchedBody {
     this.#sink?.onRequestStalled()
   }
 
-  /** The sink gets nothing until `release`. */
+  /** Pauses delivery to the sink until `release`. */
   hold(): void {
     this.#isHeld = true
   }
@@ -112,7 +112,7 @@ export class RequestBody implements WatchedBody {
     decoder.decode(bytes, start, end, (chunk, from) => {
       octet ??= chunk[from]!
     })
-    // The reader of the body reports that it is malformed.
+    // A malformed body counts as empty here. The error is reported when the body is read.
     return octet === null && (decoder.isComplete || decoder.error !== '') ? undefined : octet
   }
 
@@ -175,7 +175,7 @@ export class RequestBody implements WatchedBody {
     return !this.awaitsContinue && this.decoder.remaining <= this.#limits.discardBytesMax
   }
 
-  /** After the client's FIN, with `unreadBytes` left to read: whether the body is already known to be truncated. */
+  /** Whether the body is certain to be truncated, given that the client has sent FIN and `unreadBytes` remain. */
   isCutShort(unreadBytes: number): boolean {
     if (this.isComplete) return false
     if (this.decoder.framing === Framing.LENGTH) return this.decoder.remaining > unreadBytes

@@ -1,12 +1,12 @@
 import type { TakePiece } from '../exchanges/body-reader.ts'
 import type { Outcome } from './outcome.ts'
 
-/** A request's head: cheap views over the scanned text. Stays valid for as long as it is referenced. */
+/** The request line and headers, as views of the parsed text. The object stays valid after the request has ended. */
 export interface RequestHead {
   readonly method: string
-  /** As sent: origin-form, absolute-form or `*`; HTTP/2's `:path`. */
+  /** The request target as sent: origin-form, absolute-form or `*`. For HTTP/2 it is `:path`. */
   readonly target: string
-  /** Begins with `/` (or is `*`); never decoded or normalised. */
+  /** The path, which starts with `/` or is `*`. It is neither decoded nor normalized. */
   readonly path: string
   /** The text after the first `?`, or null if there is none. */
   readonly query: string | null
@@ -18,12 +18,12 @@ export interface RequestHead {
   readonly bodyKind: 'none' | 'length' | 'chunked'
   /** The declared body length in octets: 0 without a body, -1 for a chunked body. */
   readonly contentLength: number
-  /** Asks for a protocol upgrade that may be tunnelled (never h2c): Upgrade, or an extended CONNECT of HTTP/2. */
+  /** Whether the request asks for a tunnel, by `Upgrade` (except h2c) or by an HTTP/2 extended CONNECT. */
   readonly isUpgrade: boolean
   readonly expectsContinue: boolean
   /** The number of header fields. Each occurrence of a repeated field counts. */
   readonly fieldCount: number
-  /** Value of a field by lower-case name; repeated fields are joined with `, ` (cookies with `; `). */
+  /** Returns the value of a header. Repeated headers are joined with `, ` (cookies with `; `). */
   get(lowerName: string): string | undefined
   has(lowerName: string): boolean
   /**
@@ -42,21 +42,24 @@ export type BackendProtocol = 'http' | 'https' | 'h2' | 'h2c'
 
 /** Where and how one request is forwarded. */
 export interface ForwardTarget {
-  /** `http` when absent. */
+  /** Defaults to `http`. */
   readonly protocol?: BackendProtocol
-  /** IPv4, IPv6 (without brackets) or a name. */
+  /** An IPv4 address, an IPv6 address without brackets, or a host name. */
   readonly host: string
   readonly port: number
   /** The path and query that replace the client's. Only visible ASCII without spaces is allowed. */
   readonly requestTarget?: string | undefined
-  /** Lines made by `renderHeader`, appended to the request's head. */
+  /** Additional request header lines, created with `renderHeader`. */
   readonly extraRequestHead: string
   /** Replaces the value of one field (lower-case name) of a request that arrived over HTTP/2. */
   readonly changedRequestField?: { readonly name: string; readonly value: string } | undefined
-  /** Lines made by `renderHeader`, appended to the response's head. */
+  /** Additional response header lines, created with `renderHeader`. */
   readonly extraResponseHead: string
   readonly connectTimeoutMs: number
-  /** From the last request byte sent to the response head. For this and the idle time-outs, `Infinity` means no limit. */
+  /**
+   * The timeout from the last request byte sent to the response headers. For this and the idle timeouts, `Infinity`
+   * means no limit.
+   */
   readonly responseTimeoutMs: number
   /** The idle timeout while a body streams in either direction. */
   readonly streamIdleTimeoutMs: number
@@ -68,9 +71,9 @@ export interface ForwardTarget {
   /** The idle timeout of an upgraded connection. Defaults to `streamIdleTimeoutMs`. */
   readonly tunnelIdleTimeoutMs?: number
   /**
-   * The longest wait for `onBackendFree`. If it is set, the engine also waits after its own time-outs, and for HTTP/2
-   * backends. If it is absent, the engine waits only for HTTP/1.1 backends whose client or owner gave up, at most
-   * `responseTimeoutMs`.
+   * The longest wait for `onBackendFree`. If set, the engine also waits after its own timeouts, and for HTTP/2
+   * backends. If absent, it waits only for HTTP/1.1 backends after the client or the caller cancelled the request, for
+   * at most `responseTimeoutMs`.
    */
   readonly abandonedTimeoutMs?: number
   /**
@@ -82,9 +85,9 @@ export interface ForwardTarget {
   onConnected?(): void
   /** Called about every ten seconds while body bytes flow to or from the backend, to show that it is not stuck. */
   onProgress?(): void
-  /** Called at most once a second or so while bytes pass through an upgraded connection. */
+  /** Called at most about once per second while data flows through an upgraded connection. */
   onTunnelTraffic?(): void
-  /** Called with the final status (not 1xx, but 101) before the head goes to the client. */
+  /** Called with the final status (or 101) before the response headers are sent to the client. */
   onResponseHead?(status: number, get: HeaderGetter, fieldCount: number): void
   /**
    * Returns header lines that depend on the response. Called right after `onResponseHead`. The lines are added to
@@ -113,13 +116,13 @@ export interface OwnResponse {
   readonly status: number
   /** The engine sets the framing fields, `connection` and `date` itself, and rejects them here. */
   readonly headers: readonly (readonly [name: string, value: string])[]
-  /** Strings are sent as UTF-8. Not sent for HEAD, 204 and 304. */
+  /** The response body. Strings are sent as UTF-8. The body is omitted for HEAD, 204 and 304. */
   readonly body?: string | Uint8Array
 }
 
 /** The writing end of `respondStream`. */
 export interface StreamWriter {
-  /** Sends one piece. If it returns false, wait for `onDrain`. Does nothing once the response is closed. */
+  /** Sends part of the body. If it returns false, wait for `onDrain`. Does nothing once the response is closed. */
   write(piece: string | Uint8Array): boolean
   /** Ends the response cleanly. */
   end(): void
@@ -140,15 +143,15 @@ export interface Exchange {
   /** The remote address of the socket. */
   readonly remoteAddress: string
   readonly localPort: number
-  /** The client's connection to this engine is encrypted. */
+  /** Whether the client's connection to the proxy is encrypted. */
   readonly isSecure: boolean
-  /** The request has fields that the header policy withholds (`HeaderPolicy.withholdRequest`). */
+  /** Whether the request has headers that are listed in `HeaderPolicy.withholdRequest`. */
   readonly hasWithheldFields: boolean
-  /** `Clock.nowMs` when the head was complete. */
+  /** The time (`Clock.nowMs`) at which the request headers were complete. */
   readonly arrivedAtMs: number
-  /** True once the exchange is over: answered, aborted or its client gone. */
+  /** True once the response is complete, the exchange was aborted, or the client has disconnected. */
   readonly isFinished: boolean
-  /** Starts synchronously: with a pooled connection the head is written in this turn of the event loop. */
+  /** Forwards the request to a backend. With a pooled connection, the headers are written in this event loop turn. */
   forward(target: ForwardTarget): void
   respond(response: OwnResponse): void
   /** Starts a streamed response. It is chunked, or delimited by the close for HTTP/1.0. */
@@ -157,7 +160,7 @@ export interface Exchange {
    * Reads the whole request body.
    *
    * @throws {WaiterError} WTR_BODY_TOO_LARGE (413), WTR_CLIENT_GONE, WTR_BODY_TIMEOUT (408), WTR_BODY_MALFORMED (400);
-   * after the first and third the owner still answers
+   * after WTR_BODY_TOO_LARGE and WTR_BODY_TIMEOUT the caller must still respond
    */
   readBody(limitBytes: number): Promise<Uint8Array>
   /**
@@ -176,8 +179,8 @@ export interface Exchange {
    */
   peekBody(callback: (octet: number | undefined) => void): void
   /**
-   * Called once if the client vanishes before the exchange is over, also while it is merely queued. When a forward is
-   * in progress its `onOutcome` is called first (`client-gone`).
+   * Called once if the client disconnects before the exchange ends, even while the request is queued. If a forward is
+   * in progress, its `onOutcome` is called first with `client-gone`.
    */
   onClientGone: (() => void) | null
   /** Closes the client's connection (over HTTP/2, its stream) without a response. */

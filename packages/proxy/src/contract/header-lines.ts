@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 
 const NAME_PATTERN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
-// Code units above 0xff would be cut to their low byte on the wire and could turn into CR or LF.
+// Matches a valid header value. Code units above 0xff would be truncated to one byte and could become CR or LF.
 const VALUE_PATTERN = /^(?:[\x21-\x7e\x80-\xff](?:[\t\x20-\x7e\x80-\xff]*[\x21-\x7e\x80-\xff])?)?$/
 
 /** True for an RFC 9110 token. */
@@ -15,9 +15,9 @@ export function isValidHeaderValue(value: string): boolean {
 }
 
 /**
- * One head line, `name: value\r\n`, for `extraRequestHead` and `extraResponseHead`.
+ * Renders one header line, `name: value\r\n`, for `extraRequestHead` and `extraResponseHead`.
  *
- * @throws {WaiterError} WTR_BAD_HEADER when name or value could break out of its line
+ * @throws {WaiterError} WTR_BAD_HEADER if the name or value could inject another header line
  */
 export function renderHeader(name: string, value: string): string {
   if (!isValidHeaderName(name)) throw badHeader(`header name ${JSON.stringify(name.slice(0, 80))} is not a token`, name)

@@ -4,11 +4,11 @@ export interface ProxyLimits {
   readonly headBytesMax: number
   /** The number of fields in a request head. More get 431. All cookies of an HTTP/2 request count as one. */
   readonly headFieldsMax: number
-  /** Fields in the head of a response. */
+  /** The maximum number of response headers. */
   readonly responseFieldsMax: number
   /** The length of the request target. Longer ones get 414. */
   readonly targetBytesMax: number
-  /** Trailer section of a chunked message. */
+  /** The maximum size of the trailers of a chunked message. */
   readonly trailerBytesMax: number
   /** The time from the first byte of a head to its end. Slower requests get 408, which defeats slow-header attacks. */
   readonly headTimeoutMs: number
@@ -25,14 +25,13 @@ export interface ProxyLimits {
    */
   readonly grpcBodyIdleTimeoutMs: number
   /**
-   * The lowest rate of a request body, measured over `bodyRateWindowMs`; below it 408. It is enforced only if the owner sets
-   * one of the two. A window that ends while the backend does not take the body does not count.
+   * The minimum upload rate of a request body, measured over `bodyRateWindowMs`. Slower requests get 408. The rate is
+   * enforced only if one of the two limits is set explicitly. A window is ignored if it ends while the backend is not
+   * reading the body.
    */
   readonly bodyBytesPerSecondMin: number
   readonly bodyRateWindowMs: number
-  /**
-   * Bytes kept for a request that is not being read yet (queued body, pipelined requests) before the socket is paused.
-   */
+  /** The input buffered for a queued body or pipelined requests. Above this size the socket is paused. */
   readonly clientInputBytesMax: number
   /** An unread request body up to this size is discarded to keep the connection. A larger one closes the connection. */
   readonly discardBytesMax: number
@@ -41,9 +40,9 @@ export interface ProxyLimits {
    * to 15 times while the client keeps sending.
    */
   readonly lingerTimeoutMs: number
-  /** Unsent bytes toward one socket above which the other side is paused. */
+  /** The maximum of unsent bytes for one socket. Above it, reading from the other side is paused. */
   readonly writeBufferBytesMax: number
-  /** Unsent bytes of a `respondStream` writer above which the client counts as stalled and is cut. */
+  /** The maximum of unsent bytes for a `respondStream` writer. Above it, the client is disconnected as stalled. */
   readonly streamBufferBytesMax: number
   /** The time allowed from accepting a connection to the end of its TLS handshake. */
   readonly handshakeTimeoutMs: number
@@ -59,21 +58,24 @@ export interface ProxyLimits {
    * Concurrent requests on one HTTP/2 connection, even if the backend allows more. Further ones open a new connection.
    */
   readonly upstreamStreamsPerConnectionMax: number
-  /** HTTP/2 connections to one backend; beyond it requests wait, at most their connect time-out. */
+  /** The maximum number of HTTP/2 connections per backend. Further requests wait, up to their connect timeout. */
   readonly upstreamHttp2PerTargetMax: number
   /** The idle timeout of HTTP/2 connections to backends. */
   readonly upstreamHttp2IdleTimeoutMs: number
-  /** Unsent bytes of one request or response with HTTP/2 on either side, above which its source is paused. */
+  /** The maximum of unsent bytes per request or response if either side uses HTTP/2. Above it, the sender is paused. */
   readonly relayBufferBytesMax: number
   /** A WebSocket older than this is closed with a close frame. */
   readonly webSocketAgeMsMax: number
-  /** How long the ends of a WebSocket may take to answer our close frame. */
+  /** How long the client and the backend may take to reply to the proxy's WebSocket close frame. */
   readonly webSocketCloseTimeoutMs: number
   /** The number of 1xx responses relayed for one request. A backend that sends more is treated as broken. */
   readonly interimResponsesMax: number
   /** The interval of the probes that detect whether a half-closed client is still connected. */
   readonly halfCloseProbeMs: number
-  /** TCP keep-alive probes a client after this silence, in whole seconds. Eight unanswered probes, 5 s apart, cut it. */
+  /**
+   * The idle time before TCP keep-alive probes start, rounded to seconds. The connection is closed after eight
+   * unanswered probes, 5 s apart.
+   */
   readonly clientKeepAliveMs: number
   /**
    * Time between checks for clients that acknowledge no data. Such a client is disconnected after two to three checks.
@@ -87,7 +89,7 @@ const KIB = 1024
 export const DEFAULT_LIMITS: ProxyLimits = {
   headBytesMax: 64 * KIB,
   headFieldsMax: 100,
-  // nginx has no such limit. The size of a head is limited anyway; this limits the cost of a field lookup.
+  // nginx has no such limit. The total header size is already limited; this bounds the cost of a header lookup.
   responseFieldsMax: 1_000,
   targetBytesMax: 8 * KIB,
   trailerBytesMax: 8 * KIB,
@@ -116,14 +118,15 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   webSocketCloseTimeoutMs: 2_000,
   interimResponsesMax: 64,
   halfCloseProbeMs: 250,
-  // In the worst case a heartbeat comes just before the last probe, so both times add up: 55 s + 45 s.
+  // In the worst case a heartbeat is sent just before the last keep-alive probe, so detecting a dead client takes the
+  // sum of both timeouts: 55 s + 45 s.
   clientKeepAliveMs: 15_000,
   clientAckCheckMs: 15_000,
 }
 
 /**
- * Fills in the defaults. The minimum rate of request bodies becomes 0 unless the owner has chosen it or its window.
- * Values that merely come with a copy of `DEFAULT_LIMITS` do not count as chosen.
+ * Fills in the defaults. The minimum upload rate is disabled unless the caller sets it or its window explicitly. Values
+ * copied from `DEFAULT_LIMITS` do not count as explicit.
  */
 export function resolveLimits(given: Partial<ProxyLimits> = {}): ProxyLimits {
   const isCopy = Object.keys(DEFAULT_LIMITS).every(name => name in given)

@@ -11,14 +11,14 @@ export type NotSentReason = 'refused' | 'connect-timeout' | 'connect-error' | 's
 
 /** Why an exchange failed while the client had not yet seen a response head. */
 export type FailureReason =
-  | 'closed' // the backend closed before a whole response head
-  | 'reset' // the connection broke with an error
-  | 'gone-away' // HTTP/2: dropped unprocessed (GOAWAY), but too much of the body was sent to retry it
-  | 'malformed-response' // the head breaks a rule of the README's list
-  | 'unexpected-upgrade' // 101 without an upgrade request
+  | 'closed' // The backend closed before the response headers were complete.
+  | 'reset' // The connection failed with an error.
+  | 'gone-away' // HTTP/2 GOAWAY: unprocessed, but too much of the body was sent for a retry.
+  | 'malformed-response' // The response headers break a rule that the README lists.
+  | 'unexpected-upgrade' // The backend sent 101 without an upgrade request.
   | 'request-stalled' // the backend stopped reading the request body (streamIdleTimeoutMs)
 
-/** The response is no longer needed, but the backend may still be working on it. */
+/** Marks an outcome after which the backend may still be working on a response that is no longer needed. */
 interface Abandoned {
   /** The backend is still busy, and `onBackendFree` will be called once. Set only for targets with that method. */
   readonly isBackendBusy?: true
@@ -32,8 +32,8 @@ interface Abandoned {
  */
 export type Outcome =
   /**
-   * Response (or, with status 101, tunnel) relayed to its end. Bytes are those on the wire, heads included; over HTTP/2
-   * those of names, values and bodies.
+   * The response, or the tunnel for status 101, was relayed completely. The byte counts are wire bytes, including
+   * headers. For HTTP/2 they count header names, header values and bodies.
    */
   | {
       readonly kind: 'completed'
@@ -46,8 +46,9 @@ export type Outcome =
   /** No byte reached a backend, so any method is safe to retry. `code` is the system error, such as ECONNREFUSED. */
   | { readonly kind: 'not-sent'; readonly reason: NotSentReason; readonly code: string }
   /**
-   * `retryable`: `forward()` may be called once more, with `isRepeated`. The method is idempotent, the body is untouched, not a
-   * byte of a response came, and the request has not been repeated before.
+   * The exchange failed before the response headers. If `retryable` is set, `forward()` may be called once more with
+   * `isRepeated`: the method is idempotent, the body is unread, no response byte has arrived, and the request has not
+   * been retried yet.
    */
   | ({
       readonly kind: 'failed-before-response'
@@ -55,14 +56,16 @@ export type Outcome =
       readonly detail: string
       readonly retryable: boolean
     } & Abandoned)
-  /** No response head within `responseTimeoutMs` of the last request byte sent. */
+  /** No response headers arrived within `responseTimeoutMs` of the last request byte. */
   | ({ readonly kind: 'response-timeout' } & Abandoned)
   /** The response failed midway. The engine has already aborted it in a way that the client can detect. */
   | ({ readonly kind: 'failed-mid-response'; readonly status: number; readonly detail: string } & Abandoned)
   | ({ readonly kind: 'client-gone'; readonly phase: ClientPhase } & Abandoned)
-  /** The client neither sends nor reads. It got 408 if no response had begun, and was disconnected. */
+  /** The client stopped sending or reading, and was disconnected. It got 408 if no response had begun. */
   | ({ readonly kind: 'client-stalled'; readonly phase: ClientPhase } & Abandoned)
-  /** The request body broke the framing rules; answered 400 if no response had begun, and closed. */
+  /**
+   * The request body had invalid framing, so the connection was closed. The client got 400 if no response had begun.
+   */
   | ({ readonly kind: 'client-malformed'; readonly detail: string } & Abandoned)
   /** The owner called `abort()`, or the server was closed. */
   | ({ readonly kind: 'aborted' } & Abandoned)

@@ -76,6 +76,6 @@ function readOpenFilesMax(): number {
     const [, soft] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1')) ?? []
     return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft)
   } catch {
-    return Number.POSITIVE_INFINITY // another system than Linux
+    return Number.POSITIVE_INFINITY // /proc is available only on Linux.
   }
 }

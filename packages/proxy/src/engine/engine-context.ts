@@ -17,13 +17,13 @@ import type { ClientRoom } from './client-room.ts'
 /** The maximum size of one read. */
 const READ_BUFFER_BYTES = 64 * 1024
 const DATE_REFRESH_MS = 500
-/** Scanners kept for the next head; about 2 KiB each. */
+/** The maximum number of pooled header scanners. Each takes about 2 KiB. */
 const SPARE_SCANNERS_MAX = 1024
 
 /** The number of pseudo-header fields in a request: `:method`, `:scheme`, `:authority` and `:path`. */
 const PSEUDO_FIELDS_MAX = 4
 
-/** The state that all connections of one server share. Mutable on purpose: counters and the drain flag live here. */
+/** The mutable state that all connections of one server share, including the counters and the drain flag. */
 export class EngineContext {
   readonly limits: ProxyLimits
   /** The limits for response heads. */
@@ -46,7 +46,7 @@ export class EngineContext {
   readonly http2Clock: Http2Clock
   readonly http2ClientLimits: Http2Limits
   readonly http2UpstreamLimits: Http2Limits
-  /** All sockets read into this; code that keeps bytes past the read callback copies them. */
+  /** The read buffer of all sockets. Code that keeps bytes after the read callback must copy them. */
   readonly readBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES)
   /** Buffers for connections that stream long bodies. */
   readonly bulkBuffers: BulkBuffers = new BulkBuffers()
@@ -55,7 +55,7 @@ export class EngineContext {
   /** Set if writes to plain sockets can bypass Node's streams. See `findDirectWrites`. */
   directWrites: WriteRequestConstructor | null = null
   isDraining = false
-  /** Every HTTP/1 response ends its connection. */
+  /** If set, every HTTP/1 connection is closed after its current response. */
   refusesKeepAlive = false
   activeExchanges = 0
   requestsTotal = 0
@@ -96,7 +96,7 @@ export class EngineContext {
     this.onRefusal = options.onRefusal
   }
 
-  /** A scanner ready for a request head. */
+  /** Takes a request scanner from the pool, or creates one. */
   takeScanner(): HeadScanner {
     const spare = this.#spareScanners.pop()
     if (spare === undefined) return new HeadScanner('request', this.limits, this.policy.requestTable)
@@ -104,7 +104,7 @@ export class EngineContext {
     return spare
   }
 
-  /** Returns a scanner to the pool. Heads that it scanned stay valid, because they detect its next reset. */
+  /** Returns a scanner to the pool. Request heads that refer to it stay valid, because they detect when it is reset. */
   returnScanner(scanner: HeadScanner): void {
     if (this.#spareScanners.length < SPARE_SCANNERS_MAX) this.#spareScanners.push(scanner)
   }

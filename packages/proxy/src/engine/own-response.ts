@@ -4,7 +4,7 @@ import { renderHeader } from '../contract/header-lines.ts'
 import type { EngineContext } from './engine-context.ts'
 import { renderStatusLine } from '../h1/status-line.ts'
 
-/** Fields that frame a message: the engine renders them from what it knows. */
+/** The framing and connection headers, which only the engine may set. */
 const ENGINE_FIELDS = new Set(['content-length', 'transfer-encoding', 'connection', 'date', 'keep-alive', 'upgrade'])
 
 /** True for a field that the owner of an exchange may not set. */
@@ -16,16 +16,16 @@ export function isEngineField(lowerName: string): boolean {
 export interface OwnHead {
   readonly status: number
   readonly headers: readonly (readonly [name: string, value: string])[]
-  /** Rendered `content-length` or `transfer-encoding` line, or nothing. */
+  /** The rendered `content-length` or `transfer-encoding` line, or an empty string. */
   readonly framing: string
-  /** Rendered `connection` line, or nothing. */
+  /** The rendered `connection` line, or an empty string. */
   readonly connection: string
 }
 
 /**
  * Renders the head of a response that the proxy generates.
  *
- * @throws {WaiterError} WTR_BAD_HEADER on a field that could break out of its line or that belongs to the engine
+ * @throws {WaiterError} WTR_BAD_HEADER if a header could inject another line, or is reserved for the engine
  */
 export function renderOwnHead(context: EngineContext, head: OwnHead): string {
   const { status } = head

@@ -21,11 +21,12 @@ interface Suspect extends Unacknowledged {
 type Context = Pick<EngineContext, 'wheel' | 'log' | 'limits'>
 
 /**
- * Disconnects clients that have lost their network while data is on its way to them.
+ * Disconnects clients that have lost their network while data sent to them is unacknowledged.
  *
- * TCP keep-alive probes only a connection without such data. With a heartbeat, Linux retransmits for 15 minutes, and
- * Node cannot set `TCP_USER_TIMEOUT`. So this class looks at the kernel's retransmission counters. It reads them only
- * while some request has lasted from one check to the next. A slow or silent client still acknowledges, and stays.
+ * TCP keep-alive covers only connections without unacknowledged data. If a response sends heartbeats, Linux retransmits
+ * for 15 minutes, and Node cannot set `TCP_USER_TIMEOUT`. So this class reads the kernel's retransmission counters, but
+ * only while some request has lasted for a whole check interval. A slow or idle client still sends ACKs, so it stays
+ * connected.
  */
 export class VanishedClients {
   readonly #context: Context
@@ -53,7 +54,7 @@ export class VanishedClients {
     if (!this.#timer.isArmed) this.#timer.arm(this.#context.limits.clientAckCheckMs)
   }
 
-  /** Call it when the last client has gone, so that an idle server has no timer. */
+  /** Stops the periodic check. Call it when the last client has disconnected, so that an idle server has no timer. */
   stop(): void {
     this.#timer.release()
   }

@@ -18,7 +18,7 @@ const NO_BODY = Buffer.alloc(0)
 /** A response with a body up to this size is written as one string. */
 const TEXT_BODY_BYTES_MAX = 8 * 1024
 
-/** Our own pieces are written as whole chunks. */
+/** The chunk state of a streamed local response, which always writes whole chunks. */
 const WHOLE_CHUNKS = { isBetweenChunks: true }
 
 /** The exchange of an HTTP/1.x client. */
@@ -213,7 +213,7 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     this.#relay?.drainTunnel()
   }
 
-  /** Reserves the exchange for a response of the proxy. Returns false if it is too late for one. */
+  /** Reserves the exchange for a response that the proxy generates. Returns false if it is too late for one. */
   #claim(): boolean {
     if (this.isFinished || this.#stream !== null) return false
     if (this.#relay !== null) {
@@ -237,7 +237,7 @@ function toBytes(body: string | Uint8Array | undefined): Buffer {
   return typeof body === 'string' ? Buffer.from(body, 'utf8') : Buffer.from(body.buffer, body.byteOffset, body.length)
 }
 
-/** @param isChunked false for HTTP/1.0: plain bytes until close */
+/** @param isChunked false for HTTP/1.0, where the body is unframed and ends when the connection closes */
 function piecesOf(client: ClientConnection, isChunked: boolean, isBodyless: boolean): PieceSink {
   return {
     get writableLength() {

@@ -2,14 +2,14 @@ import type { Exchange, RequestHead } from '../contract/exchange.ts'
 
 const ALLOWED = 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS'
 
-/** An exchange before its owner has seen it. */
+/** A new exchange that has not yet been passed to `onExchange`. */
 export interface FreshExchange extends Exchange {
   readonly head: RequestHead & { replaceField(lowerName: string, value: string): void }
 }
 
 /**
- * RFC 9110 §7.6.2: a proxy counts `Max-Forwards` down, and at 0 answers instead of the backend. TRACE is then refused,
- * since its response would show what other proxies have added.
+ * Decrements `Max-Forwards`, and responds instead of the backend if it is 0 (RFC 9110 §7.6.2). TRACE is then rejected,
+ * because its response would reveal the headers that other proxies have added.
  *
  * @returns false when the exchange has been answered
  */

@@ -9,13 +9,12 @@ export interface PieceSink {
   endPieces(): void
 }
 
-/** The options of a piece writer. */
 export interface PieceWriterOptions {
   readonly sink: PieceSink
   /** True for HEAD, 204 and 304, whose responses have no body. */
   readonly isBodyless: boolean
   readonly bufferBytesMax: number
-  /** The response ended cleanly. */
+  /** Called when the response has ended normally. */
   readonly onEnd: () => void
   /** Called if the client stops reading. */
   readonly onStalled: () => void
@@ -63,7 +62,7 @@ export class PieceWriter implements StreamWriter {
     this.onDrain?.()
   }
 
-  /** The client is gone. */
+  /** Called when the client has disconnected. */
   gone(): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -25,14 +25,13 @@ const SEMICOLON = 0x3b
 const CHUNK_SIZE_DIGITS_MAX = 8
 /** The digits of a chunk size in a response, including leading zeros. */
 const RESPONSE_SIZE_DIGITS_MAX = 64
-/** Up to this size, one more hex digit still gives an exact number. */
+/** The largest chunk size to which another hex digit can be appended without losing precision. */
 const RESPONSE_CHUNK_BYTES_MAX = 2 ** 48
 /**
- * The extension bytes of one whole body. Extensions are unused in practice, and unlimited ones can exhaust a proxy's
- * CPU.
+ * The limit on chunk extension bytes per body. Extensions are unused in practice, and could exhaust the proxy's CPU.
  */
 const CHUNK_EXTENSION_BYTES_MAX = 4096
-/** Extension bytes of one chunk of a response. */
+/** The limit on extension bytes per chunk of a response. */
 const RESPONSE_EXTENSION_BYTES_MAX = 16 * 1024
 const NO_BYTES = Buffer.alloc(0)
 const CR_ALONE = Buffer.from([CR])
@@ -43,7 +42,7 @@ const NOBODY: RangeSink = () => undefined
 
 /** The options of a decoder, apart from its limits. */
 export interface BodyDecoderOptions {
-  /** Receives the earlier raw ranges of a call if bytes between the ranges are dropped. */
+  /** Receives the raw bytes that precede a dropped range, such as a chunk extension, within one `decode` call. */
   readonly relay?: RangeSink
   /** The field codes for trailers. It is set only for responses, which are parsed more leniently. */
   readonly responseTable?: FieldTable
@@ -77,7 +76,7 @@ export class BodyDecoder {
   #trailerRepair: HeadRepair | null = null
   isComplete = true
   hasRelayedEnd = false
-  /** Offsets in the last `decode` call's array between which bytes may be relayed raw. */
+  /** The range of the last `decode` call's input that may be relayed unchanged. */
   rawStart = 0
   rawEnd = 0
   /** Non-empty when the framing is broken; the body is then unusable. */
@@ -94,7 +93,7 @@ export class BodyDecoder {
     return this.#framing
   }
 
-  /** A chunk size comes next. */
+  /** Whether the next input byte starts a chunk size. */
   get isBetweenChunks(): boolean {
     return this.#framing === Framing.CHUNKED && this.#phase === SIZE_FIRST && !this.isComplete
   }
@@ -148,7 +147,7 @@ export class BodyDecoder {
     return stop
   }
 
-  /** Name, value and code of each trailer field; empty when there are none. */
+  /** Calls `callback` with the name, value and code of each trailer field. */
   forEachTrailer(callback: (name: string, value: string, code: number) => void): void {
     const scanner = this.#trailerScanner
     if (scanner === null) return
@@ -292,7 +291,7 @@ export class BodyDecoder {
     if (this.#isRaw) this.#relay(CR_ALONE, 0, 1)
   }
 
-  /** Ends the raw range here if it is still open. By default the next range begins here. */
+  /** Relays the raw bytes up to `pos`, unless they are being omitted, and starts the next raw range at `pos`. */
   #relayUpTo(bytes: Buffer, pos: number): void {
     if (this.#isRaw && !this.#isOmitting() && pos > this.rawStart) this.#relay(bytes, this.rawStart, pos)
     this.rawStart = pos

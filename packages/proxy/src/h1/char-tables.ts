@@ -1,17 +1,17 @@
 const TOKEN_PUNCTUATION = "!#$%&'*+-.^_`|~"
 const HOST_PUNCTUATION = "-._~!$&'()*+,;=%"
 
-/** 1 for bytes of a token (RFC 9110 §5.6.2). */
+/** A lookup table with 1 for each byte allowed in a token (RFC 9110 §5.6.2). */
 export const IS_TOKEN: Uint8Array = table(byte => isAlphanumeric(byte) || hasChar(TOKEN_PUNCTUATION, byte))
-/** 1 for bytes of a field value: VCHAR, obs-text, SP and HTAB. */
+/** A lookup table with 1 for each byte allowed in a field value: VCHAR, obs-text, SP and HTAB. */
 export const IS_VALUE: Uint8Array = table(byte => byte === 9 || (byte >= 0x20 && byte !== 0x7f))
-/** 1 for bytes of a request target: VCHAR without `#` (a fragment never travels). */
+/** A lookup table with 1 for each byte allowed in a request target: VCHAR except `#`, since fragments are not sent. */
 export const IS_TARGET: Uint8Array = table(byte => byte > 0x20 && byte < 0x7f && byte !== 0x23)
-/** 1 for bytes of a registered name or IPv4 address in Host. */
+/** A lookup table with 1 for each byte allowed in a host name or IPv4 address. */
 export const IS_HOST: Uint8Array = table(byte => isAlphanumeric(byte) || hasChar(HOST_PUNCTUATION, byte))
-/** 1 for bytes inside the brackets of an IPv6 literal. */
+/** A lookup table with 1 for each byte allowed inside the brackets of an IPv6 literal. */
 export const IS_IPV6: Uint8Array = table(byte => isHex(byte) || byte === 0x3a || byte === 0x2e)
-/** Lower-case of ASCII letters; other bytes as they are. */
+/** Maps ASCII letters to lower case, and leaves other bytes unchanged. */
 export const TO_LOWER: Uint8Array = Uint8Array.from({ length: 256 }, (_, byte) =>
   byte >= 0x41 && byte <= 0x5a ? byte + 32 : byte,
 )

@@ -2,7 +2,7 @@ import { type CookieTest, createCookieTest } from '@waiter/base'
 import type { HeaderPolicy } from '../contract/header-policy.ts'
 import { FieldCode, FieldTable } from './field-table.ts'
 
-/** A header policy in the form the wire code reads: two name tables and the rewriters they point to. */
+/** A header policy compiled for fast lookup: two tables of header names, and the rewrite functions they refer to. */
 export interface CompiledPolicy {
   readonly requestTable: FieldTable
   readonly responseTable: FieldTable
@@ -11,7 +11,7 @@ export interface CompiledPolicy {
   readonly isDroppedCookie: CookieTest
 }
 
-/** Rewriter indices share a byte with the codes below `REWRITE`. */
+/** A rewriter's index is stored as `FieldCode.REWRITE + index`, which must fit in one byte. */
 const REWRITERS_MAX = 128
 
 const FRAMING: readonly (readonly [string, number])[] = [
@@ -24,7 +24,7 @@ const FRAMING: readonly (readonly [string, number])[] = [
 const HOP_BY_HOP = ['keep-alive', 'proxy-connection', 'http2-settings']
 const REQUEST_HOP_BY_HOP = [...HOP_BY_HOP, 'te', 'trailer', 'trailers', 'proxy-authenticate', 'proxy-authorization']
 
-/** Compiles once per server. Fields that frame the message cannot be overruled by a policy. */
+/** Compiles a header policy, once per server. A policy cannot override the handling of framing headers. */
 export function compilePolicy(policy: HeaderPolicy): CompiledPolicy {
   const rewriters = Object.entries(policy.rewriteRequest ?? {})
   if (rewriters.length > REWRITERS_MAX) throw new RangeError(`more than ${REWRITERS_MAX} header rewriters`)

@@ -10,10 +10,10 @@ export const FieldCode = {
   UPGRADE: 5,
   EXPECT: 6,
   SET_COOKIE: 7,
-  /** Not forwarded: hop-by-hop, or the owner's policy says so. */
+  /** The field is not forwarded, because it is hop-by-hop or the header policy drops it. */
   DROP: 8,
   EXPECT_DROP: 9,
-  /** Forwarded only if the owner puts it back. */
+  /** The field is forwarded only if the caller adds it to `extraRequestHead`. */
   WITHHELD: 10,
   REWRITE: 16,
 } as const
@@ -39,7 +39,7 @@ export class FieldTable {
   readonly #codeByName = new Map<string, number>()
   readonly #prefixesByFirst: (Entry[] | undefined)[] = new Array<Entry[] | undefined>(256).fill(undefined)
 
-  /** Exact names win over prefixes; of equal names the first wins. */
+  /** Exact names take precedence over prefixes. If a name is listed twice, the first entry is used. */
   constructor(names: Iterable<readonly [string, number]>, prefixes: Iterable<readonly [string, number]>) {
     const seen = new Set<string>()
     for (const [name, code] of names) {

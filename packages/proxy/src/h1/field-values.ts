@@ -1,10 +1,10 @@
 import { IS_HOST, IS_IPV6 } from './char-tables.ts'
 
-/** Longest content length: 15 digits stay exact in a double. */
+/** The maximum length of a Content-Length value. A double represents 15 digits exactly. */
 const CONTENT_LENGTH_DIGITS_MAX = 15
 const PORT_DIGITS_MAX = 5
 
-/** The number a Content-Length value stands for, or -1 unless it is 1 to 15 digits and nothing else. */
+/** Parses a Content-Length value. Returns -1 unless it consists of 1 to 15 digits. */
 export function parseContentLength(text: string, start: number, end: number): number {
   if (end === start || end - start > CONTENT_LENGTH_DIGITS_MAX) return -1
   let length = 0
@@ -43,7 +43,7 @@ function isBlank(code: number): boolean {
   return code === 0x20 || code === 0x09
 }
 
-/** Lower-case members of a comma-separated list, blanks trimmed, empty members skipped. */
+/** Splits a comma-separated list into trimmed, lower-case members, and skips empty ones. */
 export function listMembers(value: string): string[] {
   const members: string[] = []
   for (const part of value.split(',')) {
@@ -63,7 +63,7 @@ export function readExpectation(value: string): Expectation {
   return members.every(member => member === '100-continue') ? 'continue' : 'unknown'
 }
 
-/** Do two valid authorities name the same host and port? The scheme's own port may be left out. */
+/** Whether two valid authorities name the same host and port. The scheme's default port may be omitted. */
 export function isSameAuthority(one: string, other: string, isSecure: boolean): boolean {
   return one === other || normalizeAuthority(one, isSecure) === normalizeAuthority(other, isSecure)
 }
@@ -73,8 +73,8 @@ function normalizeAuthority(authority: string, isSecure: boolean): string {
 }
 
 /**
- * Length of the host part of a valid `host[:port]`, or -1 when the value is no valid authority (user info, blanks,
- * empty host, bad port, stray characters).
+ * Returns the length of the host in `host[:port]`, or -1 if the authority is invalid (user info, whitespace, empty
+ * host, bad port or illegal characters).
  */
 export function hostLengthOf(authority: string): number {
   const end = authority.length
@@ -98,7 +98,10 @@ export function hostLengthOf(authority: string): number {
   return hostLength
 }
 
-/** A target whose raw non-ASCII octets are percent-encoded, as browsers send them (Latin-1, one character per octet). */
+/**
+ * Percent-encodes the non-ASCII bytes of a request target, as browsers do. The input is Latin-1, one character per
+ * byte.
+ */
 export function encodeTarget(target: string): string {
   return target.replace(/[\x80-\xff]/g, char => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
 }

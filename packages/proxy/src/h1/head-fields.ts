@@ -3,7 +3,7 @@ import type { HeadScanner } from './head-scanner.ts'
 
 /** Returns the joined values of a field in a scanned head, or undefined. Cookies are joined according to RFC 6265. */
 export function findField(text: string, scanner: HeadScanner, lowerName: string): string | undefined {
-  // Most fields that are asked for are absent.
+  // Most lookups are for absent headers, so first check whether any name has this length.
   return (scanner.nameLengths & (1 << lowerName.length)) === 0 ? undefined : joinFields(text, scanner, lowerName)
 }
 
@@ -28,7 +28,7 @@ export interface ConnectionOptions {
   nominated: string[] | null
 }
 
-/** Adds one Connection field's value; the two usual values take the fast path. */
+/** Parses one Connection header into `options`. `keep-alive` and `close` take a fast path. */
 export function readConnectionOptions(text: string, start: number, end: number, options: ConnectionOptions): void {
   if (equalsLower(text, start, end, 'keep-alive')) {
     options.keepAlive = true
@@ -47,7 +47,7 @@ export function readConnectionOptions(text: string, start: number, end: number, 
   }
 }
 
-/** Marks fields that Connection nominates with `code`; the engine's own framing fields are exempt. */
+/** Assigns `code` to the headers that the Connection header lists, except for framing headers. */
 export function markNominated(
   text: string,
   scanner: HeadScanner,

@@ -1,7 +1,7 @@
 import { listMembers, trimBlanks } from './field-values.ts'
 import { Scan } from './head-scanner.ts'
 
-/** This many empty lines before a status line are skipped. Some servers write them after the previous body. */
+/** The maximum number of empty lines skipped before a status line. Some servers write them after the previous body. */
 const EMPTY_LINES_MAX = 4
 const LF = 0x0a
 const PROTOCOL = 'HTTP/'
@@ -25,7 +25,7 @@ export class HeadRepair {
   #fields: [name: string, value: string][] = []
   /** The number of octets consumed. It counts complete lines only, and covers the whole head at the end. */
   length = 0
-  /** The rule that the head breaks. */
+  /** Describes why the head is invalid. */
   error = ''
 
   /** @param hasStatusLine false for trailers */
@@ -137,7 +137,7 @@ export class HeadRepair {
   }
 }
 
-/** RFC 9110 §5.5: control characters become blanks. */
+/** Replaces control characters with spaces (RFC 9110 §5.5) and trims the value. */
 function clean(value: string): string {
   return trimBlanks(value.replace(CONTROL_CHARACTERS, ' '))
 }

@@ -7,7 +7,7 @@ export const Scan = { MORE: 0, DONE: 1, BAD: 2 } as const
 /** The kind of line that a scanner expects before the fields. */
 export type StartLine = 'request' | 'response' | 'none'
 
-/** Bounds of one head. */
+/** The size limits of a message head. */
 export interface HeadLimits {
   readonly headBytesMax: number
   readonly headFieldsMax: number
@@ -47,8 +47,8 @@ const RESPONSE_VERSION = [...'HTTP/1.x '].map(char => char.charCodeAt(0))
 const MINOR_AT = 7
 
 /**
- * Strict, resumable scanner of one message head (RFC 9112 §2–5). It never looks at a byte more than twice, so any
- * segmentation of the same bytes gives the same result in linear time.
+ * Strict, resumable scanner of one message head (RFC 9112 §2–5). It reads each byte at most twice, so it takes linear
+ * time. The result does not depend on how the input is split.
  *
  * `scan` is called with the same first byte (`base`) and a growing end. All results are offsets from `base`; they are
  * overwritten by the next head, which changes `generation`.
@@ -71,7 +71,7 @@ export class HeadScanner {
   headEnd = 0
   /** The offset of the start line, after any empty lines. */
   startOffset = 0
-  /** The target holds non-ASCII octets. */
+  /** Whether the request target contains non-ASCII bytes. */
   isTargetRaw = false
   /** Whether a value has a leading or trailing tab, which nginx treats as part of the value. */
   hasOuterTabs = false
@@ -81,7 +81,7 @@ export class HeadScanner {
   status = 0
   reasonStart = 0
   reasonEnd = 0
-  /** Why the head is bad, and the status to answer. */
+  /** The HTTP status and the message with which an invalid head is rejected. */
   errorStatus = 0
   errorMessage = ''
   generation = 0

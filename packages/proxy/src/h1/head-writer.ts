@@ -24,7 +24,7 @@ export function renderRequestHead(
   const { fields, codes, fieldCount, hasOuterTabs } = scanner
   const { text } = head
   let out = ''
-  // An ordinary request line is part of the first verbatim run.
+  // An ordinary request line is copied unchanged, in one slice with the headers that follow it.
   const isVerbatim =
     head.minorVersion === 1 &&
     target === undefined &&
@@ -75,8 +75,8 @@ export function renderRequestHead(
 }
 
 /**
- * The head to send to the client, without the final blank line: kept fields verbatim, then `extra`. Connection and
- * Transfer-Encoding are the caller's. Content-Length stays, except where a body is impossible.
+ * Renders the response head for the client, without the final blank line: the forwarded headers verbatim, then `extra`.
+ * The caller adds Connection and Transfer-Encoding. Content-Length is kept unless the status forbids a body.
  */
 export function renderResponseHead(head: ResponseHead, policy: CompiledPolicy, extra: string): string {
   const { fields, codes, fieldCount, minorVersion, reasonStart, reasonEnd, headEnd } = head.scanner

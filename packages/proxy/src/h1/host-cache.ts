@@ -1,15 +1,15 @@
 import { hostLengthOf } from './field-values.ts'
 
-/** A power of two. Hosts with the same hash replace each other. */
+/** The size of the cache, a power of two. Hosts with the same hash evict each other. */
 const ENTRIES = 256
 /** The longest DNS name with a port. Longer values are parsed every time. */
 const CACHED_CHARS_MAX = 260
 
 /** A valid Host field. */
 export interface ParsedHost {
-  /** As the client wrote it. */
+  /** The value exactly as the client sent it. */
   readonly authority: string
-  /** In lower case, without the port. */
+  /** The host in lower case, without the port. */
   readonly host: string
 }
 
@@ -27,7 +27,7 @@ export function parseHost(text: string, start: number, end: number): ParsedHost 
   for (let at = start; at < end; at++) index = (index * 31 + text.charCodeAt(at)) & (ENTRIES - 1)
   const cached = cache[index]!
   if (cached.authority.length === end - start && standsAt(text, start, cached.authority)) return cached
-  // A copy, because a slice would keep the whole head in memory.
+  // Copy the string, because a slice would keep the whole head in memory.
   const parsed = parse(Buffer.from(text.slice(start, end), 'latin1').toString('latin1'))
   if (parsed !== null) cache[index] = parsed
   return parsed

@@ -38,13 +38,13 @@ export class H1RequestHead implements RequestHead {
   isUpgrade = false
   upgradeProtocols = ''
   expectsContinue = false
-  /** The owner's policy drops Expect: the engine itself must send 100. */
+  /** Whether the engine must send `100 Continue` itself, because the header policy drops Expect. */
   mustContinueSelf = false
   /** Whether the head has a field that the policy withholds. */
   hasWithheldFields = false
-  /** The client wants the connection kept. */
+  /** Whether the client wants to keep the connection open. */
   keepAlive: boolean
-  /** Content-Length must be rendered again because its text is not canonical. */
+  /** Whether Content-Length must be rewritten because its text is not canonical. */
   rendersLength = false
   readonly minorVersion: number
   readonly #scanner: HeadScanner
@@ -135,7 +135,7 @@ export function readRequestHead(bytes: Buffer, base: number, scanner: HeadScanne
   if (connection.nominated !== null) {
     markNominated(head.text, scanner, connection.nominated, FieldCode.EXPECT, FieldCode.DROP)
   }
-  // h2c by upgrade is obsolete and a known smuggling vector: answered as an ordinary request instead.
+  // Upgrading to h2c is obsolete and allows request smuggling, so such a request is treated as an ordinary one.
   head.isUpgrade =
     connection.upgrade &&
     head.upgradeProtocols !== '' &&

@@ -11,7 +11,7 @@ import { latin1Of } from './latin1.ts'
 export class ResponseHead {
   readonly scanner: HeadScanner
   readonly #bytesMax: number
-  /** Only needed for a head that breaks a rule, which is rare. */
+  /** Created on demand, because invalid response heads are rare. */
   #repair: HeadRepair | null = null
   text = ''
   status = 0
@@ -30,7 +30,7 @@ export class ResponseHead {
   length = 0
   /** Why the last head is invalid and cannot be repaired. */
   error = ''
-  /** Looks a field up; bound, so that it can be handed out without a closure per response. */
+  /** Looks up a header. The function is bound once, so that no closure is created per response. */
   readonly get: HeaderGetter
 
   constructor(limits: HeadLimits, table: FieldTable) {
@@ -95,7 +95,7 @@ export class ResponseHead {
     if (connection.nominated !== null) {
       markNominated(this.text, scanner, connection.nominated, FieldCode.EXPECT, FieldCode.DROP)
     }
-    // RFC 9112 §6.1: a server that sends chunks in HTTP/1.0 may not know where they end.
+    // RFC 9112 §6.1: chunked framing in an HTTP/1.0 response is unreliable, so the connection is not reused.
     const isOld = scanner.minorVersion === 0
     this.keepAlive = !connection.close && (isOld ? connection.keepAlive && !this.isChunked : true)
     this.hasUpgrade = connection.upgrade && this.upgradeProtocol !== ''

@@ -1,4 +1,4 @@
-/** An `import` of this module would also load its WebSocket client, which takes 40 ms. */
+/** Importing `node:http` would also load its WebSocket client, which takes 40 ms. */
 const { STATUS_CODES } = process.getBuiltinModule('node:http')
 
 export function renderStatusLine(status: number): string {

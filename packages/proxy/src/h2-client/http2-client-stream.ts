@@ -14,7 +14,7 @@ const OWN_PIECE_BYTES = 64 * 1024
 
 const GRPC_UNAVAILABLE = new HeaderField('grpc-status', '14')
 
-/** Is notified if the client's stream ends prematurely. */
+/** Receives the events of a client's stream: reset, writability and server drain. */
 export interface ClientStreamOwner {
   onStreamReset(reset: StreamReset): void
   onStreamDrain(): void
@@ -70,7 +70,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     return this.stream.writableLength
   }
 
-  // The request.
+  // Request side.
 
   openBody(sink: RelayBodySink): void {
     this.#sink = sink
@@ -128,7 +128,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     if (this.stream.request!.expectsContinue && !this.isRequestComplete) this.writeInterim({ status: 100, fields: [] })
   }
 
-  // The response.
+  // Response side.
 
   writeInterim({ status, fields }: Pick<RelayResponse, 'status' | 'fields'>): void {
     if (status === 100) {
@@ -311,7 +311,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     else sink.onRequestStalled()
   }
 
-  /** The exchange is over, though bytes of it may still wait to be sent. */
+  /** Marks the exchange as finished. Some of its data may still be waiting to be sent. */
   #leave(): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -16,7 +16,7 @@ import { Http2ClientStream } from './http2-client-stream.ts'
 import { Http2Exchange, type Http2Peer } from './http2-exchange.ts'
 import { renderRefusalPage } from './own-fields.ts'
 
-/** Receives the streams of a client, and its end. */
+/** The server that receives a client's new streams and is notified when its connection closes. */
 export interface Http2ClientOwner {
   readonly context: EngineContext
   startHttp2Exchange(exchange: Http2Exchange): void
@@ -83,7 +83,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     return this.#clientSocket
   }
 
-  /** Lets streams finish and takes no new ones; WebSockets, which would not finish by themselves, are closed. */
+  /** Lets open streams finish and refuses new ones. Closes WebSockets, because they would never finish. */
   drain(): void {
     this.#connection.shutdown()
     for (const { handler } of this.#connection.streams) {
@@ -128,7 +128,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
 
   onRequest(stream: Http2Stream, isEnd: boolean): Http2StreamHandler {
     const exchange = new Http2Exchange(this.#owner.context, this, stream, isEnd)
-    // Set before the owner is called: it may answer or fail at once.
+    // Set the handler first, because `onExchange` may respond or fail synchronously.
     stream.handler = exchange.relayClient
     this.#owner.startHttp2Exchange(exchange)
     return exchange.relayClient

@@ -198,7 +198,7 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner {
     this.#relay?.drainTunnel()
   }
 
-  /** Reserves the exchange for a response of the proxy. Returns false if it is too late for one. */
+  /** Reserves the exchange for a response that the proxy generates. Returns false if it is too late for one. */
   #claim(): boolean {
     if (this.isFinished || this.#writer !== null) return false
     if (this.#relay !== null) {

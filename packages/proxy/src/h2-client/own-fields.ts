@@ -8,8 +8,8 @@ import { statusField } from '../relay/fields.ts'
 /**
  * Renders the head of a response that the proxy generates.
  *
- * @throws {WaiterError} WTR_BAD_HEADER on a field that belongs to the engine; one that HTTP/2 cannot carry is refused
- *   when it is sent
+ * @throws {WaiterError} WTR_BAD_HEADER if a header is reserved for the engine. Headers that are invalid in HTTP/2 are
+ * rejected later, when they are sent.
  */
 export function renderOwnFields(
   context: EngineContext,

@@ -38,9 +38,9 @@ export interface Http2ConnectionOwner {
   onRefused(status: number, detail: string): void
   /** Renders the content of a refusal. Without this method only the status is sent. */
   renderRefusal?(status: number, detail: string, head: Http2RequestHead): RefusalPage
-  /** The capacity for new streams has grown or has ended. Check `canRequest` (client role). */
+  /** Called when the capacity for new streams has grown or ended (client role). Check `canRequest`. */
   onCapacity(): void
-  /** Called once; after it nothing happens on the connection. */
+  /** Called once when the connection has closed. No other callback follows. */
   onClosed(end: Http2ConnectionEnd): void
 }
 
@@ -50,7 +50,6 @@ export interface RefusalPage {
   readonly body: Buffer
 }
 
-/** The options of a connection. */
 export interface Http2ConnectionOptions {
   readonly role: 'server' | 'client'
   readonly io: Http2Io
@@ -58,7 +57,7 @@ export interface Http2ConnectionOptions {
   readonly scheduler: TurnScheduler
   readonly owner: Http2ConnectionOwner
   readonly limits?: Partial<Http2Limits>
-  /** Announce RFC 8441 (server role). */
+  /** Whether to advertise extended CONNECT (RFC 8441) in the server role. */
   readonly allowsConnectProtocol?: boolean
 }
 
@@ -79,7 +78,7 @@ const NO_HANDLER: Http2StreamHandler = {
 }
 const Draining = { NO: 0, ANNOUNCED: 1, FINAL: 2 } as const
 
-/** One HTTP/2 connection, in either role: bytes in by `receive`, bytes out through the `Http2Io`. */
+/** One HTTP/2 connection, as client or server. Input is passed to `receive`, and output is written to the `Http2Io`. */
 export class Http2Connection implements InboundOwner, StreamHost {
   readonly role: 'server' | 'client'
   readonly limits: Http2Limits
@@ -150,12 +149,12 @@ export class Http2Connection implements InboundOwner, StreamHost {
     return this.#peer.initialWindowBytes
   }
 
-  /** Octets of request or response bodies that paused streams hold. */
+  /** The number of body bytes buffered in paused streams. */
   get heldBytes(): number {
     return this.#heldBytes
   }
 
-  /** The peer speaks RFC 8441 (client role). */
+  /** Whether the server supports extended CONNECT (RFC 8441). */
   get peerAllowsConnectProtocol(): boolean {
     return this.#peer.allowsConnectProtocol
   }
@@ -212,7 +211,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     if (!this.#isOver) this.outbound.drained()
   }
 
-  /** The transport ended (FIN, error, close). */
+  /** Called when the transport has ended with FIN, an error or a close. */
   transportClosed(detail: string): void {
     this.#timer.release()
     if (this.#isOver) return
@@ -221,7 +220,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
   }
 
   /**
-   * Opens a stream (client role), or null when `canRequest` is false.
+   * Opens a stream (client role). Returns null if `canRequest` is false.
    *
    * @throws {WaiterError} WTR_BAD_HEADER when a field breaks a rule; nothing was sent
    */
@@ -285,7 +284,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
       this.destroy('the peer takes no bytes')
       return
     }
-    // The owner of a request decides how long a server may leave its body unread.
+    // As a client, leave the timeout for an unread request body to the caller.
     if (this.role === 'client') return
     for (const stream of this.#streams.snapshot()) {
       const { sending } = stream
@@ -306,7 +305,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#io.destroy()
   }
 
-  // Callbacks from the receiving half.
+  // Callbacks from `Inbound`.
 
   streamOf(streamId: number): Http2Stream | undefined {
     return this.#streams.get(streamId)
@@ -445,7 +444,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#countReset()
   }
 
-  /** Handles a connection error: sends the reason, notifies every stream, and closes once the reason is sent. */
+  /** Handles a connection error: sends GOAWAY, notifies every stream, and closes once the frame is sent. */
   fail(code: number, detail: string): void {
     if (this.#isOver) return
     this.outbound.output.writeGoaway(this.#lastProcessedId, code, detail)
@@ -528,7 +527,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#countReset()
   }
 
-  /** Counts a reset that the peer provoked against the same limit as the resets that it sends. */
+  /** Counts a reset that the peer provoked toward the same rate limit as the resets that the peer sends. */
   #countReset(): void {
     if (this.role === 'server' && !this.allows('reset')) {
       this.fail(ErrorCode.ENHANCE_YOUR_CALM, 'too many streams reset')

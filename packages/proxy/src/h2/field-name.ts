@@ -25,7 +25,7 @@ export const Indexing = {
   INCREMENTAL: 0,
   /** The value nearly always differs, so indexing it would only evict other entries. */
   WITHOUT: 1,
-  /** Secret: no intermediary may index it either (RFC 7541 §7.1). */
+  /** The value is sensitive, so intermediaries must not index it either (RFC 7541 §7.1). */
   NEVER: 2,
 } as const
 
@@ -33,9 +33,9 @@ export const Indexing = {
 export interface FieldName {
   readonly kind: number
   readonly indexing: number
-  /** First static entry with the name, or 0. */
+  /** The index of the first static table entry with this name, or 0. */
   readonly staticIndex: number
-  /** Static entries of the name by value. */
+  /** Maps a value to the index of its static table entry for this name. */
   readonly staticIndexByValue: ReadonlyMap<string, number> | null
 }
 

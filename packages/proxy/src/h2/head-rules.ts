@@ -6,11 +6,11 @@ import { Http2RequestHead } from './request-head.ts'
 /** A parsed response head. */
 export interface Http2ResponseHead {
   readonly status: number
-  /** Announced by content-length, or -1. */
+  /** The value of content-length, or -1 if it is absent. */
   readonly contentLength: number
   /** Every field, `:status` first. */
   readonly fields: readonly HeaderField[]
-  /** The head is the whole message. */
+  /** Whether the HEADERS frame ended the stream, so that no body follows. */
   readonly isEnd: boolean
 }
 
@@ -20,20 +20,20 @@ export interface Http2ResponseHead {
 export interface HeadFault {
   readonly status: number
   readonly detail: string
-  /** The known part of a request that gets a response. */
+  /** The part of the request that could be parsed, for rendering the error response. */
   readonly head?: Http2RequestHead
 }
 
 /** The inputs of the request rules, apart from the fields. */
 export interface RequestRules {
   readonly targetBytesMax: number
-  /** Whether we announced RFC 8441. */
+  /** Whether we advertised extended CONNECT (RFC 8441). */
   readonly allowsConnectProtocol: boolean
-  /** HEADERS carried END_STREAM. */
+  /** Whether the HEADERS frame had END_STREAM set. */
   readonly isEnd: boolean
 }
 
-/** Reads a request head by RFC 9113 §8.2 and §8.3; everything malformed is refused, nothing is repaired. */
+/** Parses a request head according to RFC 9113 §8.2 and §8.3. A malformed head is rejected, not repaired. */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: one pass over the fields of every request
 export function readRequestHead(fields: readonly HeaderField[], rules: RequestRules): Http2RequestHead | HeadFault {
   const head = new Http2RequestHead(fields)

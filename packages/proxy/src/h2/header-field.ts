@@ -5,25 +5,25 @@ import { FieldKind, type FieldName, fieldNameOf, Indexing } from './field-name.t
 
 /** The overhead of each field in addition to its octets (RFC 7541 §4.1). */
 export const FIELD_OVERHEAD_BYTES = 32
-/** More digits could not be counted exactly. */
+/** A longer Content-Length cannot be represented exactly as a number. */
 const CONTENT_LENGTH_DIGITS_MAX = 15
 
 /**
  * An immutable header field. It is validated once, on creation, and every HPACK reference to it yields the same object.
  */
 export class HeaderField {
-  /** As on the wire: lower-case, `:`-prefixed for pseudo-header fields. */
+  /** The name as sent: in lower case, and prefixed with `:` for a pseudo-header. */
   readonly name: string
   /** Latin-1, one character per octet. */
   readonly value: string
   readonly about: FieldName
-  /** Must be sent as "never indexed" (RFC 7541 §6.2.3). */
+  /** Whether the field must be encoded as "never indexed" (RFC 7541 §6.2.3). */
   readonly isSensitive: boolean
   /** The size in octets, including the overhead that HPACK tables and header list limits count. */
   readonly size: number
   /** Why the field is invalid. Empty if it is valid. */
   readonly fault: string
-  /** For an invalid field, the field that the peer probably meant. */
+  /** The corrected form of an invalid field, or null if there is none. */
   readonly repaired: HeaderField | null
   #table: FieldTable | null = null
   #code = 0
@@ -38,7 +38,7 @@ export class HeaderField {
     this.repaired = this.fault === '' ? null : repair(this)
   }
 
-  /** The `FieldCode` of its name. A field that repeats is looked up once. */
+  /** Returns the `FieldCode` of the name in `table`. The result is cached. */
   codeIn(table: FieldTable): number {
     if (this.#table !== table) {
       this.#table = table
@@ -49,8 +49,8 @@ export class HeaderField {
 }
 
 /**
- * Some clients send their input unchanged, such as a value with surrounding spaces or a target with raw UTF-8. Both are
- * repaired as in HTTP/1.1.
+ * Repairs a value with surrounding spaces, or a target with raw UTF-8, in the same way as for HTTP/1.1. Some clients
+ * send such user input unchanged.
  */
 function repair({ name, value, about, isSensitive }: HeaderField): HeaderField | null {
   const { kind } = about
@@ -132,7 +132,7 @@ function isContentLength(value: string): boolean {
   return true
 }
 
-/** `host[:port]`; user information is refused (RFC 9113 §8.3.1). */
+/** Whether the value is a valid `host[:port]`. User information is not allowed (RFC 9113 §8.3.1). */
 function isAuthority(value: string): boolean {
   if (value.startsWith('[')) {
     const close = value.indexOf(']')

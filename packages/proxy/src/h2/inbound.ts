@@ -152,7 +152,7 @@ export class Inbound implements FrameHandler {
     if (isEnd && stream !== null && !stream.isOver) stream.receiveEnd(null)
   }
 
-  /** Flow control counts the whole payload, padding included, at once. */
+  /** Starts a DATA frame. Its whole payload, including padding, is charged to flow control immediately. */
   #beginData(header: FrameHeader): boolean {
     const { streamId, length } = header
     const stream = this.#owner.streamOf(streamId)

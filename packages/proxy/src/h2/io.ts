@@ -1,4 +1,4 @@
-/** The transport below a connection: a socket, or what a test puts in its place. */
+/** The transport of an HTTP/2 connection: a socket, or a fake in tests. */
 export interface Http2Io {
   /**
    * Sends `chunks` in order, in one system call if possible. Returns true if the kernel has taken everything, so that
@@ -10,11 +10,11 @@ export interface Http2Io {
   readonly writableLength: number
   /** Sends FIN after the written data. */
   endWriting(): void
-  /** Closes at once; nothing is reported back. */
+  /** Closes the transport immediately, without further callbacks. */
   destroy(): void
 }
 
-/** A coarse timer; `WheelTimer` is one. */
+/** A low-resolution timer, such as `WheelTimer`. */
 export interface Http2Timer {
   arm(delayMs: number): void
   disarm(): void

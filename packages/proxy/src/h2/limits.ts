@@ -1,36 +1,43 @@
 /** The limits of the HTTP/2 engine. Each name includes its unit. README.md says what happens when one is exceeded. */
 export interface Http2Limits {
-  /** Streams the peer may have open at once (SETTINGS_MAX_CONCURRENT_STREAMS); beyond it REFUSED_STREAM. */
+  /** The maximum of concurrent peer streams (SETTINGS_MAX_CONCURRENT_STREAMS). Further ones get REFUSED_STREAM. */
   readonly concurrentStreamsMax: number
   /** The size of the decoded fields, plus 32 octets for each (RFC 9113 §6.5.2). Larger requests get 431. */
   readonly headerListBytesMax: number
-  /** Fields in one head, pseudo-header fields included; beyond it 431. */
+  /** The maximum number of headers, including pseudo-headers. Requests with more get 431. */
   readonly headerFieldsMax: number
   /** The length of `:path`. Longer ones get 414. */
   readonly targetBytesMax: number
-  /** Octets of one encoded field block, CONTINUATION included; beyond it ENHANCE_YOUR_CALM. */
+  /**
+   * The maximum size of an encoded header block, including CONTINUATION frames. Larger ones cause ENHANCE_YOUR_CALM.
+   */
   readonly headerBlockBytesMax: number
-  /** CONTINUATION frames of one field block; beyond it ENHANCE_YOUR_CALM. */
+  /** The maximum number of CONTINUATION frames per header block. More cause ENHANCE_YOUR_CALM. */
   readonly continuationFramesMax: number
   /** Largest payload we accept (SETTINGS_MAX_FRAME_SIZE). */
   readonly frameBytesMax: number
-  /** HPACK table the peer may fill; at least 4096, so that no size update has to be awaited. */
+  /**
+   * The size of the decoder's HPACK table. It is at least the default of 4096, so the peer need not shrink its table.
+   */
   readonly decoderTableBytes: number
-  /** HPACK table we fill, if the peer allows as much. */
+  /** The maximum size of the encoder's HPACK table. The peer may set a lower limit. */
   readonly encoderTableBytesMax: number
   /** The receive window of a stream. It limits how much a paused stream buffers. */
   readonly streamWindowBytes: number
   /** The receive window of the whole connection. */
   readonly connectionWindowBytes: number
-  /** Received bytes that paused streams of a connection may hold before its window stops growing. */
+  /** The bytes that a connection's paused streams may buffer before the connection window is no longer replenished. */
   readonly receiveBufferBytesMax: number
-  /** Unsent bytes toward one socket above which DATA waits in its stream. */
+  /** The maximum of unsent bytes per socket. Above it, DATA stays queued in its stream. */
   readonly outputBytesMax: number
   /** The DATA that one stream may queue. If its source ignores back-pressure, the stream is reset. */
   readonly sendQueueBytesMax: number
-  /** Acknowledgements and resets not yet taken by the kernel; a peer that never reads them is disconnected. */
+  /** The maximum of unsent acknowledgements and resets. A peer that does not read them is disconnected. */
   readonly unsentControlFramesMax: number
-  /** Streams the peer cancelled or made us reset: burst and refill; beyond it ENHANCE_YOUR_CALM (rapid reset). */
+  /**
+   * The rate limit for stream resets that the peer sends or provokes (rapid reset attack). Exceeding it causes
+   * ENHANCE_YOUR_CALM.
+   */
   readonly resetsBurst: number
   readonly resetsPerSecond: number
   readonly settingsBurst: number
@@ -50,13 +57,13 @@ export interface Http2Limits {
   readonly interimResponsesMax: number
   /** The timeout for the peer's first SETTINGS, and for the acknowledgement of ours. */
   readonly handshakeTimeoutMs: number
-  /** From a HEADERS frame without END_HEADERS to the end of the block. */
+  /** The timeout from a HEADERS frame without END_HEADERS to the end of the header block. */
   readonly headTimeoutMs: number
   /** How long a connection may be idle, without any stream. */
   readonly idleTimeoutMs: number
   /** How long unsent bytes may make no progress, for the socket or for one stream. */
   readonly stallTimeoutMs: number
-  /** Between the two GOAWAY frames of a drain, if the peer does not answer the PING. */
+  /** The longest wait for the PING reply between the two GOAWAY frames of a graceful shutdown. */
   readonly goawayGraceMs: number
   /** How long a connection that sent its last GOAWAY waits for the peer to close. */
   readonly lingerTimeoutMs: number

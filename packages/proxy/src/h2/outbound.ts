@@ -54,7 +54,7 @@ export class Outbound implements Flushable {
     this.#encoder = new HpackEncoder(options.limits.encoderTableBytesMax)
   }
 
-  /** Octets not taken by the kernel. */
+  /** The number of bytes that the kernel has not accepted yet. */
   get unsentBytes(): number {
     return this.output.length + this.#socketBytes
   }
@@ -114,7 +114,7 @@ export class Outbound implements Flushable {
     return true
   }
 
-  /** A stream's window grew (or its peer's initial window changed). */
+  /** Adjusts a stream's window after WINDOW_UPDATE or a new initial window size. Returns false on overflow. */
   widenStream(side: SendSide, increment: number): boolean {
     side.window += increment
     if (side.window > WINDOW_BYTES_MAX) return false
@@ -166,7 +166,7 @@ export class Outbound implements Flushable {
     if (side.bytes === 0) this.#finish(side)
   }
 
-  /** Sends what windows and the socket allow. */
+  /** Sends as much queued data as the flow-control windows and the socket allow. */
   pump(): void {
     if (this.#isPumping || this.#isClosed) return
     this.#isPumping = true

@@ -9,7 +9,7 @@ export class ReceiveWindow {
     this.#available = bytesMax
   }
 
-  /** False when the peer sent more than it was allowed. */
+  /** Charges received bytes to the window. Returns false if the peer has exceeded it. */
   take(bytes: number): boolean {
     if (bytes > this.#available) return false
     this.#available -= bytes

@@ -24,7 +24,7 @@ export class Http2RequestHead implements RequestHead {
     this.fields = fields
   }
 
-  /** Gives a field another value. */
+  /** Replaces the value of a field. */
   replaceField(lowerName: string, value: string): void {
     this.fields = this.fields.map(field => (field.name === lowerName ? new HeaderField(lowerName, value) : field))
   }
@@ -44,7 +44,7 @@ export class Http2RequestHead implements RequestHead {
     return this.#host
   }
 
-  /** An extended CONNECT asks for a tunnel. */
+  /** Whether the request is an extended CONNECT, which asks for a tunnel. */
   get isUpgrade(): boolean {
     return this.protocol !== ''
   }
@@ -70,7 +70,7 @@ export class Http2RequestHead implements RequestHead {
     return this.get(lowerName) !== undefined
   }
 
-  /** Regular fields in order; `host` first when it came as `:authority`. */
+  /** Calls `callback` for each regular field in order. `:authority` is reported first, as `host`. */
   forEach(callback: (name: string, value: string) => void, lowerPrefix = ''): void {
     if ('host'.startsWith(lowerPrefix) && this.authority !== '') {
       const hasHost = this.fields.some(field => field.about.kind === FieldKind.HOST)

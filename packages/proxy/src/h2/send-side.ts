@@ -2,7 +2,7 @@ import type { HeaderField } from './header-field.ts'
 
 /** Callbacks from a sending side to its stream. */
 export interface SendSideOwner {
-  /** END_STREAM has been queued for sending. */
+  /** Called when END_STREAM has been queued for sending. */
   onSendEnded(): void
   /** Called when all queued data has been sent. */
   onSendDrained(): void
@@ -12,19 +12,19 @@ export interface SendSideOwner {
 export class SendSide {
   readonly streamId: number
   readonly owner: SendSideOwner
-  /** May fall below zero when the peer shrinks its initial window (RFC 9113 §6.9.2). */
+  /** The send window. It may become negative if the peer shrinks its initial window size (RFC 9113 §6.9.2). */
   window: number
   /** The number of queued octets. */
   bytes = 0
-  /** Nothing more may be queued. */
+  /** Whether the stream ends after the queued data, so that no more may be queued. */
   isEnding = false
   trailers: readonly HeaderField[] | null = null
   isOver = false
-  /** In the connection's list of streams that may send. */
+  /** Whether the stream is in the connection's send queue. */
   isListed = false
-  /** The source was asked to pause. */
+  /** Whether the writer was told to pause and is waiting for `onSendDrained`. */
   owesDrain = false
-  /** The total of sent octets, and its value at the last stall check, which is -1 while nothing is queued. */
+  /** The total of bytes sent, and that total at the last stall check (-1 while nothing is queued). */
   sentBytes = 0
   watchedBytes = -1
   /** The queued data. The list is created on demand, because most streams never queue any. */

@@ -2,7 +2,7 @@ import type { Http2Clock } from './io.ts'
 import type { Outbound } from './outbound.ts'
 import { TokenBucket } from './token-bucket.ts'
 
-/** The rate of the empty SETTINGS frames, well below what servers treat as a flood. */
+/** The rate limit for the empty SETTINGS frames that we send. It is well below what servers treat as a flood. */
 const SYNCS_BURST = 20
 const SYNCS_PER_SECOND = 2
 
@@ -17,7 +17,7 @@ export class SettingsAcks {
   /** At most one frame is unacknowledged at a time. */
   #isPending = false
   #isClosed = false
-  /** Both are created on first use. */
+  /** The waiters and the rate limiter are created on first use. */
   #waiters: Set<() => void> | null = null
   #syncs: TokenBucket | null = null
 
@@ -37,7 +37,7 @@ export class SettingsAcks {
     this.#outbound.schedule()
   }
 
-  /** Takes an acknowledgement. Returns false if none was due. */
+  /** Handles a SETTINGS acknowledgement. Returns false if none was expected. */
   receive(): boolean {
     if (!this.#isPending) return false
     this.#isPending = false

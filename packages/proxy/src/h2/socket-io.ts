@@ -42,9 +42,9 @@ export class SocketIo implements Http2Io {
 }
 
 /**
- * Wires a socket's events to its connection and starts the connection. Bytes arrive by `'data'`; a socket with `onread`
- * hands them to `connection.receive` itself. A peer that half-closes is gone: HTTP/2 has END_STREAM for "finished
- * sending".
+ * Connects a socket's events to an HTTP/2 connection, and starts the connection. Input is read from `'data'` events; a
+ * socket with `onread` must call `connection.receive` itself. A half-close counts as a disconnect, because HTTP/2 uses
+ * END_STREAM to finish sending.
  */
 export function attachSocket(socket: Socket, connection: Http2Connection): void {
   socket.setNoDelay(true)

@@ -3,10 +3,10 @@ import type { Http2Stream } from './stream.ts'
 const INITIAL_SLOTS = 16
 
 /**
- * The streams of a connection by id: open addressing over one array.
+ * A hash table of a connection's streams, keyed by id, with open addressing.
  *
- * Not a `Map`: with entries that come and go at this rate its discarded tables stay linked, keep dead streams alive
- * through every minor collection, and cost more than all the rest of the engine (measured: a third of its CPU).
+ * A `Map` is too slow here. With this much churn, its discarded backing tables stay linked and keep closed streams
+ * alive through minor garbage collections. That was measured at a third of the CPU time.
  */
 export class StreamTable {
   #slots: (Http2Stream | null)[] = new Array<Http2Stream | null>(INITIAL_SLOTS).fill(null)
@@ -25,9 +25,9 @@ export class StreamTable {
     }
   }
 
-  /** The id must not be in the table. */
+  /** Adds a stream whose id is not yet in the table. */
   add(stream: Http2Stream): void {
-    // At most half full, so that chains stay short and a free slot always ends them.
+    // Keep the table at most half full, so that probe sequences are short and always end at a free slot.
     if (this.#count * 2 > this.#mask) this.#grow()
     this.#put(stream)
     this.#count += 1
@@ -49,9 +49,7 @@ export class StreamTable {
     return this.#slots.filter(stream => stream !== null)
   }
 
-  /**
-   * Returns the home slot of an id. A side's ids are two apart, and the free slots between them keep searches short.
-   */
+  /** Returns the first slot to probe. Stream ids increase by two, so the free slots between them keep probing short. */
   #homeOf(id: number): number {
     return id & this.#mask
   }

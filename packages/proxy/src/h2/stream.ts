@@ -22,13 +22,13 @@ export interface StreamReset {
 
 /** The events of a stream. Byte ranges are valid only during the call. After `onReset` nothing follows. */
 export interface Http2StreamHandler {
-  /** The final response head (client role). */
+  /** Called with the final response head (client role). */
   onHead(head: Http2ResponseHead): void
-  /** A 1xx response (client role). */
+  /** Called with a 1xx response (client role). */
   onInterim(head: Http2ResponseHead): void
   onData(bytes: Buffer, start: number, end: number): void
   onTrailers(fields: readonly HeaderField[]): void
-  /** The peer's side is complete. */
+  /** Called when the peer has finished sending. */
   onEnd(): void
   onReset(reset: StreamReset): void
   /** Called when the data of a `sendData` that returned false has been sent. */
@@ -47,7 +47,7 @@ export interface StreamHost {
   /** Adjusts the count of buffered received octets. A negative number releases them. */
   noteHeld(bytes: number): void
   writeReset(streamId: number, code: number): void
-  /** The peer broke a rule: aborts the stream and counts it against the peer. */
+  /** Resets the stream after a protocol violation, and counts the reset toward the peer's rate limit. */
   resetStream(streamId: number, code: number, detail: string): void
   /** Called when both sides have ended the stream, or one has reset it. */
   onStreamOver(stream: Http2Stream, isResetByUs: boolean): void
@@ -65,7 +65,7 @@ export class Http2Stream implements SendSideOwner {
   readonly sending: SendSide
   readonly #host: StreamHost
   readonly #window: ReceiveWindow
-  /** Octets the peer announced, or -1. */
+  /** The declared content-length, or -1. */
   #expectedBytes = -1
   #receivedBytes = 0
   #isPaused = false
@@ -77,7 +77,7 @@ export class Http2Stream implements SendSideOwner {
   #hasSentHead = false
   /** Whether the request's method is HEAD (client role). */
   isHeadRequest = false
-  /** Its response may have no body: HEAD, 204, 304. */
+  /** Whether the response must not have a body (HEAD, 204 or 304). */
   isBodyless = false
   isRemoteEnded = false
   isOver = false
@@ -96,12 +96,12 @@ export class Http2Stream implements SendSideOwner {
     if (request !== null && request.bodyKind === 'length') this.#expectedBytes = request.contentLength
   }
 
-  /** Octets that wait for the peer's window or the socket. */
+  /** The number of bytes queued until the peer's window or the socket allows sending them. */
   get writableLength(): number {
     return this.sending.bytes
   }
 
-  /** Octets received and held back while paused. */
+  /** The number of received bytes that are buffered while the stream is paused. */
   get heldBytes(): number {
     return this.#heldBytes
   }
@@ -114,10 +114,10 @@ export class Http2Stream implements SendSideOwner {
     return this.#hasSentHead
   }
 
-  // Sending.
+  // Sending side.
 
   /**
-   * Sends the head: pseudo-header fields first. With `isEnd` it is the whole message.
+   * Sends the headers, which must start with the pseudo-headers. `isEnd` also ends the stream.
    *
    * @throws {WaiterError} WTR_BAD_HEADER when a field breaks a rule; nothing was sent
    */
@@ -150,13 +150,13 @@ export class Http2Stream implements SendSideOwner {
     return isSent
   }
 
-  /** Ends our side with trailers. */
+  /** Sends trailers and ends the sending side of the stream. */
   sendTrailers(fields: readonly HeaderField[]): void {
     assertSendable(fields)
     this.#endSending(fields)
   }
 
-  /** Ends our side. */
+  /** Ends the sending side of the stream. */
   end(): void {
     this.#endSending(null)
   }
@@ -189,7 +189,7 @@ export class Http2Stream implements SendSideOwner {
 
   // Receiving: callbacks from the connection.
 
-  /** The response head came (client role). */
+  /** Handles the response headers (client role). */
   receiveResponse(head: Http2ResponseHead): void {
     this.hasHead = true
     this.isBodyless = this.isHeadRequest || head.status === 204 || head.status === 304
@@ -227,7 +227,7 @@ export class Http2Stream implements SendSideOwner {
     this.handler.onData(bytes, start, end)
   }
 
-  /** END_STREAM came, perhaps with trailers. */
+  /** Handles END_STREAM, with or without trailers. */
   receiveEnd(trailers: readonly HeaderField[] | null): void {
     if (this.#expectedBytes >= 0 && this.#receivedBytes !== this.#expectedBytes) {
       this.#malformed('less DATA than content-length')
@@ -250,8 +250,8 @@ export class Http2Stream implements SendSideOwner {
   }
 
   /**
-   * The peer has sent its whole response and declines the rest of the request. Buffered response data is kept (RFC 9113
-   * §8.1).
+   * Stops sending, because the peer has sent its whole response and declines the rest of the request (RFC 9113 §8.1).
+   * Buffered response data is kept.
    */
   stopSending(): void {
     if (this.isOver) return
@@ -299,7 +299,7 @@ export class Http2Stream implements SendSideOwner {
     this.#host.resetStream(this.id, ErrorCode.PROTOCOL_ERROR, detail)
   }
 
-  /** Both sides ended normally. Buffered data may still be delivered. */
+  /** Closes the stream after both sides have ended normally. Buffered data may still be delivered. */
   #leaveTable(): void {
     this.isOver = true
     this.#host.onStreamOver(this, false)

@@ -1,4 +1,4 @@
-/** Allows `burst` events at once and `perSecond` in the long run. Time is a parameter. */
+/** A rate limiter that allows bursts of `burst` events and an average of `perSecond`. The caller supplies the time. */
 export class TokenBucket {
   readonly #burst: number
   readonly #perMs: number
@@ -11,7 +11,7 @@ export class TokenBucket {
     this.#tokens = burst
   }
 
-  /** False when the allowance is used up. */
+  /** Takes one token. Returns false if the bucket is empty. */
   take(nowMs: number): boolean {
     if (this.#tokens < 1) this.#refill(nowMs)
     if (this.#tokens < 1) return false

@@ -1,9 +1,9 @@
-/** Something that gathers output during a turn. */
+/** An object that buffers its output until the end of the event loop turn. */
 export interface Flushable {
   flush(): void
 }
 
-/** Memory that connections write frames into: four full DATA frames and some small ones. */
+/** The size of a pooled output buffer (slab). It holds four full DATA frames and some small ones. */
 export const SLAB_BYTES: number = 68 * 1024
 const SPARE_SLABS_MAX = 64
 
@@ -35,7 +35,7 @@ export class TurnScheduler {
     return this.#spareSlabs.pop() ?? Buffer.allocUnsafeSlow(SLAB_BYTES)
   }
 
-  /** Takes back slabs that are no longer read. */
+  /** Returns unused slabs to the pool. */
   giveSlabs(slabs: readonly Buffer[]): void {
     for (const slab of slabs) if (this.#spareSlabs.length < SPARE_SLABS_MAX) this.#spareSlabs.push(slab)
   }

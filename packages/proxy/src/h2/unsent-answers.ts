@@ -1,8 +1,9 @@
 /**
  * Counts the responses that the peer cannot have seen, because they are still buffered here.
  *
- * A transport may never be completely empty (TLS rarely is), so this uses marks. Responses before a mark are forgotten
- * once the octets up to the mark are sent. The count is at most the true count plus the responses since the mark.
+ * A transport's buffer may never be empty (with TLS it rarely is), so this class sets a mark at a byte offset.
+ * Responses before the mark stop counting once all bytes up to it are sent. The count can be too high by the number of
+ * responses since the mark.
  */
 export class UnsentAnswers {
   #older = 0

@@ -4,9 +4,9 @@ import type { UpstreamConnection, UpstreamHandler } from '../upstream/upstream-c
 
 export interface AbandonedRequestOptions {
   readonly context: EngineContext
-  /** The response had begun. */
+  /** Whether the backend had started its response. */
   readonly isAnswering: boolean
-  /** How long the backend may take at most. */
+  /** The longest wait for the backend to finish. */
   readonly timeoutMs: number
   /** Called when the backend has finished the request, or on timeout. */
   readonly onFree: () => void
@@ -16,13 +16,13 @@ export interface AbandonedRequestOptions {
  * A request whose response is no longer needed, but which the backend may still be working on. Our side of the
  * connection is closed, which some backends notice. The backend is free once it has answered or closed its side.
  *
- * A backend that streams forever notices nothing while it is read. So its connection is destroyed soon after the
- * half-close, and its next write fails.
+ * A backend that streams forever does not notice the half-close as long as we keep reading. So its connection is
+ * destroyed soon after the half-close, and its next write fails.
  */
 export class AbandonedRequest implements UpstreamHandler {
   readonly #connection: UpstreamConnection
   readonly #options: AbandonedRequestOptions
-  /** The deadline for a response that has begun to complete. */
+  /** The deadline by which a started response must be complete. */
   #answerUntilMs = Number.POSITIVE_INFINITY
   #answerBytes = 0
 
@@ -42,7 +42,10 @@ export class AbandonedRequest implements UpstreamHandler {
     this.#answerUntilMs = clock.nowMs() + limits.lingerTimeoutMs
   }
 
-  /** With 100, a proxy asks whether we only finished sending. With 102 or 103, the backend is still working. */
+  /**
+   * A 100 here is the half-close probe of another proxy, so stop waiting. After 102 or 103 the backend is still
+   * working.
+   */
   onInterim({ status }: ResponseHead): void {
     if (status === 100) this.#finish()
   }

@@ -7,7 +7,7 @@ import { Http1ClientSide, TEXT_WRITE_BYTES_MAX } from './http1-client-side.ts'
 import type { RelayBodySink } from './sides.ts'
 import { latin1Of } from '../h1/latin1.ts'
 
-/** The part of the backend half that the client half uses. */
+/** The methods of `DirectUpstream` that `DirectClient` uses. */
 export interface DirectBackend {
   /** The connection that carries the response. Null once it is gone. */
   readonly connection: UpstreamConnection | null
@@ -16,8 +16,8 @@ export interface DirectBackend {
 }
 
 /**
- * An HTTP/1.x client of an HTTP/1.1 backend: heads are passed as text, and bodies keep their framing. `DirectUpstream`
- * is its other half.
+ * The client side of a relay between two HTTP/1.x peers. Heads are passed as text, and bodies keep their framing.
+ * `DirectUpstream` is the backend side.
  */
 export class DirectClient extends Http1ClientSide<string> implements ChunkWriter {
   readonly wantsPayload = false

@@ -12,8 +12,8 @@ import type { RelayUpstreamHandler } from './sides.ts'
 const UPGRADE_REQUIRED = 426
 
 /**
- * An HTTP/1.1 backend of an HTTP/1.x client: heads are forwarded as slices, and bodies keep their framing.
- * `DirectClient` is its other half.
+ * The backend side of a relay between two HTTP/1.x peers. Heads are forwarded as slices, and bodies keep their framing.
+ * `DirectClient` is the client side.
  */
 export class DirectUpstream extends Http1UpstreamSide<string> implements DirectBackend {
   readonly #front: DirectClient

@@ -63,7 +63,7 @@ export function statusField(status: number): HeaderField {
 export function pushLines(fields: HeaderField[], text: string): void {
   if (text === '') return
   const lastStart = text.lastIndexOf('\r\n', text.length - 3) + 2
-  // A failed search returns -1, which gives 1 here.
+  // If there is only one line, `lastIndexOf` returns -1 and `lastStart` is 1.
   if (lastStart > 1) {
     const known = findCommon(text.slice(0, lastStart))
     for (let i = 0; i < known.length; i++) fields.push(known[i]!)
@@ -87,7 +87,7 @@ function findCommon(text: string): readonly HeaderField[] {
   return known.fields
 }
 
-/** Adds a target's fields to a response head. Its location replaces the backend's. */
+/** Adds the target's extra headers to a response. Its `replacedLocation` replaces the backend's Location header. */
 export function pushTargetLines(fields: HeaderField[], target: ForwardTarget | null): HeaderField[] {
   if (target === null) return fields
   const { extraResponseHead, lateResponseHead, replacedLocation } = target
@@ -114,7 +114,7 @@ function parseLine(text: string, start: number, end: number): HeaderField {
   return new HeaderField(text.slice(start, colon).toLowerCase(), text.slice(colon + 2, end))
 }
 
-/** RFC 9110 §6.6.1: a proxy adds Date to a response that has none. */
+/** Whether the fields include Date. A proxy must add it to a response that has none (RFC 9110 §6.6.1). */
 export function hasDate(fields: readonly HeaderField[]): boolean {
   for (let i = 0; i < fields.length; i++) if (fields[i]!.name === 'date') return true
   return false

@@ -15,7 +15,7 @@ export abstract class Http1ClientSide<Response = RelayResponse> implements Relay
   protected sink: RelayBodySink | null = null
   /** Pending text. Pieces that arrive together share one write. */
   protected text = ''
-  /** The response ends with the connection, so that only a reset shows that it broke off. */
+  /** Whether the body ends when the connection closes. In that case only a TCP reset can signal truncation. */
   protected isCloseDelimited = false
 
   constructor(client: ClientConnection, head: H1RequestHead) {
@@ -47,7 +47,7 @@ export abstract class Http1ClientSide<Response = RelayResponse> implements Relay
     return this.text.length + this.client.writableLength
   }
 
-  // The request.
+  // Request side.
 
   openBody(sink: RelayBodySink): void {
     this.sink = sink
@@ -88,7 +88,7 @@ export abstract class Http1ClientSide<Response = RelayResponse> implements Relay
     this.sink?.onRequestStalled()
   }
 
-  // The response.
+  // Response side.
 
   abstract writeInterim(response: Response): void
   abstract writeHead(response: Response): void
@@ -124,7 +124,7 @@ export abstract class Http1ClientSide<Response = RelayResponse> implements Relay
     this.client.refuse(status, message, this.head)
   }
 
-  // Tunnels.
+  // Tunnel methods.
 
   writeTunnel(bytes: Buffer, start: number, end: number): void {
     this.client.writeBytes(Buffer.from(bytes.subarray(start, end)))

@@ -8,8 +8,8 @@ import { AbandonedRequest } from './abandoned-request.ts'
 import type { RelayFailure, RelayHead, RelayResponse, RelayUpstream, RelayUpstreamHandler } from './sides.ts'
 
 /**
- * The base class for HTTP/1.1 backends, with any client protocol. It takes a connection, and another if the first was
- * dead.
+ * The base class for HTTP/1.1 backends, with any client protocol. It acquires a connection, and retries on a new one if
+ * that was stale.
  */
 export abstract class Http1UpstreamSide<Response = RelayResponse>
   implements RelayUpstream, UpstreamHandler, RelayHead<Response>
@@ -20,7 +20,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   readonly #pool: UpstreamPool
   /** The connection that carries the response, or null. */
   connection: UpstreamConnection | null = null
-  /** Text not yet written: head and the first body bytes share a write. */
+  /** Buffered text, so that the head and the first body bytes are sent in one write. */
   protected text = ''
   /** The text of the only write so far. It is kept for a retry on a new connection. */
   #replayText: string | null = null
@@ -118,7 +118,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   }
 
   abandon(isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
-    // A part of the head that waits for the body's beginning has not been sent.
+    // If the head is still buffered until the body starts, the backend has received nothing.
     if (this.#writes === 0) return false
     const connection = this.#detach()
     if (connection === null) return false

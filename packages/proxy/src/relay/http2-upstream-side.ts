@@ -145,7 +145,9 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
     stream?.reset(ErrorCode.CANCEL)
   }
 
-  /** RST_STREAM cancels the request and has no reply. The backend counts as busy until it has read that frame. */
+  /**
+   * Cancels the request with RST_STREAM, which has no reply. The backend counts as busy until it has read that frame.
+   */
   abandon(_isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
     const acks = this.#upstream?.connection.settingsAcks
     if (this.#target.abandonedTimeoutMs === undefined || this.#stream === null || acks === undefined) return false

@@ -36,19 +36,19 @@ const CONTINUE_PATIENCE_MS = 300
 /** The interval at which the owner is notified that a body is making progress. */
 const PROGRESS_MS = 10_000
 
-/** How often an upload without a time limit is checked for its end, at which the response time-out begins. */
+/** How often to check whether an upload without a time limit has ended, so that the response timeout can start. */
 const UPLOAD_CHECK_MS = 1_000
 
-/** The longest wait for a backend whose event stream has lost its client's network. It may never write or close. */
+/** The longest wait for the backend of an event stream whose client became unreachable. It may never write or close. */
 const VANISHED_STREAM_WAIT_MS = 15_000
 
 const Stage = { CONNECTING: 0, WAITING: 1, STREAMING: 2, TUNNEL: 3, OVER: 4 } as const
 
-/** What a relay needs of the exchange it serves. */
+/** The part of an exchange that its relay uses. */
 export interface RelayOwner {
   readonly head: { readonly method: string }
   readonly context: EngineContext
-  /** The client stopped acknowledging packets without closing its connection. */
+  /** Whether the client stopped acknowledging packets without closing its connection. */
   readonly hasClientVanished: boolean
   /** Called when the relay ends, before it reports its outcome. */
   onForwardingOver(isExchangeOver: boolean): void
@@ -65,7 +65,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   readonly #owner: RelayOwner
   readonly #client: RelayClient<Response>
   readonly #target: ForwardTarget
-  /** Unsent bytes toward one side above which the other one is paused. */
+  /** The maximum of unsent bytes for one side. Above it, reading from the other side is paused. */
   readonly #bufferBytesMax: number
   /** The idle timeout, in both directions, while the response body streams. */
   #streamIdleTimeoutMs: number
@@ -139,7 +139,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#tunnel?.close('drain')
   }
 
-  // The request's body, from the client.
+  // Callbacks for the client's request body.
 
   onRequestBody(bytes: Buffer, start: number, end: number): void {
     if (this.#isOver()) return
@@ -148,7 +148,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       return
     }
     this.#upstream.sendBody(bytes, start, end)
-    // The send may have broken the stream.
+    // `sendBody` may have failed and ended the relay.
     if (this.#isOver()) return
     const { pendingBytes } = this.#upstream
     if (pendingBytes > this.#bufferBytesMax) this.#client.holdBody()
@@ -188,7 +188,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#failClient(408, 'the request body took too long', { kind: 'client-stalled', phase: 'request-body' })
   }
 
-  // The response, from the backend.
+  // Callbacks for the backend's response.
 
   onConnected(): void {
     this.#target.onConnected?.()
@@ -198,7 +198,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     try {
       this.#upstream.sendHead()
     } catch (error) {
-      // Legal in the client's protocol but not in the backend's.
+      // The request head is valid in the client's protocol, but not in the backend's.
       this.onRequestMalformed((error as Error).message)
       return
     }
@@ -330,7 +330,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     return !this.#isOver()
   }
 
-  // Failures of the backend.
+  // Handling of backend failures.
 
   #onNoConnection(reason: NotSentReason, code: string): void {
     const hasBeenSent = this.#mayHaveArrived || this.#client.hasBodyBeenTaken
@@ -367,7 +367,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     return false
   }
 
-  // Timeouts.
+  // Handling of timeouts.
 
   #onResponseTimer(): void {
     const { responseTimeoutMs, streamIdleTimeoutMs } = this.#target
@@ -385,7 +385,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       return
     }
     if (this.#isUploadWatched || !this.#client.isRequestComplete) {
-      // Everything has been sent, or the client is slow, which another timer handles, or it waits for `100 Continue`.
+      // The backend is not at fault: the upload has just finished, the client is slow (another timer handles that), or
+      // the client is waiting for `100 Continue`.
       this.#client.sendContinue()
       this.#isUploadWatched = false
       this.#upstream.arm(responseTimeoutMs)
@@ -420,7 +421,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#client.breakOff(ErrorCode.CANCEL, true)
   }
 
-  // Termination.
+  // Ending the relay.
 
   #clientPhase(): ClientPhase {
     if (this.#stage === Stage.STREAMING) return 'response'

@@ -17,11 +17,11 @@ export interface OutgoingRequest {
   readonly policy: CompiledPolicy
   /** Lines made by `renderHeader`. */
   readonly extraRequestHead: string
-  /** Path and query instead of the client's. */
+  /** Replaces the client's path and query. */
   readonly target?: string | undefined
-  /** Applies to a head that arrived over HTTP/2. */
+  /** A header to replace. Applies only to requests that arrived over HTTP/2. */
   readonly changedField?: ForwardTarget['changedRequestField']
-  /** For a request that names no host (HTTP/1.0). */
+  /** The Host value for an HTTP/1.0 request that has none. */
   readonly defaultAuthority: string
 }
 
@@ -40,7 +40,7 @@ const BODY_METHODS = new Set(['POST', 'PUT', 'PATCH'])
 /** The fields that only the HTTP/1.1 WebSocket handshake uses (RFC 8441 §5). */
 const HANDSHAKE_FIELDS = new Set(['sec-websocket-key', 'sec-websocket-accept'])
 
-/** A content type of gRPC, with or without `+proto` and parameters. */
+/** Whether the content type is gRPC, with or without `+proto` and parameters. */
 export function isGrpcContentType(contentType: string | undefined): boolean {
   return contentType !== undefined && /^application\/grpc(?:$|[+;\s])/i.test(contentType)
 }
@@ -53,9 +53,9 @@ export function isWebSocket(head: RequestHead | Http2RequestHead): boolean {
 }
 
 /**
- * The fields of a request for an HTTP/2 backend.
+ * Builds the fields of a request for an HTTP/2 backend.
  *
- * @param asConnect as an extended CONNECT (RFC 8441)
+ * @param asConnect whether to send the request as an extended CONNECT (RFC 8441)
  */
 export function renderHttp2Request(request: OutgoingRequest, isSecure: boolean, asConnect: boolean): HeaderField[] {
   const { head, extraRequestHead, defaultAuthority } = request
@@ -78,7 +78,7 @@ export function renderHttp2Request(request: OutgoingRequest, isSecure: boolean, 
   return fields
 }
 
-/** Adds the pseudo-header fields of the target. It reuses the received objects, which the HPACK table already knows. */
+/** Adds `:path` and `:authority`. Reuses the received field objects, which are already in the HPACK table. */
 function pushHttp2Target(fields: HeaderField[], head: Http2RequestHead, target: string | undefined): void {
   let hasAuthority = false
   for (const field of head.fields) {
@@ -166,7 +166,7 @@ export function renderHttp1Request(request: OutgoingRequest, webSocketKey: strin
       if (value === null || !isValidHeaderValue(value)) continue
     } else if (code !== FieldCode.OTHER && code !== FieldCode.EXPECT) continue
     if (webSocketKey !== null && HANDSHAKE_FIELDS.has(name)) continue
-    // HTTP/2 clients split cookies so that each compresses by itself; HTTP/1.1 knows one field (RFC 9113 §8.2.3).
+    // HTTP/2 clients send one field per cookie, but HTTP/1.1 allows only one Cookie header (RFC 9113 §8.2.3).
     if (kind === FieldKind.COOKIE) cookie += cookie === '' ? value : `; ${value}`
     else text += `${name}: ${value}\r\n`
   }

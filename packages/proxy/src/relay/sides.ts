@@ -14,7 +14,7 @@ export interface RelayHead<Response = RelayResponse> {
 /** A response head for a client, used if either side speaks HTTP/2. */
 export interface RelayResponse {
   readonly status: number
-  /** Octets of body announced, or -1. */
+  /** The declared length of the body, or -1. */
   readonly contentLength: number
   /** Whether the head is the whole response. */
   readonly isEnd: boolean
@@ -30,7 +30,7 @@ export interface RelayFailure {
   readonly detail: string
   /** The error code of RST_STREAM, if there was one. */
   readonly code: number
-  /** A pooled connection was dead and no response byte arrived, so the request may be retried transparently. */
+  /** Whether a pooled connection was dead and no response byte arrived, so that the request may be retried. */
   readonly isStale: boolean
   /** For a stale connection, whether the kernel accepted no byte of the request. */
   readonly isUnsent: boolean
@@ -58,7 +58,7 @@ export interface RelayClient<Response = RelayResponse> {
   closeBody(): void
   holdBody(): void
   releaseBody(): void
-  /** Sends `100 Continue` if the policy does not forward `expect` to the backend. */
+  /** Sends `100 Continue` if the header policy does not forward `Expect` to the backend. */
   continueIfKept(): void
   /** Sends `100 Continue` if the client waits for it. */
   sendContinue(): void
@@ -67,10 +67,10 @@ export interface RelayClient<Response = RelayResponse> {
   writeHead(response: Response): void
   writeBody(bytes: Buffer, start: number, end: number): void
   writeEnd(trailers: readonly HeaderField[] | null): void
-  /** The response is complete. */
+  /** Called when the response is complete. */
   finish(): void
   /**
-   * Shows the client that the response is broken.
+   * Aborts the response in a way that the client can detect.
    * @param isStalled the client is not reading, so its pending data is dropped
    */
   breakOff(code: number, isStalled?: boolean): void
@@ -78,7 +78,7 @@ export interface RelayClient<Response = RelayResponse> {
   endAsUnavailable?(message: string): boolean
   /** Sends the engine's own error response for an invalid request. */
   refuse(status: number, message: string): void
-  /** Accepts the upgrade; from here on bytes are opaque. */
+  /** Accepts the upgrade. All later bytes are relayed without parsing. */
   openTunnel(response: Response, upgradeProtocol: string): void
   writeTunnel(bytes: Buffer, start: number, end: number): void
   endTunnel(): void
@@ -91,7 +91,7 @@ export interface RelayUpstreamHandler<Response = RelayResponse> {
   onConnected(): void
   onInterim(head: RelayHead<Response>): void
   onHead(head: RelayHead<Response>): void
-  /** The backend switched protocols as asked: a tunnel begins. */
+  /** Called when the backend has accepted the upgrade and the tunnel starts. */
   onUpgraded(head: RelayHead<Response>, upgradeProtocol: string): void
   onBody(bytes: Buffer, start: number, end: number): void
   onEnd(trailers: readonly HeaderField[] | null): void
@@ -105,7 +105,7 @@ export interface RelayUpstreamHandler<Response = RelayResponse> {
 /** The backend's side of one `forward()`. */
 export interface RelayUpstream {
   readonly responseBytes: number
-  /** Octets that the backend has not taken yet. */
+  /** The number of bytes that have not been sent to the backend yet. */
   readonly pendingBytes: number
   readonly isPaused: boolean
   /** Looks up a field of the current response. */
@@ -124,7 +124,7 @@ export interface RelayUpstream {
   resume(): void
   /** Retries on a new connection after a stale one failed. Returns false if the request cannot be retried. */
   replay(): boolean
-  /** The response is complete. */
+  /** Releases the connection or stream after the response is complete. */
   release(isRequestComplete: boolean): void
   /** Aborts the request. The handler gets no more calls. */
   destroy(): void

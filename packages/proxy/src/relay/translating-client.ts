@@ -8,7 +8,7 @@ import type { RelayResponse } from './sides.ts'
 import { webSocketAccept } from './web-socket-accept.ts'
 import { renderStatusLine } from '../h1/status-line.ts'
 
-/** An HTTP/1.x client of an HTTP/2 backend. */
+/** The client side of a relay from an HTTP/1.x client to an HTTP/2 backend. */
 export class TranslatingClient extends Http1ClientSide implements ChunkWriter {
   readonly wantsPayload = true
   #isFlushScheduled = false

@@ -13,7 +13,7 @@ import { isWebSocket, type OutgoingRequest, renderHttp1Request, trailerFields } 
 import type { RelayResponse, RelayUpstreamHandler } from './sides.ts'
 import { webSocketAccept } from './web-socket-accept.ts'
 
-/** An HTTP/1.1 backend of an HTTP/2 client. */
+/** The backend side of a relay from an HTTP/2 client to an HTTP/1.1 backend. */
 export class TranslatingUpstream extends Http1UpstreamSide {
   readonly #request: OutgoingRequest
   #isFlushScheduled = false

@@ -5,7 +5,7 @@ import type { RelayClient, RelayUpstream } from './sides.ts'
 /** How often the owner is notified of traffic. */
 const TRAFFIC_MS = 1_000
 
-/** Who ended a tunnel. */
+/** The reason why a tunnel ended. */
 export type TunnelEnd = 'client' | 'upstream' | WebSocketEnd
 
 /** The two sides of a tunnel, its limits and its callbacks. */
@@ -14,12 +14,12 @@ export interface TunnelOptions {
   readonly upstream: Pick<RelayUpstream, 'pendingBytes' | 'pause' | 'arm' | 'writeTunnel' | 'endTunnel'>
   readonly context: EngineContext
   readonly idleTimeoutMs: number
-  /** Unsent bytes toward one side above which the other one is paused. */
+  /** The maximum of unsent bytes for one side. Above it, reading from the other side is paused. */
   readonly bufferBytesMax: number
   /** The protocol that the upgrade negotiated. */
   readonly protocol: string
   readonly onTraffic: () => void
-  /** @param isClean both directions ended by themselves */
+  /** @param isClean whether both directions ended normally */
   readonly onEnd: (end: TunnelEnd, isClean: boolean) => void
 }
 
@@ -80,12 +80,12 @@ export class Tunnel {
     this.#armIdle()
   }
 
-  /** Passes the end of one direction on; the second one ends the tunnel. */
+  /** Forwards a half-close to the other side. The tunnel ends when both directions are closed. */
   halfClose(from: 'client' | 'upstream'): void {
     if (this.#isOver) return
     const isSecond = this.#firstEnd !== null && this.#firstEnd !== from
     this.#firstEnd ??= from
-    // A close frame cannot be sent after the end of the stream.
+    // Send any pending close frame now, because it cannot be sent after the stream has ended.
     if (isSecond) this.#watch?.finish()
     if (from === 'client') this.#options.upstream.endTunnel()
     else this.#options.client.endTunnel()

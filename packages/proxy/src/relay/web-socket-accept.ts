@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** RFC 6455 §1.3. */
+/** The constant of the WebSocket handshake (RFC 6455 §1.3). */
 const WEBSOCKET_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 
 /** Computes `Sec-WebSocket-Accept` for a key. */

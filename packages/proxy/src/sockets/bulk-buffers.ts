@@ -3,7 +3,7 @@ const BUFFER_BYTES = 128 * 1024
 const SPARES_MAX = 64
 
 /**
- * A pool of buffers for long bodies. Each new buffer costs 32 page faults, and every few hundred cost a garbage
+ * A pool of buffers for large bodies. Each new buffer costs 32 page faults, and a few hundred trigger a garbage
  * collection.
  */
 export class BulkBuffers {
@@ -13,7 +13,7 @@ export class BulkBuffers {
     return this.#spares.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
   }
 
-  /** Takes back a buffer that is no longer read or written. */
+  /** Returns a buffer to the pool. No read or write may still be using it. */
   giveBack(buffer: Buffer): void {
     if (this.#spares.length < SPARES_MAX) this.#spares.push(buffer)
   }

@@ -19,21 +19,21 @@ export interface SocketListener {
 
 /** The fast paths that bypass Node's streams. Null selects Node's normal behavior. */
 export interface SocketWays {
-  /** Shared memory to read into: see `supportsStaticReads`. */
+  /** The shared read buffer. See `supportsStaticReads`. */
   readonly readBuffer: Buffer | null
   /** See `findDirectWrites`. */
   readonly directWrites: WriteRequestConstructor | null
 }
 
 /**
- * A client's socket: one system call per write, and reads without an allocation where `supportsStaticReads` said so.
+ * Wraps a client's socket. Each write is one system call, and reads allocate nothing if `supportsStaticReads` is true.
  */
 export class ClientSocket {
   readonly remoteAddress: string
   readonly localPort: number
   /** Whether the socket uses TLS. */
   readonly isSecure: boolean
-  /** The client stopped acknowledging packets without closing the connection. */
+  /** Whether the client stopped acknowledging packets without closing the connection. */
   hasVanished = false
   readonly #socket: Socket
   readonly #writer: TextWriter
@@ -68,7 +68,7 @@ export class ClientSocket {
     }
   }
 
-  /** Hands reading and writing over to another handler: the client speaks another protocol. */
+  /** Passes the socket to another listener when the connection switches protocols. */
   handOver(listener: SocketListener): Socket {
     this.#listener = listener
     return this.#socket
@@ -88,13 +88,13 @@ export class ClientSocket {
     return this.#isPaused
   }
 
-  /** Returns the number by which the kernel's tables name this socket, or undefined once it is closed. */
+  /** Returns the socket's inode number, which identifies it in `/proc/net/tcp`. Returns undefined once it is closed. */
   readInode(): number | undefined {
     const fd = (this.#socket as unknown as { readonly _handle: { readonly fd?: number } | null })._handle?.fd ?? -1
     return fd < 0 ? undefined : fstatSync(fd).ino
   }
 
-  /** Short text is written at the end of the turn. */
+  /** Writes text. Short writes are deferred until the end of the event loop turn. */
   writeText(text: string): void {
     this.#writer.deferText(text)
   }
@@ -136,12 +136,12 @@ export class ClientSocket {
     this.#socket.resume()
   }
 
-  /** Sends FIN after what is queued. */
+  /** Sends FIN after the queued data. */
   endWriting(): void {
     this.#writer.end()
   }
 
-  /** Closes once what is queued has been sent. */
+  /** Closes the socket after the queued data has been sent. */
   destroySoon(): void {
     this.#writer.destroySoon()
   }

@@ -16,7 +16,7 @@ export type WriteRequestConstructor = new () => WriteRequest
 export interface WritableHandle {
   /** Returns 0 or a negative system error. If the kernel accepts all bytes, `request` is left unused. */
   writeLatin1String(request: WriteRequest, text: string): number
-  /** Bytes of the handle that wait for the kernel. */
+  /** The number of queued bytes that the kernel has not accepted yet. */
   readonly writeQueueSize: number
 }
 
@@ -33,7 +33,10 @@ export function writeError(status: number): NodeJS.ErrnoException {
 
 /** The timeout of the probe. A loopback connection normally takes a millisecond. */
 const PROBE_MS_MAX = 2_000
-/** Together these are more than the kernel takes for a peer that does not read. Node copies 16 KiB without an allocation. */
+/**
+ * The size and number of the writes that fill the send buffer of a socket whose peer does not read. Node copies up to
+ * 16 KiB without allocating.
+ */
 const FILL_BYTES = 16_000
 const FILLS_MAX = 4_096
 const PING = 'ping'
@@ -137,7 +140,7 @@ class Checksum {
   }
 }
 
-/** Obtains the class from an ordinary write, because Node does not export it. */
+/** Obtains the `WriteRequest` class by intercepting an ordinary write, because Node does not export it. */
 function learnConstructor(socket: Socket): WriteRequestConstructor | null {
   const handle = handleOf(socket) as (WritableHandle & Record<string, unknown>) | null
   if (handle === null || typeof handle.writeLatin1String !== 'function') return null

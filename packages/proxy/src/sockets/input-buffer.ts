@@ -29,7 +29,7 @@ export class InputBuffer {
     this.pushCopy(source, 0, length)
   }
 
-  /** Copies the unread rest of borrowed memory. */
+  /** Copies the unread part of the borrowed buffer, so that the buffer can be reused. */
   keepLent(): void {
     if (!this.#isLent) return
     this.#isLent = false
@@ -38,7 +38,7 @@ export class InputBuffer {
     if (start < end) this.pushCopy(bytes, start, end)
   }
 
-  /** Copies a range of memory that will be reused. */
+  /** Appends a copy of a range, so that the caller can reuse `source`. */
   pushCopy(source: Buffer, from: number, to: number): void {
     const added = to - from
     if (!this.#isOwn || this.end + added > this.bytes.length) {

@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises'
 
-/** A row has 150 to 180 bytes, so this covers some 400,000 sockets. */
+/** The read limit for `/proc/net/tcp`. A line has 150 to 180 bytes, so this covers about 400,000 sockets. */
 const TABLE_BYTES_MAX = 64 * 1024 * 1024
 /** The kernel returns about one page per read. */
 const READ_BYTES = 16 * 1024
@@ -19,7 +19,7 @@ export interface Unacknowledged {
   readonly attempts: number
 }
 
-/** By the inode of the socket. */
+/** The connections with unacknowledged data, keyed by socket inode. */
 export type UnacknowledgedSockets = ReadonlyMap<number, Unacknowledged>
 
 /** Finds the unacknowledged connections in whole lines of `/proc/net/tcp` or `/proc/net/tcp6`. */

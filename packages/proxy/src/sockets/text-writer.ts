@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { handleOf, type WriteRequest, type WriteRequestConstructor, writeError } from './direct-writes.ts'
 import { flushSoon } from './write-batch.ts'
 
-/** Back-pressure does not see deferred text, so longer text is written at once. */
+/** Longer text is written immediately, because deferred text is not counted for back-pressure. */
 const DEFERRED_CHARS_MAX = 16 * 1024
 
 /** A request object that all sockets reuse, because a write that completes synchronously leaves it unused. */
@@ -17,7 +17,7 @@ export class TextWriter {
   readonly #WriteRequest: WriteRequestConstructor | null
   readonly #onDrain: () => void
   readonly #onFailed: ((error: NodeJS.ErrnoException) => boolean) | undefined
-  /** Bytes of the one direct write that waits for the kernel. */
+  /** The size of the pending direct write. There is at most one. */
   #waitingBytes = 0
   #isEnded = false
   #deferred = ''
@@ -51,7 +51,9 @@ export class TextWriter {
     return this.#deferred !== ''
   }
 
-  /** Like `writeText`, but it may wait for the end of the turn. Call `flush` before you use the socket itself. */
+  /**
+   * Like `writeText`, but may defer the write to the end of the event loop turn. Call `flush` before using the socket.
+   */
   deferText(text: string): void {
     if (this.#deferred !== '' || text.length > DEFERRED_CHARS_MAX || this.#WriteRequest === null || this.length > 0) {
       this.writeText(text)
@@ -69,7 +71,7 @@ export class TextWriter {
     this.#deferred = ''
   }
 
-  /** Latin-1 text in one system call. */
+  /** Writes Latin-1 text in one system call. */
   writeText(more: string): void {
     const text = this.#deferred + more
     this.#deferred = ''
@@ -99,7 +101,7 @@ export class TextWriter {
     this.#socket.write(bytes, onSent)
   }
 
-  /** One system call for both; see `writeBytes`. */
+  /** Writes text and bytes in one system call. See `writeBytes` for `onSent`. */
   writePair(text: string, bytes: Uint8Array, onSent?: (error?: Error | null) => void): void {
     if (text === '') {
       this.writeBytes(bytes, onSent)
@@ -112,14 +114,14 @@ export class TextWriter {
     this.#socket.uncork()
   }
 
-  /** Sends FIN after what is queued. */
+  /** Sends FIN after the queued data. */
   end(): void {
     this.flush()
     this.#isEnded = true
     this.#socket.end()
   }
 
-  /** Closes once what is queued has been sent. */
+  /** Closes the socket after the queued data has been sent. */
   destroySoon(): void {
     this.flush()
     this.#isEnded = true

@@ -4,15 +4,15 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 /** The TLS settings for connections to backends. */
 export interface UpstreamTls {
   /**
-   * Checks the backend's certificate. Off by default: instances run beside the router that starts them and make their
-   * certificates themselves, so there is no name and no authority to check against.
+   * Whether to verify the backend's certificate. Off by default, because instances run next to the router and use
+   * self-signed certificates, so there is no name or CA to verify against.
    */
   readonly verify?: boolean
-  /** Authorities to trust, in PEM; with `verify` only. The system's by default. */
+  /** The CA certificates to trust, in PEM format. Used only with `verify`. Defaults to the system's CAs. */
   readonly ca?: string | Buffer
-  /** The name that the certificate must be for; the host connected to by default. */
+  /** The name that the backend's certificate must match. Defaults to the backend's host. */
   readonly servername?: string
-  /** A certificate of our own, in PEM, for backends that ask for one. */
+  /** The client certificate, in PEM format, for backends that require one. */
   readonly cert?: string | Buffer
   readonly key?: string | Buffer
 }
@@ -21,7 +21,7 @@ export interface UpstreamTls {
 export interface UpstreamSocketOptions {
   readonly host: string
   readonly port: number
-  /** Undefined for plain TCP. */
+  /** The TLS settings, or undefined for plain TCP. */
   readonly tls: UpstreamTls | undefined
   readonly alpn: 'http/1.1' | 'h2'
   readonly onread: OnReadOpts
@@ -49,7 +49,7 @@ export function openUpstreamSocket(options: UpstreamSocketOptions): Socket {
   return socket
 }
 
-/** The event after which bytes may be sent. */
+/** Returns the socket event that signals that the connection is ready for writing. */
 export function connectEventOf(tls: UpstreamTls | undefined): 'connect' | 'secureConnect' {
   return tls === undefined ? 'connect' : 'secureConnect'
 }

@@ -1,4 +1,4 @@
-/** Larger batches save no more CPU time, and delay their first write longer. */
+/** The maximum batch size. Larger batches save no more CPU time, and delay their first write further. */
 const WRITES_MAX = 32
 
 interface Writer {
@@ -9,8 +9,8 @@ let writers: Writer[] = []
 let isScheduled = false
 
 /**
- * Flushes a writer together with others, at the end of this turn of the event loop at the latest. Writes in a row cost
- * less than writes between the parsing of requests (benchmarks/proxy/README.md).
+ * Flushes a writer together with others, at the end of this turn of the event loop at the latest. Batched writes are
+ * cheaper than writes interleaved with request parsing (benchmarks/proxy/README.md).
  */
 export function flushSoon(writer: Writer): void {
   if (writers.push(writer) >= WRITES_MAX) flushAll()

@@ -6,7 +6,7 @@ export interface Clock {
   every(periodMs: number, tick: () => void): () => void
 }
 
-/** The global is a getter, which costs as much as reading the time. */
+/** Cached, because the global getter costs as much as reading the time. */
 const { performance } = globalThis
 
 /** The process's own monotonic clock. */

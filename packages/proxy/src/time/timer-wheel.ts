@@ -59,7 +59,7 @@ export class TimerWheel {
   readonly #slots: (WheelTimer | null)[] = new Array<WheelTimer | null>(SLOT_COUNT).fill(null)
   /** The time of tick 0, adjusted for the periods in which the wheel was stopped. */
   #startedAtMs = 0
-  /** Stops the ticking. Undefined while the wheel is idle. */
+  /** Stops the interval timer. Undefined while the wheel is idle. */
   #rest: (() => void) | undefined
   #isStopped = false
   #listedCount = 0
@@ -94,7 +94,9 @@ export class TimerWheel {
     this.#rest = this.#clock.every(TICK_MS, () => this.advance())
   }
 
-  /** Fires what is due. After a long pause of the process every slot is visited once, not once per missed tick. */
+  /**
+   * Fires all expired timers. After a long pause of the process, each slot is visited once, not once per missed tick.
+   */
   advance(): void {
     const nowTick = Math.floor((this.#clock.nowMs() - this.#startedAtMs) / TICK_MS)
     const first = Math.max(this.currentTick + 1, nowTick - SLOT_COUNT + 1)
@@ -105,7 +107,7 @@ export class TimerWheel {
     this.#rest = undefined
   }
 
-  /** Lists a timer in the slot of its deadline. */
+  /** Inserts a timer into the slot of its deadline. */
   place(timer: WheelTimer): void {
     this.unlist(timer)
     const slot = timer.deadlineTick & (SLOT_COUNT - 1)
@@ -129,7 +131,7 @@ export class TimerWheel {
   }
 
   #visit(slot: number, nowTick: number): void {
-    // Collected first: a callback may arm or release any timer of this very slot.
+    // Collect the expired timers first, because a callback may arm or release any timer in this slot.
     const due: WheelTimer[] = []
     let timer = this.#slots[slot] ?? null
     while (timer !== null) {

@@ -9,11 +9,11 @@ import {
 import { WaiterError } from '@waiter/base'
 import { normalizeServerName } from './sni-table.ts'
 
-/** A certificate as it is kept in files. */
+/** A certificate and its key in PEM format. */
 export interface CertificatePem {
   /** The certificate, followed by its chain. */
   readonly cert: string
-  /** Its private key, not encrypted. */
+  /** The unencrypted private key. */
   readonly key: string
   /** The host names to use the certificate for. Defaults to the names in the certificate. */
   readonly names?: readonly string[] | undefined
@@ -22,7 +22,7 @@ export interface CertificatePem {
 /** A certificate that is ready for use. Printing it never reveals the key. */
 export class Certificate {
   readonly names: readonly string[]
-  /** Epoch milliseconds. */
+  /** The validity period, in milliseconds since the epoch. */
   readonly validFromMs: number
   readonly validToMs: number
   /** SHA-256 of the certificate, which is public. */
@@ -30,7 +30,7 @@ export class Certificate {
   readonly #context: SecureContext
   readonly #secrets: SecureContextOptions
 
-  /** Use `loadCertificate`. */
+  /** Do not call this constructor directly. Use `loadCertificate`. */
   constructor(leaf: X509Certificate, names: readonly string[], secrets: SecureContextOptions) {
     this.names = names
     this.validFromMs = Date.parse(leaf.validFrom)
@@ -46,7 +46,7 @@ export class Certificate {
 
   /** Makes this the certificate for clients without SNI. Node stores that one separately. */
   makeFallbackOf(server: Server, ticketKeys: Buffer): void {
-    // A session of one process must be resumable in all others.
+    // Use the same ticket keys and context in all processes, so that any of them can resume a TLS session.
     server.setSecureContext({ ...this.#secrets, ticketKeys, sessionIdContext: 'waiter' })
   }
 }
@@ -55,9 +55,9 @@ export class Certificate {
 export type TlsVersion = Extract<SecureVersion, 'TLSv1.2' | 'TLSv1.3'>
 
 /**
- * Checks a certificate and its key, and makes them ready.
+ * Validates a certificate and its key, and creates their TLS context.
  *
- * @throws WaiterError WTR_CERTIFICATE what is wrong with them and how to fix it; never with a part of the key
+ * @throws WaiterError WTR_CERTIFICATE with the problem and its fix. The message never includes key material.
  */
 export function loadCertificate(pem: CertificatePem, minVersion: TlsVersion = 'TLSv1.2'): Certificate {
   const leaf = parseCertificate(pem.cert)
@@ -74,7 +74,7 @@ export function loadCertificate(pem: CertificatePem, minVersion: TlsVersion = 'T
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     })
   } catch (error) {
-    // OpenSSL's reasons ("ee key too small", "ca md too weak") name no secret.
+    // OpenSSL's reasons ("ee key too small", "ca md too weak") contain no secrets, so they are safe to show.
     const reason = error instanceof Error && 'reason' in error ? String(error.reason) : 'refused by OpenSSL'
     throw broken(`certificate and key cannot be used: ${reason}`)
   }

@@ -3,8 +3,8 @@ import { hkdfSync } from 'node:crypto'
 /** Node expects a name, an HMAC key and an AES key of 16 bytes each. */
 const TICKET_KEYS_BYTES = 48
 /**
- * A stolen key decrypts the TLS 1.2 sessions that were resumed with it in this time. TLS 1.3 negotiates fresh keys
- * anyway.
+ * The rotation period of ticket keys. A stolen key can decrypt the TLS 1.2 sessions of one period. TLS 1.3 always
+ * negotiates fresh keys.
  */
 export const TICKET_ROTATION_MS: number = 12 * 60 * 60 * 1000
 

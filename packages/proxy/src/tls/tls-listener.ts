@@ -5,13 +5,13 @@ import type { Certificate } from './certificate.ts'
 import { type SniEntry, SniTable } from './sni-table.ts'
 import { deriveTicketKeys, TICKET_ROTATION_MS } from './ticket-keys.ts'
 
-/** The first is for clients without SNI, and for names that no other certificate matches. */
+/** The certificates of a listener. The first is the default for clients without SNI or with an unknown name. */
 export type Certificates = readonly [Certificate, ...Certificate[]]
 
 /** The identity and settings of a TLS listener. */
 export interface TlsTerms {
   readonly certificates: Certificates
-  /** Encrypts session tickets. Processes that share it resume each other's sessions. */
+  /** The secret for session ticket keys. Processes that share it can resume each other's TLS sessions. */
   readonly ticketSecret: Uint8Array
 }
 
@@ -22,7 +22,7 @@ export interface TlsListenerOptions {
   readonly handshakeTimeoutMs: number
   readonly handshakesMax: number
   readonly log: Logger
-  /** Whether one more connection may be taken now. */
+  /** Whether another connection can be accepted now. */
   readonly hasRoom: () => boolean
   /** Called for a connection that is dropped before its handshake. */
   readonly onDropped: () => void
@@ -42,7 +42,7 @@ export class TlsListener {
   readonly #acceptors: Server[] = []
   readonly #tls: TlsServer
   readonly #options: TlsListenerOptions
-  /** Connections before the end of their handshake, oldest first, by the client's address and port. */
+  /** The connections with an unfinished handshake, oldest first, keyed by the client's address and port. */
   readonly #pending = new Map<string, Socket>()
   readonly #rotation: NodeJS.Timeout
   #certificates: SniTable<Certificate>
@@ -75,7 +75,7 @@ export class TlsListener {
     return this.#pending.size
   }
 
-  /** Applies to new handshakes. Existing connections are not affected. */
+  /** Replaces the certificates for new handshakes. Existing connections are not affected. */
   setCertificates(certificates: Certificates): void {
     this.#certificates = this.#use(certificates)
   }
@@ -141,7 +141,7 @@ export class TlsListener {
       raw.end(SPEAK_TLS, () => raw.destroySoon())
       return
     }
-    // Node closes after alerts of its own, but not after a time-out.
+    // Node closes the socket after it sends a TLS alert, but not after a handshake timeout.
     this.#pending.delete(keyOf(socket))
     socket.destroy()
     raw?.destroy()

@@ -4,15 +4,15 @@ import { Http2Upstream, type Http2UpstreamOwner, type UpstreamSocketFailure } fr
 
 /** A request that needs a stream. */
 export interface StreamTaker {
-  /** It needs a connection whose server has sent its SETTINGS. */
+  /** Whether the request must wait until the server's SETTINGS frame has arrived. */
   readonly needsSettings: boolean
   /** Called with a connection that has capacity. The request must be sent before this method returns. */
   onUpstream(upstream: Http2Upstream): void
-  /** No connection could be made. */
+  /** Called if no connection could be established. */
   onNoUpstream(failure: UpstreamSocketFailure): void
 }
 
-/** The HTTP/2 connections to all backends: few per backend, opened when the present ones are full. */
+/** The pool of HTTP/2 connections to backends. A new connection is opened only when the existing ones are full. */
 export class Http2UpstreamPool {
   readonly #context: EngineContext
   /** Keyed by host, then by port. TLS backends use the negated port. */
@@ -41,14 +41,14 @@ export class Http2UpstreamPool {
     return bytes
   }
 
-  /** Gives `taker` a connection, at once if one has room. */
+  /** Assigns a connection to `taker`, synchronously if one has capacity. */
   take(host: string, port: number, tls: UpstreamTls | undefined, taker: StreamTaker): void {
     const key = tls === undefined ? port : -port
     const backend = this.#portsByHost.get(host)?.get(key) ?? this.#add(host, key, tls)
     backend.take(taker)
   }
 
-  /** The taker has stopped waiting. */
+  /** Removes `taker` from the queue of requests that wait for a connection. */
   cancel(host: string, port: number, tls: UpstreamTls | undefined, taker: StreamTaker): void {
     this.#portsByHost
       .get(host)

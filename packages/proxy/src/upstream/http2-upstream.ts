@@ -67,7 +67,7 @@ export class Http2Upstream {
     this.#listen(backend.tls)
   }
 
-  /** A request may be sent on it now. */
+  /** Whether a request can be sent on this connection now. */
   get canRequest(): boolean {
     return (
       this.isConnected &&
@@ -96,7 +96,7 @@ export class Http2Upstream {
     this.#close()
   }
 
-  /** Cuts the connection, and tells its streams that the backend is unreachable. */
+  /** Aborts the connection, and fails its streams with "backend unreachable". */
   breakOff(): void {
     this.#onTransportEnd(UNREACHABLE)
   }
@@ -131,7 +131,7 @@ export class Http2Upstream {
     })
   }
 
-  /** A server that closes its side is gone: nothing more will be answered. */
+  /** Handles the end of the transport. A server that half-closes sends no more responses, so it counts as closed. */
   #onTransportEnd(detail: string): void {
     if (this.isConnected) this.connection.transportClosed(detail)
     this.#close()

@@ -3,8 +3,8 @@ import type { UpstreamConnection } from './upstream-connection.ts'
 /** The keep-alive timeout that is assumed until the backend's own is known. */
 const KEPT_MS_GUESS = 2_000
 /**
- * We stop using a connection this long before the backend closes it, because its FIN may be in flight or we may be
- * busy.
+ * Stop reusing a connection this long before the backend's keep-alive timeout, to allow for network and event loop
+ * delays.
  */
 const MARGIN_MS_MAX = 1_000
 
@@ -22,7 +22,7 @@ export class IdleConnections {
     return this.#resting.length
   }
 
-  /** Up to this age a connection is used for a request that cannot be repeated. */
+  /** The maximum idle time of a connection that is used for a request that cannot be retried. */
   get safeAgeMs(): number {
     const fallbackMs = this.#promisedMs === Number.POSITIVE_INFINITY ? KEPT_MS_GUESS : this.#promisedMs
     const keptMs = Math.min(this.#promisedMs, Number.isNaN(this.#keptMs) ? fallbackMs : this.#keptMs)

@@ -2,23 +2,23 @@ import { connect, type Socket } from 'node:net'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { WheelTimer } from '../time/timer-wheel.ts'
 
-/** The first probe delays the end of the requests on a silent backend, so its time-out is short. */
+/** The timeout of the first probe. It is short, because requests to an unresponsive backend hang until it expires. */
 const FIRST_TIMEOUT_MS = 2_000
-/** A backend that has answered once may only be busy later. */
+/** The timeout of later probes. It is longer, because a backend that has responded once may just be busy. */
 const LATER_TIMEOUT_MS = 10_000
 const INTERVAL_MS = 5_000
 
 type Context = Pick<EngineContext, 'wheel' | 'log' | 'pool' | 'securePool' | 'http2Pool'>
 
 /**
- * Breaks the connections to backends that may be unreachable, unless the backend answers a probe.
+ * Aborts the connections to backends that may be unreachable, unless the backend answers a probe.
  *
  * A probe connects and closes its side without sending data. A running server of any protocol then closes its side too.
  * A successful connection would prove too little, because the kernel also accepts connections for a frozen process.
  */
 export class SuspectBackends {
   readonly #context: Context
-  /** By address. Each entry ends with the last of its connections. */
+  /** The backends being probed, by address. An entry is removed when its last connection closes. */
   readonly #suspects = new Map<string, Suspect>()
 
   constructor(context: Context) {
@@ -45,9 +45,12 @@ class Suspect {
   readonly #host: string
   readonly #port: number
   readonly #onEnd: () => void
-  /** Times the running probe, or else the pause before the next one. */
+  /** The timeout of the running probe, or the delay before the next probe. */
   readonly #timer: WheelTimer
-  /** Later connections are not watched: they show that the backend is in use again. */
+  /**
+   * The connections to abort if a probe fails. Newer connections are excluded, because they show that the backend is
+   * back in use.
+   */
   readonly #watched = new WeakSet<object>()
   #probe: Socket | null = null
   #hasAnswered = false

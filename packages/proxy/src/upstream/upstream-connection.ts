@@ -11,19 +11,19 @@ import { WheelTimer } from '../time/timer-wheel.ts'
 /** Receives the events of an upstream connection that is in use. */
 export interface UpstreamHandler {
   onConnected(): void
-  /** A 1xx response other than 101. */
+  /** Called with a 1xx response other than 101. */
   onInterim(head: ResponseHead): void
-  /** The final head, or 101. */
+  /** Called with the final response head, or with a 101. */
   onHead(head: ResponseHead): void
-  /** Body bytes in the connection's framing, or payload ranges; valid only during the call. */
+  /** Receives body data, either raw or decoded. `bytes` is valid only during the call. */
   onBody(bytes: Buffer, start: number, end: number): void
-  /** Bytes of an upgraded connection; valid only during the call. */
+  /** Receives data of an upgraded connection. `bytes` is valid only during the call. */
   onTunnelBytes(bytes: Buffer, start: number, end: number): void
-  /** The response is complete. The connection is the handler's until `release` or `destroy`. */
+  /** Called when the response is complete. The handler owns the connection until it calls `release` or `destroy`. */
   onEnd(): void
   /** All data of one read has been delivered, so the handler can flush. */
   onReadDone(): void
-  /** The connection is gone or unusable before the response was complete. Called at most once, and nothing after it. */
+  /** Called at most once, if the connection fails before the response is complete. No other callback follows. */
   onBroken(cause: UpstreamFailure): void
   onDrain(): void
   onTimeout(): void
@@ -32,7 +32,7 @@ export interface UpstreamHandler {
 /** Why an upstream connection failed. */
 export interface UpstreamFailure {
   readonly kind: 'closed' | 'error' | 'malformed'
-  /** The system's code (`ECONNRESET`) or what was malformed. */
+  /** The system error code, such as `ECONNRESET`, or a description of the malformed input. */
   readonly detail: string
   /** System call that failed, when known. */
   readonly syscall: string
@@ -40,9 +40,9 @@ export interface UpstreamFailure {
 
 /** The pool that a connection belongs to. */
 export interface UpstreamConnectionOwner {
-  /** Undefined for plain TCP. */
+  /** The TLS settings, or undefined for plain TCP. */
   readonly tls: UpstreamTls | undefined
-  /** @param byBackend the backend closed it, not we */
+  /** @param byBackend true if the backend closed the connection, false if the proxy did */
   forget(connection: UpstreamConnection, byBackend: boolean): void
 }
 
@@ -58,13 +58,13 @@ export class UpstreamConnection {
   readonly decoder: BodyDecoder
   readonly timer: WheelTimer
   handler: UpstreamHandler | null = null
-  /** Has carried an earlier request. */
+  /** Whether the connection has served an earlier request. */
   isReused = false
-  /** Bytes of the present response, heads included. */
+  /** The bytes received for the current response, including headers. */
   responseBytes = 0
-  /** The response is no longer needed. */
+  /** Whether the current response is no longer needed. */
   isAbandoned = false
-  /** Retired instances' connections must not return to the pool. */
+  /** Whether the backend instance is being retired, so that the connection must not return to the pool. */
   isRetired = false
   readonly #context: EngineContext
   readonly #owner: UpstreamConnectionOwner
@@ -79,10 +79,10 @@ export class UpstreamConnection {
   #isPaused = false
   #bulkBuffer: Buffer | null = null
   #restedAtTick = 0
-  /** The backend accepts no more of the request. Its response must still be read. */
+  /** Set if writing the request failed. The backend's response must still be read. */
   #writeFailure: UpstreamFailure | null = null
   #hasRequestBody = false
-  /** The writes of the current request. */
+  /** The number of writes for the current request. */
   #writeCount = 0
 
   constructor(context: EngineContext, owner: UpstreamConnectionOwner, host: string, port: number) {
@@ -131,7 +131,7 @@ export class UpstreamConnection {
     return this.#writer.length + this.#input.length
   }
 
-  /** The response ended properly and the connection may carry another request. */
+  /** Whether the response ended normally and the connection can serve another request. */
   get isReusable(): boolean {
     return (
       this.#state === State.BODY &&
@@ -149,7 +149,7 @@ export class UpstreamConnection {
     return this.#context.wheel.msSince(this.#restedAtTick)
   }
 
-  /** Expects a response for `handler`. */
+  /** Prepares to read the next response and to deliver it to `handler`. */
   begin(handler: UpstreamHandler, options: { isHeadRequest: boolean; hasBody: boolean; payloadOnly: boolean }): void {
     this.handler = handler
     this.#state = State.HEAD
@@ -180,19 +180,19 @@ export class UpstreamConnection {
     this.#writer.writeBytes(bytes)
   }
 
-  /** One system call for a head and the first piece of a body. */
+  /** Writes a head and the start of a body in one system call. */
   writePair(text: string, bytes: Uint8Array): void {
     this.#countWrite()
     this.#writer.writePair(text, bytes)
   }
 
-  /** A deferred first write is sent separately: if it fails, the request is known to be unsent. */
+  /** Counts a write. A deferred first write is flushed separately, so that its failure proves that nothing was sent. */
   #countWrite(): void {
     this.#writer.flush()
     this.#writeCount += 1
   }
 
-  /** Sends FIN after what is queued (tunnels). */
+  /** Sends FIN after the queued data. */
   endWriting(): void {
     this.#writer.end()
   }
@@ -218,7 +218,9 @@ export class UpstreamConnection {
     return bytes === this.#bulkBuffer
   }
 
-  /** The write of a bulk range is pending, so reading continues in another buffer. The writer returns the old one. */
+  /**
+   * Switches to a new read buffer, because a pending write still uses the old one. The writer returns that to the pool.
+   */
   giveBulkAway(): void {
     this.#bulkBuffer = this.#context.bulkBuffers.take()
   }
@@ -247,13 +249,13 @@ export class UpstreamConnection {
     this.#restedAtTick = this.#context.wheel.currentTick
   }
 
-  /** Cuts the connection; the handler gets no more calls. */
+  /** Closes the connection immediately. The handler gets no more calls. */
   destroy(): void {
     this.handler = null
     this.#close()
   }
 
-  /** Cuts the connection, and tells the handler that the backend is unreachable. */
+  /** Aborts the connection, and reports the backend as unreachable to the handler. */
   breakOff(): void {
     this.#break({ kind: 'error', detail: UNREACHABLE, syscall: '' })
   }
@@ -386,7 +388,7 @@ export class UpstreamConnection {
   }
 
   #break(failure: UpstreamFailure): void {
-    // A deferred request has not left, so it can be sent elsewhere like one whose write has failed.
+    // A deferred request has not been sent yet, so report a write failure, which allows a retry on another backend.
     const cause: UpstreamFailure = this.#writer.hasDeferred ? { ...failure, kind: 'error', syscall: 'write' } : failure
     const handler = this.handler
     this.handler = null
@@ -405,7 +407,7 @@ export class UpstreamConnection {
     this.#owner.forget(this, byBackend)
   }
 
-  /** Reading has ended, or continues in the shared buffer. */
+  /** Returns the connection's own read buffer to the pool. Further reads use the shared buffer. */
   #returnBulkBuffer(): void {
     if (this.#bulkBuffer === null) return
     this.#context.bulkBuffers.giveBack(this.#bulkBuffer)

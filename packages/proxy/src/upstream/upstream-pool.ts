@@ -43,7 +43,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
   /**
    * Takes an idle connection, if there is one.
    *
-   * @param isRepeatable false: the connection must not be one that the backend may be about to close
+   * @param isRepeatable if false, skips connections that the backend may be about to close
    */
   take(host: string, port: number, isRepeatable: boolean): UpstreamConnection | null {
     const connection = this.#portsByHost.get(host)?.get(port)?.take(isRepeatable)
@@ -63,7 +63,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     return connection
   }
 
-  /** Takes a connection back after use: keeps it when it can serve again, else closes it. */
+  /** Returns a connection to the pool if it is reusable, and closes it otherwise. */
   release(connection: UpstreamConnection): void {
     const { limits, isDraining } = this.#context
     if (!connection.isReusable || isDraining) {
@@ -104,7 +104,7 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     this.#forgetTarget(host, port)
   }
 
-  /** Retires a backend that may be unreachable, and fails the requests that still connect to it. */
+  /** Retires a backend that may be unreachable, and fails the requests that are still connecting to it. */
   suspectTarget(host: string, port: number): void {
     this.closeTarget(host, port)
     for (const connection of this.connectionsTo(host, port)) if (connection.isConnecting) connection.breakOff()

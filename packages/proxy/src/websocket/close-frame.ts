@@ -10,10 +10,10 @@ const MASK_BYTES = 4
 const REASON_BYTES_MAX = 123
 
 /**
- * A close frame.
+ * Renders a WebSocket close frame.
  *
- * @param reason ASCII
- * @param isMasked as a client sends it
+ * @param reason must be ASCII
+ * @param isMasked true for a frame from client to server
  */
 export function renderCloseFrame(code: number, reason: string, isMasked: boolean): Buffer {
   const payload = Buffer.alloc(2 + Math.min(reason.length, REASON_BYTES_MAX))

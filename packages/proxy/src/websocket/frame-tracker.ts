@@ -21,7 +21,7 @@ export class FrameTracker {
   /** The remaining payload bytes of the current frame. */
   #remaining = 0
   #isLost = false
-  /** A close frame has begun: nothing may follow it. */
+  /** Whether a close frame has started. No frame may follow it. */
   hasClosed = false
 
   /** Whether the stream appears to be between two frames, so that a frame may be inserted. */
@@ -30,9 +30,9 @@ export class FrameTracker {
   }
 
   /**
-   * Takes the next bytes of the stream.
+   * Consumes the next bytes of the stream.
    *
-   * @param stopsAtBoundary stop after the frame that is under way
+   * @param stopsAtBoundary stop after the current frame
    * @returns the offset after the last consumed byte
    */
   advance(bytes: Uint8Array, start: number, end: number, stopsAtBoundary: boolean): number {

@@ -13,20 +13,20 @@ const REASONS: Readonly<Record<WebSocketEnd, readonly [code: number, reason: str
   age: [CloseCode.GOING_AWAY, 'Maximum age reached'],
 }
 
-/** One direction of a WebSocket: passes bytes on, and can put a close frame between two frames. */
+/** Relays one direction of a WebSocket, and can insert a close frame between two frames. */
 class Direction {
   readonly #write: Write
   readonly #tracker = new FrameTracker()
-  /** This frame waits for the end of the current one. */
+  /** A close frame to insert when the current frame ends. */
   #closeFrame: Buffer | null = null
-  /** Our close frame has been sent. Later data is dropped. */
+  /** Whether our close frame has been sent. Later data is dropped. */
   #isCut = false
 
   constructor(write: Write) {
     this.#write = write
   }
 
-  /** The receiver of this direction has got a close frame, or is about to. */
+  /** Whether a close frame has been sent, or is being sent, in this direction. */
   get hasClosed(): boolean {
     return this.#isCut || this.#tracker.hasClosed
   }
@@ -64,9 +64,9 @@ export interface WebSocketWatchOptions {
  * Tracks a WebSocket in a tunnel, so that it can be closed properly. Frames pass unchanged, including their bits, codes
  * and sizes. Only a close frame is ever added, and only between two frames.
  *
- * To close it, the client gets a close frame. Its answer is forwarded to the backend, whose close then ends the tunnel.
- * Data from the backend is dropped in the meantime. If the client does not answer in time, we send the backend a close
- * frame.
+ * To close the WebSocket, we send the client a close frame. Its reply is forwarded to the backend, whose close then
+ * ends the tunnel. Data from the backend is dropped in the meantime. If the client does not answer in time, we send the
+ * backend a close frame.
  */
 export class WebSocketWatch {
   readonly #toClient: Direction
@@ -102,7 +102,9 @@ export class WebSocketWatch {
     this.#toClient.close(renderCloseFrame(code, reason, false))
   }
 
-  /** The tunnel ends now: the last moment to send the backend a close frame, if the client has not. */
+  /**
+   * Called when the tunnel ends. If the proxy started the close, sends the backend a close frame unless the client has.
+   */
   finish(): void {
     this.#ageTimer.release()
     if (this.#closing === null) return

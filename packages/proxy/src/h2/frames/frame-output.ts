@@ -5,7 +5,7 @@ import { Flag, FRAME_HEADER_BYTES, FrameType } from './frame-type.ts'
 const DEBUG_BYTES_MAX = 256
 
 /**
- * Appends frames to slabs until the end of the turn.
+ * Buffers outgoing frames in pooled memory blocks (slabs) until the end of the event loop turn.
  *
  * The last frame may be changed until it is sent. So an end of stream right after DATA or HEADERS needs no extra frame.
  */
@@ -17,7 +17,7 @@ export class FrameOutput {
   #slab: Buffer | null = null
   #at = 0
   #fullBytes = 0
-  /** Where the last frame's flags are in `#slab`, if it may still carry END_STREAM; else -1. */
+  /** The offset of the last frame's flags in `#slab`, or -1 if END_STREAM can no longer be added to that frame. */
   #flagsAt = -1
   #flagsStreamId = 0
 
@@ -25,7 +25,7 @@ export class FrameOutput {
     this.#scheduler = scheduler
   }
 
-  /** Octets written and not yet taken. */
+  /** The number of buffered bytes that have not been passed to the socket. */
   get length(): number {
     return this.#fullBytes + this.#at
   }
@@ -143,7 +143,7 @@ export class FrameOutput {
     this.#at = at
   }
 
-  /** Everything written so far, in order; `clear` must follow. */
+  /** Returns all buffered output in order. Call `clear` afterwards. */
   take(): readonly Buffer[] {
     if (this.#full.length === 0) return this.#at === 0 ? [] : [this.#slab!.subarray(0, this.#at)]
     this.#closeSlab()

@@ -6,9 +6,9 @@ import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE } from './frame-type.ts'
 export interface FrameHandler {
   /** Called first for each frame. Returning false stops the reader permanently. */
   onFrameHeader(header: FrameHeader): boolean
-  /** Whole payload of any frame but DATA. */
+  /** Receives the complete payload of any frame except DATA. */
   onFrame(header: FrameHeader, bytes: Buffer, start: number, end: number): void
-  /** Some payload of a DATA frame, padding excluded, as it comes in. */
+  /** Receives part of a DATA frame's payload, without padding, as it arrives. */
   onDataBytes(bytes: Buffer, start: number, end: number): void
   onDataEnd(header: FrameHeader): void
   onFault(fault: FrameFault, streamId: number): void
@@ -46,7 +46,7 @@ export class FrameReader {
     this.#remaining = options.expectsPreface ? PREFACE.length : 0
   }
 
-  /** Reads nothing more. */
+  /** Stops the reader permanently. */
   stop(): void {
     this.#state = State.STOPPED
     this.#stash = null
@@ -60,7 +60,7 @@ export class FrameReader {
     }
   }
 
-  /** Frames without payload are complete with their header. */
+  /** Whether the whole payload has been read. An empty frame is complete as soon as its header is. */
   #isPayloadComplete(): boolean {
     if (this.#remaining > 0) return false
     return this.#state === State.PAYLOAD || this.#state === State.DATA || this.#state === State.SKIP

@@ -12,7 +12,7 @@ export const FrameType = {
   CONTINUATION: 0x9,
 } as const
 
-/** Flags; END_STREAM and ACK share a bit but never a frame. */
+/** Frame flags. END_STREAM and ACK use the same bit, but in different frame types. */
 export const Flag = {
   END_STREAM: 0x1,
   ACK: 0x1,

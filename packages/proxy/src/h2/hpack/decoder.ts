@@ -5,9 +5,12 @@ import { huffmanDecode, huffmanDecodedMax } from './huffman.ts'
 import { IntegerReader } from './integer.ts'
 import { STATIC_COUNT, STATIC_TABLE } from './static-table.ts'
 
-/** Size updates that may begin a block: the smallest and the final size since the last one (RFC 7541 §4.2). */
+/**
+ * A block may start with two table size updates: the smallest size since the last block, and the final size (RFC 7541
+ * §4.2).
+ */
 const SIZE_UPDATES_MAX = 2
-/** Scratch for Huffman decoding, shared by all decoders of the process: decoding is one synchronous step. */
+/** A scratch buffer for Huffman decoding. All decoders can share it, because decoding is synchronous. */
 let scratch = Buffer.allocUnsafeSlow(16 * 1024)
 
 /** The limits of a decoder. */
@@ -23,8 +26,8 @@ export interface DecoderOptions {
  * about the table from then on. A list that is too long is not an error: the block is decoded to its end, but no longer
  * collected, so that a compression bomb costs no more than its encoded length.
  *
- * Clients split `cookie` into a field for each cookie, so that each compresses by itself. All of them count as one
- * field (RFC 9113 §8.2.3), and become one when there are many: backends count them, too.
+ * Clients split `cookie` into a field for each cookie, so that each is compressed separately. Together they count as
+ * one field (RFC 9113 §8.2.3). If there are many, they are merged, because backends also limit the number of fields.
  */
 export class HpackDecoder {
   readonly #options: DecoderOptions
@@ -35,7 +38,7 @@ export class HpackDecoder {
   /** Fields that count toward the limit. */
   #counted = 0
   #hasCookie = false
-  /** The limit that the list broke, or empty. */
+  /** Names the limit that the header list exceeded. Empty if it exceeded none. */
   excess = ''
   /** Why the last `decode` returned null. */
   error = ''

@@ -12,7 +12,7 @@ export class DynamicTable {
   #bytesMax: number
   /** Called for each evicted entry, oldest first. */
   readonly #onEvict: ((field: HeaderField, absolute: number) => void) | null
-  /** Entries ever inserted: the absolute number that the next one gets. */
+  /** The total number of insertions, which is also the absolute number of the next entry. */
   insertedCount = 0
 
   constructor(bytesMax: number, onEvict: ((field: HeaderField, absolute: number) => void) | null = null) {
@@ -39,7 +39,7 @@ export class DynamicTable {
     this.#evictTo(bytesMax)
   }
 
-  /** False when the entry is larger than the table, which empties it (RFC 7541 §4.4). */
+  /** Inserts an entry. If it is larger than the table, empties the table and returns false (RFC 7541 §4.4). */
   insert(field: HeaderField): boolean {
     this.#evictTo(this.#bytesMax - field.size)
     if (field.size > this.#bytesMax) return false

@@ -9,7 +9,7 @@ import { STATIC_COUNT } from './static-table.ts'
 const INITIAL_TABLE_BYTES = 4096
 /** The number of field names for which a connection keeps statistics. */
 const NAMES_MAX = 256
-/** A name is inserted this often before its hit rate is evaluated. */
+/** The number of insertions of a name after which its hit rate decides whether it is still indexed. */
 const TRIAL_INSERTS = 8
 /**
  * The worst case per field: a bit pattern and two integers of up to 6 octets. The first field may follow two size
@@ -17,14 +17,14 @@ const TRIAL_INSERTS = 8
  */
 const FIELD_OVERHEAD_BYTES = 18
 const BLOCK_OVERHEAD_BYTES = 12
-/** Longer strings are written by one native call. */
+/** Strings up to this length are copied in a loop. Longer ones are written with one native call. */
 const LOOP_LENGTH_MAX = 24
 
 /** The encoder's state for one field name. */
 interface KnownName {
-  /** Absolute numbers of its entries by value. */
+  /** Maps each indexed value of this name to its absolute entry number. */
   readonly absoluteByValue: Map<string, number>
-  /** Its newest entry, or -1. */
+  /** The absolute number of this name's newest entry, or -1. */
   latest: number
   latestField: HeaderField | null
   inserts: number
@@ -42,10 +42,10 @@ export class HpackEncoder {
   readonly #bytesMax: number
   readonly #table: DynamicTable
   readonly #names = new Map<string, KnownName>()
-  /** Size updates owed to the peer: the smallest size since the last block and the present one. */
+  /** The smallest table size since the last block, which must be signaled to the peer. -1 if no update is pending. */
   #smallestPending = -1
 
-  /** @param bytesMax the largest table we keep, however much the peer offers */
+  /** @param bytesMax the maximum table size, even if the peer allows more */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
     this.#table = new DynamicTable(INITIAL_TABLE_BYTES, (field, absolute) => this.#forget(field, absolute))

@@ -2,16 +2,16 @@ import { HUFFMAN_LENGTHS } from './huffman-lengths.ts'
 
 const EOS = 256
 const CODE_BITS_MAX = 30
-/** Bits looked up at once; every code for an ordinary character fits. */
+/** The number of bits decoded by one table lookup. The codes of all common characters fit. */
 const PEEK_BITS = 8
 
-/** Codes by octet, and by length the first code and where its symbols begin: the canonical form. */
+/** The canonical Huffman tables: the code of each symbol and, for each length, its first code and symbol index. */
 const CODES = new Uint32Array(EOS + 1)
 const SYMBOLS = new Uint16Array(EOS + 1)
 const FIRST_CODE = new Uint32Array(CODE_BITS_MAX + 1)
 const FIRST_INDEX = new Uint16Array(CODE_BITS_MAX + 1)
 const COUNT = new Uint16Array(CODE_BITS_MAX + 1)
-/** Symbol and length (`symbol << 4 | bits`) by the next eight bits; 0 when the code is longer. */
+/** Maps the next eight bits to `symbol << 4 | bits`, or to 0 if the code is longer. */
 const PEEK = new Uint16Array(1 << PEEK_BITS)
 const LENGTHS = Uint8Array.from(HUFFMAN_LENGTHS)
 

@@ -6,12 +6,12 @@ const CONTINUATIONS_MAX = 5
 /** Why `readInteger` returned a negative number. */
 export const IntegerFault = { TRUNCATED: -1, TOO_LARGE: -2 } as const
 
-/** Reads HPACK's integers; keeps where the last one ended, so that no object is needed per number. */
+/** Reads HPACK integers. The end offset is stored in a field, so that no result object is allocated. */
 export class IntegerReader {
   /** The offset after the last integer that was read. */
   end = 0
 
-  /** The integer whose prefix of `prefixBits` bits is in `bytes[at]`, or an `IntegerFault`. */
+  /** Reads the integer whose `prefixBits`-bit prefix is in `bytes[at]`. Returns the value or an `IntegerFault`. */
   read(bytes: Uint8Array, at: number, limit: number, prefixBits: number): number {
     if (at >= limit) return IntegerFault.TRUNCATED
     const mask = (1 << prefixBits) - 1
@@ -24,7 +24,7 @@ export class IntegerReader {
     for (let i = 0; i < CONTINUATIONS_MAX; i++) {
       if (pos >= limit) return IntegerFault.TRUNCATED
       const octet = bytes[pos++]!
-      // Multiplied, not shifted: 7 × 4 bits more than the prefix would overflow 32.
+      // Multiply instead of shifting, because a shift by 28 bits could overflow a 32-bit integer.
       value += (octet & 0x7f) * 2 ** (7 * i)
       if (value > INTEGER_MAX) return IntegerFault.TOO_LARGE
       if (octet < 0x80) {
@@ -36,7 +36,7 @@ export class IntegerReader {
   }
 }
 
-/** Writes an integer under the pattern bits `pattern` and returns the offset after it; at most 6 octets. */
+/** Writes an integer of at most 6 bytes, with `pattern` in the bits above the prefix. Returns the offset after it. */
 export function writeInteger(out: Uint8Array, at: number, value: number, prefixBits: number, pattern: number): number {
   const mask = (1 << prefixBits) - 1
   if (value < mask) {

@@ -1,4 +1,4 @@
-/** RFC 7541 appendix A; the first has index 1. */
+/** The HPACK static table (RFC 7541 appendix A). The first entry has index 1. */
 export const STATIC_ENTRIES: readonly (readonly [name: string, value: string])[] = [
   [':authority', ''],
   [':method', 'GET'],
