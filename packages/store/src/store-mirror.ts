@@ -16,6 +16,8 @@ export interface StoreMirrorOptions<T> {
   readonly parse: (text: string, version: Version) => T
   /** Called after each change, in order; not for entries that could not be read. */
   readonly onChange?: (name: string, before: T | undefined, after: T | undefined) => void
+  /** Called when the mirror is complete up to `version`: after each listing, and after each later change. */
+  readonly onProgress?: (version: Version) => void
   readonly log: Logger
 }
 
@@ -156,6 +158,7 @@ export class StoreMirror<T> {
           onSynced()
           break
       }
+      if (!isListing) this.#options.onProgress?.(this.#watchedVersion)
     }
   }
 

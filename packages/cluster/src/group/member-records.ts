@@ -1,13 +1,11 @@
 import type { Logger } from '@waiter/base'
 import type { MemberAddress } from '@waiter/protocol'
-import type { Change, KeyValueStore, Version } from '@waiter/store'
+import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/port'
 
 /** The store has one record for each control node below this prefix, keyed by its id. */
 export const MEMBER_PREFIX = 'members/'
 /** The id that the next control node gets. */
 export const NEXT_ID_KEY = 'next-member-id'
-/** The delay before a lost watch is reopened. */
-const RETRY_MS = 200
 
 const STATES = ['joining', 'member', 'leaving'] as const
 
@@ -47,23 +45,30 @@ export function toAddress({ id, record }: StoredRecord): MemberAddress {
  * `version` shows which of two copies is newer.
  */
 export class MemberRecords {
-  readonly #store: KeyValueStore
-  readonly #log: Logger
-  readonly #stopped = new AbortController()
-  readonly #onChange: () => void
+  readonly #mirror: StoreMirror<Omit<StoredRecord, 'id'>>
+  /** A copy of the mirror, so that a half-read listing never looks like a smaller group. */
   #records = new Map<number, StoredRecord>()
   #version: Version = 0
-  #isSynced = false
 
   constructor(store: KeyValueStore, onChange: () => void, log: Logger) {
-    this.#store = store
-    this.#onChange = onChange
-    this.#log = log
+    this.#mirror = new StoreMirror({
+      store,
+      prefix: MEMBER_PREFIX,
+      parse: (text, version) => ({ version, record: parseRecord(text) }),
+      onProgress: version => {
+        this.#records = new Map()
+        for (const [name, stored] of this.#mirror.entries())
+          this.#records.set(Number(name), { id: Number(name), ...stored })
+        this.#version = Math.max(this.#version, version)
+        onChange()
+      },
+      log,
+    })
   }
 
   /** Whether the initial listing of the store is complete. */
   get isSynced(): boolean {
-    return this.#isSynced
+    return this.#mirror.isSynced
   }
 
   /** The store version of these records, or 0 if no record has been read. */
@@ -84,63 +89,20 @@ export class MemberRecords {
   }
 
   /** Follows the store until `stop`. */
-  async run(): Promise<void> {
-    const { signal } = this.#stopped
-    while (!signal.aborted) {
-      try {
-        await this.#follow(signal)
-      } catch (error) {
-        this.#log.info({ err: error }, 'member watch lost; using cached members')
-      }
-      if (!signal.aborted) await new Promise<void>(resolve => setTimeout(resolve, RETRY_MS))
-    }
+  run(): Promise<void> {
+    return this.#mirror.run()
   }
 
   stop(): void {
-    this.#stopped.abort()
-  }
-
-  async #follow(signal: AbortSignal): Promise<void> {
-    let isSynced = false
-    let found = new Map<number, StoredRecord>()
-    for await (const change of this.#store.watch(MEMBER_PREFIX, signal)) {
-      const version = this.#take(found, change)
-      if (change.kind === 'synced') {
-        isSynced = true
-        this.#isSynced = true
-        this.#records = found
-      }
-      if (!isSynced) continue
-      found = this.#records
-      this.#version = Math.max(this.#version, version)
-      this.#onChange()
-    }
-  }
-
-  #take(into: Map<number, StoredRecord>, change: Change): Version {
-    if (change.kind === 'synced') return change.version
-    const { key, version } = change.kind === 'put' ? change.entry : change
-    const id = Number(key.slice(MEMBER_PREFIX.length))
-    if (change.kind === 'delete') into.delete(id)
-    else {
-      const record = parseRecord(change.entry.value)
-      if (record === undefined)
-        this.#log.warn({ key }, 'cannot parse a member record; a newer release may have written it')
-      else into.set(id, { id, version, record })
-    }
-    return version
+    this.#mirror.stop()
   }
 }
 
-/** Returns undefined for a record in an unknown format. */
-function parseRecord(text: string): MemberRecord | undefined {
-  try {
-    // Checked by hand: zod would add 95 modules to every control process for this one record.
-    const { node, host, grpc, raft, release, state, 'since-ms': sinceMs, 'is-forced': isForced } = JSON.parse(text)
-    if (![node, host, grpc, raft, release].every(field => typeof field === 'string')) return undefined
-    if (!Number.isFinite(sinceMs) || !STATES.includes(state) || typeof isForced !== 'boolean') return undefined
-    return { node, host, grpc, raft, 'since-ms': sinceMs, release, state, 'is-forced': isForced }
-  } catch {
-    return undefined
-  }
+/** Checks the fields by hand, because zod would add 95 modules to every control process for this one record. */
+function parseRecord(text: string): MemberRecord {
+  const { node, host, grpc, raft, release, state, 'since-ms': sinceMs, 'is-forced': isForced } = JSON.parse(text)
+  const hasTexts = [node, host, grpc, raft, release].every(field => typeof field === 'string')
+  if (!hasTexts || !Number.isFinite(sinceMs) || !STATES.includes(state) || typeof isForced !== 'boolean')
+    throw new Error('The member record has an unknown format. A newer release may have written it.')
+  return { node, host, grpc, raft, 'since-ms': sinceMs, release, state, 'is-forced': isForced }
 }
