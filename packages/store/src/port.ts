@@ -2,7 +2,7 @@
  * The store's port: its types, the limits of all implementations, and a mirror for any of them. Other shells may import
  * this at run time, so that a remote or replicated implementation refuses exactly the same input.
  */
-export { outcomeUnknown, storeLimit, storeUnavailable, watchLagged } from './errors.ts'
+export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
 export type {
   Change,
   Key,
@@ -27,7 +27,8 @@ export {
   VALUE_BYTES_MAX,
   WRITES_BYTES_MAX,
 } from './limits.ts'
-export { WriteGate } from './raft/write-gate.ts'
+export { WriteSession } from './raft/write-session.ts'
 export { frameSnapshot, renderSnapshotEntry, type SnapshotEntry, type SnapshotHeader } from './snapshot-file.ts'
 export { SnapshotReader } from './snapshot-reader.ts'
 export { StoreMirror, type StoreMirrorOptions } from './store-mirror.ts'
+export { updateRecord } from './update-record.ts'

@@ -6,10 +6,7 @@ import {
   STORE_PREFIXES,
   validateOverrides,
 } from '@waiter/services'
-import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
-
-/** Writes of one service's overrides rarely conflict. After this many conflicts, the client must retry. */
-const CONFLICTS_MAX = 10
+import { type KeyValueStore, type StoreMirror, updateRecord } from '@waiter/store/port'
 
 export interface OverrideServiceOptions {
   readonly store: KeyValueStore
@@ -60,7 +57,9 @@ export class OverrideService {
     nowMs,
   }: OverridesChange): Promise<OverridesRecord> {
     const { services: config } = this.#options
-    return await this.#write(serviceId, existing => {
+    let written: OverridesRecord | undefined
+    await this.#update(serviceId, stored => {
+      const existing = stored === undefined ? undefined : (JSON.parse(stored) as OverridesRecord)
       const merged = validateOverrides({ core, existing: existing?.overrides ?? {}, body, config, hasToken })
       if (!merged.ok)
         throw new WaiterError(merged.error, {
@@ -68,40 +67,26 @@ export class OverrideService {
           status: 400,
           details: { 'service-id': serviceId },
         })
-      return { overrides: merged.value, 'last-updated-by': requester, time: nowMs }
+      written = { overrides: merged.value, 'last-updated-by': requester, time: nowMs }
+      return JSON.stringify(written)
     })
+    return written as OverridesRecord
   }
 
   /** @returns false when there were none */
   async clear(serviceId: string): Promise<boolean> {
     let hadSome = false
-    await this.#write(serviceId, existing => {
-      hadSome = existing !== undefined
+    await this.#update(serviceId, stored => {
+      hadSome = stored !== undefined
       return undefined
     })
     return hadSome
   }
 
-  async #write<Written extends OverridesRecord | undefined>(
-    serviceId: string,
-    decide: (existing: OverridesRecord | undefined) => Written,
-  ): Promise<Written> {
+  #update(serviceId: string, update: (stored: string | undefined) => string | undefined): Promise<void> {
     const { store, mirror } = this.#options
-    const key = STORE_PREFIXES.overrides + serviceId
-    for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-      const entry = await store.get(key)
-      const written = decide(entry === undefined ? undefined : (JSON.parse(entry.value) as OverridesRecord))
-      if (entry === undefined && written === undefined) return written
-      const text = written === undefined ? undefined : JSON.stringify(written)
-      const outcome = await store.compareAndSet(key, entry?.version ?? 0, text)
-      if (outcome.kind !== 'written') continue
-      mirror.learn(serviceId, text, outcome.version)
-      return written
-    }
-    throw new WaiterError(`The overrides of ${serviceId} are being changed by others right now: try again`, {
-      code: 'WTR_OVERRIDES_BUSY',
-      status: 503,
-      retryable: true,
-    })
+    const message = `The overrides of ${serviceId} are being changed by others right now: try again`
+    const busy = { code: 'WTR_OVERRIDES_BUSY', message } as const
+    return updateRecord({ store, mirror, prefix: STORE_PREFIXES.overrides, name: serviceId, update, busy })
   }
 }

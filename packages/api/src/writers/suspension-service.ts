@@ -1,9 +1,6 @@
-import { type ServiceId, WaiterError } from '@waiter/base'
+import type { ServiceId } from '@waiter/base'
 import { STORE_PREFIXES, type SuspensionRecord } from '@waiter/services'
-import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
-
-/** Suspensions of one service rarely conflict. After this many conflicts, the client must retry. */
-const CONFLICTS_MAX = 10
+import { type KeyValueStore, type StoreMirror, updateRecord } from '@waiter/store/port'
 
 export interface SuspensionServiceOptions {
   readonly store: KeyValueStore
@@ -25,19 +22,16 @@ export class SuspensionService {
 
   async write(serviceId: ServiceId, record: SuspensionRecord): Promise<void> {
     const { store, mirror } = this.#options
-    const key = STORE_PREFIXES.suspensions + serviceId
-    const text = JSON.stringify(record)
-    for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-      const entry = await store.get(key)
-      const outcome = await store.compareAndSet(key, entry?.version ?? 0, text)
-      if (outcome.kind !== 'written') continue
-      mirror.learn(serviceId, text, outcome.version)
-      return
-    }
-    throw new WaiterError(`${serviceId} is being suspended or resumed by others right now: try again`, {
-      code: 'WTR_SERVICE_BUSY',
-      status: 503,
-      retryable: true,
+    await updateRecord({
+      store,
+      mirror,
+      prefix: STORE_PREFIXES.suspensions,
+      name: serviceId,
+      update: () => JSON.stringify(record),
+      busy: {
+        code: 'WTR_SERVICE_BUSY',
+        message: `${serviceId} is being suspended or resumed by others right now: try again`,
+      },
     })
   }
 }

@@ -1,7 +1,4 @@
-import { WaiterError } from '@waiter/base'
-import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
-
-const CONFLICTS_MAX = 10
+import { type KeyValueStore, type StoreMirror, updateRecord } from '@waiter/store/port'
 
 export interface RecordChange<T> {
   readonly store: KeyValueStore
@@ -18,21 +15,14 @@ export interface RecordChange<T> {
  *
  * @throws WaiterError WTR_RECORD_BUSY (503) when others write it all the time
  */
-export async function changeRecord<T>({ store, mirror, prefix, name, change }: RecordChange<T>): Promise<void> {
-  const key = prefix + name
-  for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-    const entry = await store.get(key)
-    const changed = change(entry === undefined ? undefined : (JSON.parse(entry.value) as T))
-    const text = changed === undefined ? undefined : JSON.stringify(changed)
-    if (text === entry?.value) return
-    const outcome = await store.compareAndSet(key, entry?.version ?? 0, text)
-    if (outcome.kind !== 'written') continue
-    mirror.learn(name, text, outcome.version)
-    return
-  }
-  throw new WaiterError(`could not change ${key} in the store: others write it all the time`, {
-    code: 'WTR_RECORD_BUSY',
-    status: 503,
-    retryable: true,
+export function changeRecord<T>({ change, ...record }: RecordChange<T>): Promise<void> {
+  const message = `could not change ${record.prefix}${record.name} in the store: others write it all the time`
+  return updateRecord({
+    ...record,
+    update: stored => {
+      const changed = change(stored === undefined ? undefined : (JSON.parse(stored) as T))
+      return changed === undefined ? undefined : JSON.stringify(changed)
+    },
+    busy: { code: 'WTR_RECORD_BUSY', message },
   })
 }

@@ -1,6 +1,6 @@
 import { type ServiceError, status } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
-import { type OnceOutcome, type Outcome, outcomeUnknown, type Write, WriteGate } from '@waiter/store/port'
+import { type OnceOutcome, type Outcome, type Write, WriteSession } from '@waiter/store/port'
 import type { CompareAndSetResponse, OpenSessionResponse } from '../generated/waiter/v1/key_value.ts'
 import { type LedCalls, mayDoElsewhere, wasNeverSent } from './led-calls.ts'
 
@@ -13,38 +13,23 @@ const NO_SESSION = 0
  */
 export class RemoteWrites {
   readonly #calls: LedCalls
-  readonly #gate = new WriteGate()
-  #session: Promise<number> | undefined
-  #generation = 0
+  readonly #session: WriteSession
 
   constructor(calls: LedCalls) {
     this.#calls = calls
+    // A restored cluster gives out the same session ids again, and would answer with another router's results.
+    this.#session = new WriteSession({ open: () => this.#openSession(), generation: () => calls.generation })
   }
 
-  async compareAndSet(write: Write): Promise<Outcome> {
-    const sequence = await this.#gate.enter()
-    try {
-      for (let isRenewed = false; ; isRenewed = true) {
-        // A restored cluster gives out the same session ids again, and would answer with another router's results.
-        if (this.#generation !== this.#calls.generation) this.#session = undefined
-        this.#generation = this.#calls.generation
-        this.#session ??= this.#openSession()
-        const opening = this.#session
-        const outcome = await this.#attempt(write, { session: await opening, sequence })
-        if (outcome.kind !== 'refused') return outcome
-        if (this.#session === opening) this.#session = undefined
-        if (outcome.mayHaveHappened || isRenewed) throw outcomeUnknown()
-      }
-    } finally {
-      this.#gate.leave(sequence)
-    }
+  compareAndSet(write: Write): Promise<Outcome> {
+    return this.#session.write((session, sequence) => this.#attempt(write, { session, sequence }))
   }
 
   async #attempt(write: Write, id: { readonly session: number; readonly sequence: number }): Promise<OnceOutcome> {
     let mayHaveHappened = false
     const response = await this.#calls.call<CompareAndSetResponse>(
       (client, ...rest) => {
-        const named = id.session === NO_SESSION ? undefined : { ...id, firstPending: this.#gate.firstPending }
+        const named = id.session === NO_SESSION ? undefined : { ...id, firstPending: this.#session.firstPending }
         return client.compareAndSet({ ...write, id: named }, ...rest)
       },
       error => {
@@ -68,7 +53,6 @@ export class RemoteWrites {
       return response.session
     } catch (error) {
       if (isUnknownMethod(error)) return NO_SESSION
-      this.#session = undefined
       throw error
     }
   }

@@ -1,7 +1,7 @@
 import { assert, type Logger, type Term } from '@waiter/base'
 import { encodeCommand, type KeyValueResult, type NodeId, type SessionId } from 'raft-ts'
 import { RaftNode, RaftNodeError, type RaftNodeLimits, type RaftNodeOptions } from 'raft-ts/node'
-import { outcomeUnknown, storeUnavailable } from '../errors.ts'
+import { storeUnavailable } from '../errors.ts'
 import type {
   Key,
   KeyValueStore,
@@ -17,7 +17,7 @@ import type { WatchLimits } from '../watch-hub.ts'
 import { createLeaderWait, type LeaderWait } from './leader-wait.ts'
 import { type ProposeOutcome, proposeHere } from './propose.ts'
 import { ReplicatedMap } from './replicated-map.ts'
-import { WriteGate } from './write-gate.ts'
+import { WriteSession } from './write-session.ts'
 
 /** How long a call waits for a leader. It covers several elections, and is below the caller's own timeout. */
 const PATIENCE_MS = 3_000
@@ -99,8 +99,7 @@ class Member implements RaftStore {
   readonly node: RaftNode<KeyValueResult>
   readonly #parts: Parts
   readonly #leaders: LeaderWait
-  readonly #gate = new WriteGate()
-  #session: Promise<SessionId> | undefined
+  readonly #session = new WriteSession({ open: () => this.openSession() })
   #closing: Promise<void> | undefined
 
   constructor(parts: Parts) {
@@ -124,26 +123,14 @@ class Member implements RaftStore {
 
   async #write(write: Write, how?: Submission): Promise<Outcome> {
     this.#checkOpen()
-    const sequence = await this.#gate.enter()
-    try {
-      return await this.#inSession(sequence, id => this.compareAndSetOnce(write, id, how))
-    } finally {
-      this.#gate.leave(sequence)
-    }
+    return await this.#inSession(id => this.compareAndSetOnce(write, id, how))
   }
 
   async compareAndSetAll(writes: readonly Write[]): Promise<Outcome> {
     this.#checkOpen()
     checkWrites(writes)
-    const sequence = await this.#gate.enter()
-    try {
-      const isLarge = bytesOf(writes) > VALUE_BYTES_MAX
-      return await this.#inSession(sequence, id =>
-        this.#once(encodeCommand({ kind: 'writeAll', ...id, writes }), { isLarge }),
-      )
-    } finally {
-      this.#gate.leave(sequence)
-    }
+    const isLarge = bytesOf(writes) > VALUE_BYTES_MAX
+    return await this.#inSession(id => this.#once(encodeCommand({ kind: 'writeAll', ...id, writes }), { isLarge }))
   }
 
   async *list(prefix: Key): ReturnType<KeyValueStore['list']> {
@@ -204,26 +191,10 @@ class Member implements RaftStore {
     return { kind: 'refused', mayHaveHappened: isRetried }
   }
 
-  async #inSession(sequence: number, put: (id: WriteId) => Promise<OnceOutcome>): Promise<Outcome> {
-    for (let isRenewed = false; ; isRenewed = true) {
-      this.#session ??= this.#openOwnSession()
-      const opening = this.#session
-      const session = await opening
-      const { firstPending } = this.#gate
-      const outcome = await put({ session, sequence, firstPending })
-      if (outcome.kind !== 'refused') return outcome
-      if (this.#session === opening) this.#session = undefined
-      if (outcome.mayHaveHappened || isRenewed) throw outcomeUnknown()
-    }
-  }
-
-  async #openOwnSession(): Promise<SessionId> {
-    try {
-      return await this.openSession()
-    } catch (error) {
-      this.#session = undefined
-      throw error
-    }
+  #inSession(send: (id: WriteId) => Promise<OnceOutcome>): Promise<Outcome> {
+    return this.#session.write((session, sequence) =>
+      send({ session, sequence, firstPending: this.#session.firstPending }),
+    )
   }
 
   /** Sends a command to the current leader until it is applied. Sessions ensure that it is applied once. */
