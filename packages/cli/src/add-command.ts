@@ -31,7 +31,7 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
   }
 }
 
-/** Three weeks. Node's timers overflow a few days later. */
+/** The longest timeout is three weeks, because Node's timers overflow a few days later. */
 export const TIMEOUT_S_MAX = 1_814_400
 
 /** Returns a parser for a timeout in whole seconds, of at least `min`. */

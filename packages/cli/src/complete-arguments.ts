@@ -1,13 +1,13 @@
 import type { Command, Option } from 'commander'
 
 /**
- * Adds what Commander does not understand by itself: the rest of an abbreviated long flag (`--no-serv`), and `--help` after a
- * group of commands that stands alone (`waiter instance`).
+ * Works around two gaps in Commander: expands abbreviated long flags (`--no-serv`), and appends `--help` to a command
+ * group without a subcommand (`waiter instance`).
  */
 export function completeArguments(command: Command, args: readonly string[]): string[] {
   const words = [...args]
   const isGroup = command.commands.length > 0
-  // What follows the destination of `waiter ssh` belongs to another program.
+  // The arguments after the destination of `waiter ssh` belong to the remote command.
   const endsAtOperand = isGroup || command.registeredArguments.at(-1)?.name() === 'command'
   let areFlagsKnown = true
   let at = 0

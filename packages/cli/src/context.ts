@@ -11,7 +11,7 @@ import type { Io } from './io.ts'
 import { type Format, renderData } from './output/format.ts'
 import { isOn } from './yes-or-no.ts'
 
-/** Flags that every command knows, before or after its name. */
+/** The flags that every command accepts, before or after its name. */
 export interface GlobalOptions {
   readonly cluster?: string
   readonly url?: string
@@ -33,7 +33,7 @@ export interface CommandContext {
   /** One client for each selected cluster. There is at least one. */
   readonly apis: readonly WaiterApi[]
   readonly connect: (cluster: Cluster) => WaiterApi
-  /** Where the original's command and our first release disagree, behave as the original. */
+  /** If true, the CLI behaves like the original Waiter's CLI wherever that differs from release 0.1.0. */
   readonly isOriginal: boolean
 }
 
@@ -47,7 +47,7 @@ export async function createContext(io: Io, options: GlobalOptions): Promise<Com
     return new WaiterApi(createClient({ cluster, http: config.http, trace }))
   }
   const { WAITER_URL: url = '' } = io.environment
-  // Flags beat the variable. A file that has only credentials or time-outs names no cluster.
+  // Flags take precedence over `WAITER_URL`. `--config` does so only if the file lists clusters.
   const isNamed = (options.url ?? options.cluster) !== undefined || (options.config !== undefined && config.hasClusters)
   const clusters = isNamed || url === '' ? chooseClusters(config, options) : [clusterAt(config, url, 'WAITER_URL')]
   return { io, config, apis: clusters.map(connect), connect, isOriginal: wantsOriginal(io, options) }
@@ -67,7 +67,7 @@ export function restrictTo(context: CommandContext, names: readonly string[]): C
   return { ...context, apis: clusters.map(connect) }
 }
 
-/** A cluster's credentials go to its URL only. */
+/** Finds a cluster by name or URL. A configured cluster's credentials are sent only to its own URL. */
 function findCluster(config: CliConfig, name: string): Cluster {
   const known = clusterNamed(config, name)
   if (known !== undefined) return known
@@ -81,7 +81,7 @@ export function formatOf({ json, yaml }: FormatOptions): Format {
   return json === true ? 'json' : yaml === true ? 'yaml' : 'text'
 }
 
-/** Prints data for programs. */
+/** Prints machine-readable output. */
 export async function print(io: Io, data: unknown, format: 'json' | 'yaml'): Promise<void> {
   io.out(await renderData(data, format))
 }

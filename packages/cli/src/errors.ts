@@ -16,7 +16,7 @@ export const ERRORS = {
   setup: 'WTR_CLI_SETUP',
 } as const
 
-/** An error whose message says what, where and how to fix it. */
+/** Creates a CLI error. Its message should say what is wrong, where, and how to fix it. */
 export function cliError(kind: keyof typeof ERRORS, message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code: ERRORS[kind], ...(cause === undefined ? {} : { cause }) })
 }

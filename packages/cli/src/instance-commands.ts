@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { type AddCommand, seconds } from './add-command.ts'
 
-/** `waiter ssh`. */
+/** Adds the command `waiter ssh`. */
 export function addInstanceCommands(add: AddCommand): void {
   addChoice(
     add(
@@ -24,7 +24,7 @@ export function addInstanceCommands(add: AddCommand): void {
     .passThroughOptions()
 }
 
-/** `waiter instance expire|kill`. */
+/** Adds the commands `waiter instance expire` and `waiter instance kill`. */
 export function addInstanceSignals(add: AddCommand, parent: Command): void {
   for (const [kind, meaning] of [
     ['expire', 'start a new instance, then stop the old one'],

@@ -9,25 +9,25 @@ import { isOn } from './yes-or-no.ts'
 
 /** A command's access to its streams, terminal and environment. */
 export interface Io {
-  /** Output for the calling user or program. */
+  /** Writes a line to stdout. */
   out(text: string): void
   /** Writes raw bytes, and resolves when the stream can take more. */
   outBytes(bytes: Uint8Array): Promise<void>
   /** Writes errors, hints and progress, with control characters escaped. */
   err(text: string): void
-  /** In colour when stdout is a terminal that has colours; plain otherwise. */
+  /** Styles the text if stdout is a colour terminal, and returns it unchanged otherwise. */
   style(how: Style, text: string): string
   /** @throws WaiterError if the input exceeds `bytesMax` */
   readStdin(bytesMax: number): Promise<Uint8Array>
-  /** Lines of standard input as they come. */
+  /** Yields the lines of standard input as they arrive. */
   stdinLines(): AsyncIterable<string>
-  /** Asks on stderr, and reads a line of standard input. Undefined: there is no answer. */
+  /** Prompts on stderr and reads a line of standard input. Returns undefined if there is no answer. */
   ask(question: string): Promise<string | undefined>
-  /** A person can see questions and answer them. */
+  /** True if a user at a terminal can see and answer prompts. */
   readonly isInteractive: boolean
   /** The terminal's width, or undefined if stdout is not a terminal. */
   readonly columns: number | undefined
-  /** The terminal's size now, because windows are resized. */
+  /** Returns the terminal's current size, which changes when the window is resized. */
   screenSize?(): { readonly columns: number; readonly rows: number } | undefined
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly workingDirectory: string
@@ -36,7 +36,7 @@ export interface Io {
 
 export type Style = 'bold' | 'green' | 'red' | 'yellow' | 'dim'
 
-/** The streams of this process. */
+/** Creates an `Io` from this process's standard streams. */
 export function createProcessIo(homeDirectory: string): Io {
   // A closed pipe is not an error, as in `waiter logs x | head`.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
@@ -69,7 +69,10 @@ function writeToStream(data: string | Uint8Array): Promise<void> {
   return new Promise(resolve => process.stdout.write(data, () => resolve()))
 }
 
-/** `process.stdout` ignores a short write to a file, so the command would succeed with truncated output. */
+/**
+ * Writes directly to the stdout file. `process.stdout` ignores short writes, so the command would succeed with
+ * truncated output.
+ */
 async function writeToFile(data: string | Uint8Array): Promise<void> {
   try {
     writeFileSync(1, data)

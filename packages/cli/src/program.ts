@@ -101,7 +101,7 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   return program
 }
 
-/** "Nothing there" is an ordinary answer. It goes to stdout, unless that is reserved for JSON, YAML or a log. */
+/** Reports "not found" as a normal result. It goes to stdout, unless stdout is reserved for JSON, YAML or a log. */
 function reportNotFound(io: Io, command: Command, error: unknown): number {
   if (!isNotFound(error)) throw error
   const { json, yaml } = command.opts()

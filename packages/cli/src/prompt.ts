@@ -1,6 +1,8 @@
 import type { Readable } from 'node:stream'
 
-/** A script may have left its pipe open without planning to answer. A terminal has no time limit. */
+/**
+ * The timeout for an answer on a pipe, which a script may leave open without ever writing. A terminal has no timeout.
+ */
 export const PIPED_ANSWER_MS = 3_000
 const ANSWER_CHARS_MAX = 1_024
 

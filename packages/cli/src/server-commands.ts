@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { Io } from './io.ts'
 import type { SetupOptions } from './setup/setup.ts'
 
-/** Commands that run Waiter on this machine. They do not use the API. */
+/** Adds the commands that run Waiter on this machine. They do not use the API. */
 export function addServerCommands(program: Command, io: Io): void {
   addStart(program, 'up', 'start Waiter on this machine, in the foreground').action(async (args: string[]) => {
     const { launch } = await import('@waiter/server')

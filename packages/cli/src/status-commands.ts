@@ -5,7 +5,7 @@ const INTERVAL_S = 2
 const ENTRIES = 10
 const ENTRIES_MAX = 100
 
-/** Commands that show what runs and why, and that act on the versions of a token. */
+/** Adds the commands that show and explain the state of services, and those that act on a token's versions. */
 export function addStatusCommands(add: AddCommand): void {
   withFormats(
     add('status [tokens...]', 'show what runs, and what needs attention', async (context, names, options) => {

@@ -9,7 +9,7 @@ const LIMIT_MAX = 100_000
 const QUEUE_MS = 12_000
 const QUEUE_MS_MAX = 3_600_000
 
-/** `waiter token-syncer …`: copies tokens between clusters, for administrators of all of them. */
+/** Adds `waiter token-syncer …`, which copies tokens between clusters. The user must administer all of them. */
 export function addSyncer(program: Command, add: AddCommand): readonly Command[] {
   const syncer = program
     .command('token-syncer')

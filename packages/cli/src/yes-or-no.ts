@@ -6,7 +6,7 @@ export function isNo(text: string | undefined): boolean {
   return /^(?:no|false|n)$/i.test(text ?? '')
 }
 
-/** Does the value of an environment variable turn something on? */
+/** Returns true if an environment variable's value means "enabled". */
 export function isOn(value: string | undefined): boolean {
   return value === '1' || isYes(value)
 }

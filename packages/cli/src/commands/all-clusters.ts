@@ -6,7 +6,9 @@ export interface AllClustersOptions {
   readonly allClusters?: boolean
 }
 
-/** `--all-clusters` has failed if a cluster did not answer. Without the flag, that is only a warning. */
+/**
+ * Returns true if `--all-clusters` was given and a cluster did not respond. Without the flag, that is only a warning.
+ */
 export function hasMissedCluster(
   asked: CommandContext,
   reachable: CommandContext,
@@ -15,7 +17,7 @@ export function hasMissedCluster(
   return options.allClusters === true && reachable.apis.length < asked.apis.length
 }
 
-/** Acts on each item in turn. A failure is reported, has no result, and does not stop the others. */
+/** Runs `act` on each item in turn. A failed item is reported and left out of the results, and the others still run. */
 export async function tryEach<T, R>(io: Io, items: readonly T[], act: (item: T) => Promise<R>): Promise<readonly R[]> {
   const results: R[] = []
   for (const item of items) {

@@ -6,15 +6,16 @@ import { choosePrimary, chooseService, type Destination, findDestination, findDe
 
 /** Criteria for selecting an instance. */
 export interface InstanceChoice {
-  /** The name is the id of a service. */
+  /** True if the name is a service id. */
   readonly isServiceId: boolean
-  /** The name is the id of an instance. */
+  /** True if the name is an instance id. */
   readonly isInstanceId: boolean
-  /** States to look in, best first: `active`, `failed`, `killed`. */
+  /** The instance states to search, in order of preference. */
   readonly states: readonly ('active' | 'failed' | 'killed')[]
   /**
-   * How one of several instances is chosen. `ask` lists those of all clusters and versions. The others take the newest healthy one
-   * of the current version: `primary` only if the cluster is unambiguous, `any` in any cluster.
+   * How to choose among several instances. `ask` prompts with the instances of all clusters and versions. The other
+   * modes take the newest healthy instance of the current version: `primary` only if the cluster is unambiguous, `any`
+   * in any cluster.
    */
   readonly mode: 'ask' | 'primary' | 'any'
 }
@@ -77,7 +78,7 @@ async function listInstances(found: Destination, { states, mode }: InstanceChoic
 }
 
 async function askWhich({ io }: CommandContext, candidates: readonly ChosenInstance[]): Promise<ChosenInstance> {
-  // The numbers stay the same from one call to the next, also if an instance's health changes.
+  // Sort by id, so that the menu numbers stay the same between calls, even if an instance's health changes.
   const sorted = candidates.toSorted((a, b) => textOf(a.instance, 'id').localeCompare(textOf(b.instance, 'id')))
   const rows = sorted.map(({ api, instance }, index) => [
     String(index + 1),

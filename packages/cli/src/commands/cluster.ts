@@ -5,7 +5,7 @@ import { type Json, listOf, numberOf, textOf, type WaiterApi } from '../http/wai
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 
-/** `waiter cluster members`: the control nodes, which keep tokens and elect the leader. */
+/** `waiter cluster members`: lists the control nodes, which store tokens and elect the leader. */
 export async function showMembers(context: CommandContext, options: FormatOptions): Promise<number> {
   const format = formatOf(options)
   const { answers, hasFailed } = await askAll(context, api => api.readMembers())
@@ -23,7 +23,10 @@ export async function showMembers(context: CommandContext, options: FormatOption
   return isLed && !hasFailed ? EXIT.ok : EXIT.failed
 }
 
-/** `waiter cluster transfer-leader NODE`: lets another control node lead, for example before its host is taken down. */
+/**
+ * `waiter cluster transfer-leader NODE`: transfers leadership to another control node, for example before the leader's
+ * host is shut down.
+ */
 export async function transferLeader(context: CommandContext, node: string): Promise<number> {
   const api = onlyCluster(context)
   const leader = textOf(await api.transferLeader(node), 'leader')
@@ -59,7 +62,7 @@ export async function leaveCluster(
   context.io.err(printable(`${node} is to leave ${labelOf(api.cluster)} …`))
   const giveUpAtMs = performance.now() + timeout * 1_000
   for (;;) {
-    // The polled router may belong to the leaving node, and exit with it.
+    // Tolerate a failed poll, because the router may belong to the leaving node and exit with it.
     const members = await api.readMembers().then(
       view => listOf(view, 'members'),
       () => undefined,

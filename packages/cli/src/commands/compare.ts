@@ -16,7 +16,7 @@ export interface CompareOptions extends FormatOptions {
   readonly user?: string
 }
 
-/** The old server is in production, so it gets only a few requests at a time. */
+/** Limits concurrent reads, because the old server is serving production traffic. */
 const READS_AT_ONCE = 8
 
 interface ComparedToken {
@@ -81,7 +81,7 @@ async function compareToken(
 ): Promise<readonly Difference[]> {
   try {
     const [stored, copy] = await Promise.all([source.readToken(token), target?.readToken(token)])
-    // It may have been deleted since it was listed.
+    // The token may have been deleted since it was listed.
     return stored === undefined ? [] : findDifferences(move, token, stored.body, copy?.body)
   } catch (error) {
     if (!(error instanceof WaiterError) || error.code === ERRORS.unreachable) throw error

@@ -2,7 +2,7 @@ import type { Io } from '../io.ts'
 import { isNo, isYes } from '../yes-or-no.ts'
 
 /**
- * Asks yes or no for each item. All questions come first, so that a missing answer changes nothing.
+ * Asks for confirmation of each item. All questions are asked before any action, so a missing answer changes nothing.
  *
  * @returns the confirmed items, or undefined if an answer was missing or unclear
  */

@@ -7,12 +7,12 @@ import { confirmEach } from './confirm.ts'
 import { type Copy, choosePrimaries, choosePrimary, findCopies, isInUse, OR_ALL_CLUSTERS } from './find.ts'
 
 export interface DeleteOptions extends FormatOptions, AllClustersOptions {
-  /** The same as `inUse`; with `--original`, the same as `allClusters`. */
+  /** `--force` is an alias of `--in-use`, or of `--all-clusters` if `--original` is given. */
   readonly force?: boolean
   readonly inUse?: boolean
 }
 
-/** `waiter delete TOKEN`: refuses while a service is in use, and when the token changes meanwhile. */
+/** `waiter delete TOKEN`: deletes a token, unless one of its services is in use or the token changes concurrently. */
 export async function deleteToken(context: CommandContext, token: string, options: DeleteOptions): Promise<number> {
   const format = formatOf(options)
   const { io, isOriginal } = context
@@ -35,7 +35,7 @@ async function chooseCopies(
   { force, allClusters }: DeleteOptions,
 ): Promise<readonly Copy[]> {
   if (copies.length === 1 || allClusters || (force && isOriginal)) return copies
-  // The syncer would not carry the deletion to the other clusters.
+  // If the token has opted out of syncing, the syncer will not propagate the deletion to the other clusters.
   const isOptedOut = copies.some(
     ({ stored }) => objectOf(stored.body, 'metadata')['waiter-token-sync-opt-out'] === 'true',
   )

@@ -21,10 +21,10 @@ export interface FoundService {
 /** The token or service that a `TOKEN|SERVICE-ID` argument resolved to. */
 export type Destination = Copy | FoundService
 
-/** The result of asking all clusters. */
+/** The result of querying all clusters. */
 export interface Search<T> {
   readonly found: readonly T[]
-  /** The clusters that answered. The others have been reported, and need not be asked again. */
+  /** A context with only the clusters that responded. The others have already been reported as unreachable. */
   readonly reachable: CommandContext
 }
 
@@ -33,7 +33,7 @@ async function search<T>(context: CommandContext, ask: (api: WaiterApi) => Promi
   return { found: answers.flatMap(({ value }) => value), reachable: within(context, answers) }
 }
 
-/** The context for the clusters of these items only. */
+/** Restricts the context to the clusters of these items. */
 function within(context: CommandContext, items: readonly { readonly api: WaiterApi }[]): CommandContext {
   return { ...context, apis: [...new Set(items.map(({ api }) => api))] }
 }
@@ -45,7 +45,7 @@ export async function searchCopies(context: CommandContext, token: string): Prom
   })
 }
 
-/** The services that were started through a token, even if it has been deleted since. */
+/** Finds the services that were started through a token, even if the token has since been deleted. */
 export async function searchServicesOf(context: CommandContext, token: string): Promise<Search<FoundService>> {
   return await search<FoundService>(context, async api => {
     const services = await api.listServicesOf(token)
@@ -63,7 +63,9 @@ export async function findCopies(context: CommandContext, token: string): Promis
   )
 }
 
-/** @throws WaiterError if no cluster has the service; `isServiceId` false: the name was not a token either */
+/**
+ * @throws WaiterError if no cluster has the service; unless `isServiceId`, the error adds that no token matched either
+ */
 export async function findServices(
   context: CommandContext,
   serviceId: string,
@@ -78,12 +80,15 @@ export async function findServices(
   throw cliError('notFound', `there is ${what} ${JSON.stringify(serviceId)}${inClusters(services.reachable)}`)
 }
 
-/** The copy of a token that writes go to. @throws WaiterError if there is none, or several */
+/**
+ * Finds the primary copy of a token, which receives writes.
+ * @throws WaiterError if there is none, or several
+ */
 export async function findToken(context: CommandContext, token: string): Promise<Omit<Copy, 'kind' | 'token'>> {
   return await choosePrimary((await findCopies(context, token)).found)
 }
 
-/** All copies of the token with this name, else all services with this id. With `isServiceId` only the latter. */
+/** Finds all copies of the token with this name, or else all services with this id. `isServiceId` skips the tokens. */
 export async function findDestinations(
   context: CommandContext,
   name: string,
@@ -93,7 +98,7 @@ export async function findDestinations(
   return copies.found.length > 0 ? copies : await findServices(copies.reachable, name, isServiceId)
 }
 
-/** One destination for a command that only reads: a cluster where the service runs, if possible the primary one. */
+/** Picks one destination for a read-only command: a cluster where the service runs, preferably the primary one. */
 export async function findDestination(
   context: CommandContext,
   name: string,
@@ -150,12 +155,18 @@ export async function chooseTarget(
 /** A hint for the error messages of commands that accept `--all-clusters`. */
 export const OR_ALL_CLUSTERS = ', or use --all-clusters'
 
-/** @throws WaiterError if the copies are in several sync groups; `hint` ends its message */
+/**
+ * Picks the primary copy of a token.
+ * @throws WaiterError if the copies are in several sync groups; `hint` is appended to its message
+ */
 export async function choosePrimary(copies: readonly Copy[], hint = ''): Promise<Copy> {
   return onlyOne(await choosePrimaries(copies), `token ${copies[0]?.token}`, hint) as Copy
 }
 
-/** One copy of each sync group: in the cluster that the newest copy names. A cluster without a group is its own group. */
+/**
+ * Picks the primary copy of each sync group, which is in the cluster named by the group's newest copy. A cluster
+ * without a group forms its own group.
+ */
 export async function choosePrimaries(copies: readonly Copy[]): Promise<readonly Copy[]> {
   const groups = Map.groupBy(copies, ({ api }) => api.cluster.syncGroup ?? api)
   return await Promise.all([...groups.values()].map(primaryOf))
@@ -174,7 +185,9 @@ async function primaryOf(group: readonly Copy[]): Promise<Copy> {
   )
 }
 
-/** A token names its cluster as the configuration does, or as the cluster calls itself. */
+/**
+ * Returns true if the token's `cluster` is this cluster, by its configured name or by the name that the server reports.
+ */
 export async function belongsTo({ body }: StoredToken, api: WaiterApi): Promise<boolean> {
   const name = textOf(body, 'cluster').toLowerCase()
   return api.cluster.name.toLowerCase() === name || (await api.clusterName()).toLowerCase() === name

@@ -30,7 +30,7 @@ export interface Instance {
   readonly isEnded: boolean
 }
 
-/** Prints files of one instance, byte for byte. */
+/** Prints an instance's files byte for byte. */
 export async function showFiles(
   context: CommandContext,
   api: WaiterApi,
@@ -53,7 +53,7 @@ export async function showFiles(
   return EXIT.ok
 }
 
-/** The instances that the leader knows: healthy ones, then others that run, then ended ones. The newest come first. */
+/** Lists a service's instances: healthy ones, then other running ones, then ended ones. Each group is newest first. */
 export async function listInstances(api: WaiterApi, serviceId: string): Promise<readonly Instance[]> {
   const instances = objectOf((await api.readService(serviceId)) ?? {}, 'instances')
   const active = listOf(instances, 'active-instances').toSorted(newestFirst)
@@ -69,7 +69,7 @@ export async function listInstances(api: WaiterApi, serviceId: string): Promise<
   }))
 }
 
-/** The first instance whose id ends with `wanted`. */
+/** Returns the first instance whose id ends with `wanted`. */
 export function chooseInstance(name: string, instances: readonly Instance[], wanted: string | undefined): Instance {
   const chosen = instances.find(({ instanceId }) => instanceId.endsWith(wanted ?? ''))
   if (chosen !== undefined) return chosen
@@ -84,7 +84,7 @@ function newestFirst(a: Json, b: Json): number {
 
 type Output = (file: string, bytes: Uint8Array) => Promise<void>
 
-/** Several files get headings, as with `tail`. */
+/** Creates the output writer. With several files it prints a heading for each, as `tail` does. */
 function createOutput({ io }: CommandContext, hasHeadings: boolean): Output {
   let current: string | undefined
   return async (file, bytes) => {

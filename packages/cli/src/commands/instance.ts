@@ -14,7 +14,7 @@ export interface SignalOptions {
   readonly timeout?: number
 }
 
-/** `waiter instance expire|kill`: replaces one instance, or stops it. */
+/** `waiter instance expire|kill`: replaces or stops one instance. */
 export async function signalInstance(
   context: CommandContext,
   kind: 'expire' | 'kill',

@@ -16,12 +16,12 @@ export interface KillOrder {
   readonly name: string
   /** Restricts the kill to one cluster. Undefined means all clusters. */
   readonly only: WaiterApi | undefined
-  /** Ask for each service if there are several. */
+  /** If true, prompts for each service when there are several. */
   readonly asks: boolean
   readonly timeout: number
 }
 
-/** Kills those of the services that run, the most recently requested one first. */
+/** Kills the services that are running, most recently requested first. */
 export async function killServices(
   io: Io,
   services: readonly FoundService[],

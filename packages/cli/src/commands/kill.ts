@@ -24,7 +24,7 @@ export interface KillOptions extends FormatOptions, AllClustersOptions {
   /** Restart the service after killing it. */
   readonly ping?: boolean
   readonly pingTimeout: number
-  /** False with `--no-ping-wait`. */
+  /** False if `--no-ping-wait` was given. */
   readonly pingWait: boolean
 }
 

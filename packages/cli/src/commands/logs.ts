@@ -27,7 +27,7 @@ const LINES_MAX = 10_000
 /** The long-poll duration. It must stay below the client's read timeout. */
 const WAIT_SECS = '5'
 
-/** `waiter logs`: what the instances of a token or a service wrote, including those that have ended. */
+/** `waiter logs`: prints the output of the instances of a token or a service, including instances that have ended. */
 export async function showLogs(context: CommandContext, name: string, options: LogsOptions): Promise<number> {
   const { io } = context
   const filters = readFilters(options)
@@ -65,7 +65,10 @@ function readFilters({ instance, since, until, file, json, f, follow }: LogsOpti
   return { instance, since: parseLogTime('--since', since, nowMs), until: parseLogTime('--until', until, nowMs) }
 }
 
-/** Scripts written for 0.1.0 parse the unchanged bytes of one instance, and expect `--follow` to end with it. */
+/**
+ * Decides whether to print one instance's raw files. Scripts written for 0.1.0 parse that output, and expect `--follow`
+ * to end with the instance.
+ */
 function wantsFiles(io: Io, options: LogsOptions, instances: readonly Instance[]): boolean {
   const { file, since, until, json, f, instance } = options
   if (file !== undefined) return true
@@ -76,7 +79,7 @@ function wantsFiles(io: Io, options: LogsOptions, instances: readonly Instance[]
 
 function explainEmpty(io: Io, name: string, options: LogsOptions, instances: readonly Instance[]): void {
   const hasTimes = (options.since ?? options.until) !== undefined
-  // Throws if there is no such instance.
+  // `chooseInstance` is called only to throw an error if there is no such instance.
   if (options.instance !== undefined && !hasTimes) chooseInstance(name, instances, options.instance)
   io.err(`waiter: there are no logs of ${name}${hasTimes ? ' from that time' : ''}`)
 }

@@ -18,7 +18,7 @@ import { killServices } from './kill-services.ts'
 import { pingAll } from './ping.ts'
 
 export interface StartMaintenanceOptions extends AllClustersOptions {
-  /** Stop the services; with `askKill`, ask if there are several. */
+  /** If true, stops the token's services. With `askKill`, prompts first if there are several. */
   readonly kill: boolean
   readonly askKill?: boolean
   readonly timeout: number
@@ -39,7 +39,7 @@ export async function checkMaintenance(context: CommandContext, token: string): 
   return isDown ? EXIT.ok : EXIT.failed
 }
 
-/** `waiter maintenance start`: requests to the token are answered 503 with the message, and its services are stopped. */
+/** `waiter maintenance start`: makes requests to the token return 503 with the message, and stops its services. */
 export async function startMaintenance(
   context: CommandContext,
   token: string,
@@ -58,7 +58,7 @@ export async function startMaintenance(
   return isDone && services.reachable.apis.length === reachable.apis.length ? code : EXIT.failed
 }
 
-/** `waiter maintenance stop`: the token serves again. */
+/** `waiter maintenance stop`: ends maintenance, so that the token serves requests again. */
 export async function stopMaintenance(
   context: CommandContext,
   token: string,
@@ -74,7 +74,7 @@ export async function stopMaintenance(
   return written.length < down.length || hasMissedCluster(context, reachable, options) ? EXIT.failed : code
 }
 
-/** Within a sync group only the primary copy is written. The syncer carries the change to the others. */
+/** Finds the copies to write: one primary per sync group. The syncer propagates the change to the others. */
 async function findPrimaries(context: CommandContext, token: string, options: AllClustersOptions) {
   const { found, reachable } = await findCopies(context, token)
   const isEverywhere = options.allClusters === true || context.isOriginal

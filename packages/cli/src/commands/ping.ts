@@ -12,12 +12,12 @@ import { tellProgress } from './tell-progress.ts'
 export interface PingOptions extends FormatOptions, AllClustersOptions {
   readonly timeout: number
   readonly serviceId?: boolean
-  /** False with `--no-wait`. */
+  /** False if `--no-wait` was given. */
   readonly wait: boolean
 }
 
 const MS_PER_S = 1000
-/** `--no-wait` still gives a broken command the time to fail. */
+/** Even with `--no-wait`, wait this long so that a broken command has time to fail. */
 const NO_WAIT_S = 5
 const POLL_MS = 500
 /** Limits how much of a health check response is shown. */
@@ -25,7 +25,10 @@ const BODY_CHARS_SHOWN = 500
 /** How many lines of instance output are shown. `waiter logs` shows the rest. */
 const OUTPUT_LINES_SHOWN = 10
 
-/** `waiter ping`: starts the service if needed, asks an instance for its health check page, waits until it runs. */
+/**
+ * `waiter ping`: starts the service if needed, requests an instance's health check page, and waits until the service is
+ * running.
+ */
 export async function ping(context: CommandContext, name: string, options: PingOptions): Promise<number> {
   const { found, reachable } = await findDestinations(context, name, options.serviceId === true)
   const code = await pingAll(context, options.allClusters ? found : await skipForeignCopies(context, found), options)
@@ -48,7 +51,7 @@ export async function skipForeignCopies(
   return own
 }
 
-/** Pings one cluster after the other. Each has the whole time-out. */
+/** Pings the clusters one at a time. Each gets the full timeout. */
 export async function pingAll(
   { io, isOriginal }: CommandContext,
   targets: readonly Destination[],
@@ -93,7 +96,7 @@ async function pingOne(
   return { cluster: api.cluster.name, success, status, ...answer }
 }
 
-/** A time-out that is too long for one call is split into several. */
+/** Sends a ping. A timeout that is too long for one call is spread over several calls. */
 async function sendPing(found: Destination, deadlineMs: number): Promise<Json> {
   const target = found.kind === 'token' ? found.token : `^SERVICE-ID#${found.serviceId}`
   for (let leftMs = Math.max(1, Math.round(deadlineMs - performance.now())); ; leftMs -= CALL_MS_MAX) {

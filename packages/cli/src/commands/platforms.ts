@@ -5,7 +5,9 @@ import { renderTable } from '../output/table.ts'
 
 const HEADINGS = ['Cluster', 'Platform', 'Kind', 'State', 'Since', 'Reason']
 
-/** `waiter cluster platforms`: where instances run, and whether the leader reaches each platform. */
+/**
+ * `waiter cluster platforms`: lists the platforms that run instances, and whether the leader can reach each of them.
+ */
 export async function showPlatforms(context: CommandContext, options: FormatOptions): Promise<number> {
   const format = formatOf(options)
   const { answers, hasFailed } = await askAll(context, api => api.readPlatforms())

@@ -15,7 +15,7 @@ export interface ReadyOptions {
   readonly image?: string
   readonly version?: string
   readonly port: number
-  /** False with `--no-ssl`. */
+  /** False if `--no-ssl` was given. */
   readonly ssl: boolean
 }
 
@@ -27,14 +27,14 @@ export async function ready(context: CommandContext, token: string, options: Rea
   for (const target of targets) {
     const ping = () => pingAll(context, [target], { timeout: options.pingTimeout, wait: true })
     if ((await ping()) !== EXIT.ok) return EXIT.failed
-    // A version that appeared during the wait has not been pinged yet.
+    // If the expected version appeared only after a wait, it has not been pinged yet, so ping again.
     if ((await waitForExpected(target.api, token, options)) && (await ping()) !== EXIT.ok) return EXIT.failed
   }
   if (!options.ssl) return EXIT.ok
   return await waitForSsl(context, token, { timeout: options.connectTimeout, port: options.port })
 }
 
-/** @returns whether it had to wait */
+/** Waits until the service has the expected image and version. Returns true if it had to wait. */
 async function waitForExpected(api: WaiterApi, token: string, options: ReadyOptions): Promise<boolean> {
   const { image, version, pingTimeout } = options
   const expected = Object.entries({ image, version }).filter((pair): pair is [string, string] => pair[1] !== undefined)

@@ -8,7 +8,7 @@ import { printable } from '../output/printable.ts'
 import { renderFields, renderTable } from '../output/table.ts'
 
 export interface ShowOptions extends FormatOptions {
-  /** False with `--no-services`. */
+  /** False if `--no-services` was given. */
   readonly services: boolean
 }
 

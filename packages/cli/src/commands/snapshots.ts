@@ -9,11 +9,14 @@ import { numberOf } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { onlyCluster } from './cluster.ts'
 
-/** A snapshot is private to its owner, because tokens can contain the secrets of services. */
+/** Only the owner may read a snapshot file, because tokens can contain secrets. */
 const MODE = 0o600
 const PIECE_BYTES = 256 * 1024
 
-/** `waiter cluster snapshot FILE`: replaces the file only with a complete, verified snapshot. */
+/**
+ * `waiter cluster snapshot FILE`: saves a snapshot. The file is replaced only once the snapshot is complete and
+ * verified.
+ */
 export async function takeSnapshot(context: CommandContext, file: string): Promise<number> {
   const api = onlyCluster(context)
   const reader = new SnapshotReader()
@@ -28,7 +31,7 @@ export async function takeSnapshot(context: CommandContext, file: string): Promi
   return EXIT.ok
 }
 
-/** `waiter cluster restore FILE`. */
+/** `waiter cluster restore FILE`: verifies a snapshot file and restores it into the cluster. */
 export async function restoreSnapshot(
   context: CommandContext,
   file: string,
@@ -49,7 +52,7 @@ export async function restoreSnapshot(
   return EXIT.ok
 }
 
-/** `waiter cluster recover`. */
+/** `waiter cluster recover`: writes back the tokens that Redis has lost, or accepts their loss. */
 export async function recoverTokens(
   context: CommandContext,
   { acceptLoss = false }: { readonly acceptLoss?: boolean },

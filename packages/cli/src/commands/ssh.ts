@@ -17,8 +17,8 @@ export interface SshOptions {
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/
 
 /**
- * `waiter ssh`: runs a shell or a command in an instance's directory on its host, and exits as `ssh` does. A local
- * instance needs no ssh server.
+ * `waiter ssh`: runs a shell or a command in an instance's directory on its host, and returns the same exit code as
+ * `ssh`. A local instance needs no ssh server.
  */
 export async function ssh(
   context: CommandContext,
@@ -26,7 +26,7 @@ export async function ssh(
   words: readonly string[],
   options: SshOptions,
 ): Promise<number> {
-  // An id names one instance, so it is looked for in every state that no flag excludes.
+  // An instance id is unambiguous, so search all states that no flag excludes.
   const wanted: InstanceChoice['states'] = (['active', 'failed', 'killed'] as const).filter(
     state => options[state] ?? options.instanceId,
   )
@@ -55,7 +55,10 @@ export async function ssh(
   return isHere ? await run(shell, ['-c', command]) : await run(program ?? 'ssh', ['-t', target, command])
 }
 
-/** Checks for a local address. A tunnel to another machine has one too, so the caller also checks the directory. */
+/**
+ * Returns true for an address of this machine. It may be a tunnel to another one, so the caller also checks the
+ * directory.
+ */
 function isOwnAddress(host: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap(addresses => addresses ?? [])
   return LOOPBACK.test(host) || own.some(({ address }) => address === host)

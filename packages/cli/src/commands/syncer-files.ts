@@ -61,7 +61,7 @@ export async function restoreTokens(context: CommandContext, file: string, optio
 
 export interface CleanupOptions {
   readonly dryRun?: boolean
-  /** ISO time. */
+  /** Only tokens that were deleted before this ISO time are purged. */
   readonly before?: string
 }
 
@@ -129,7 +129,7 @@ export async function pingToken(context: CommandContext, token: string, options:
   return isWell ? EXIT.ok : EXIT.failed
 }
 
-/** Processes tokens in turn. A failure with one does not stop the others. */
+/** Processes tokens in turn. If one fails, the others are still processed. */
 async function forEach(
   { io }: CommandContext,
   names: readonly string[],

@@ -21,7 +21,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
 export async function findMissingParameters(api: WaiterApi, body: JsonObject): Promise<readonly string[]> {
   const missing = findMissing(body, createServicesConfig())
   if (missing.length === 0) return missing
-  // The server may have defaults for them. A failure to read its defaults must not fail the command.
+  // The server may have defaults for the missing parameters. Failing to read them must not fail the command.
   return await readDefaults(api).then(
     defaults => findMissing(body, defaults),
     () => [],
@@ -35,7 +35,7 @@ export function renderMissing(token: string, missing: readonly string[]): string
 }
 
 function findMissing(body: JsonObject, config: ServicesConfig): readonly string[] {
-  // By default a service runs as the user who writes its token.
+  // Do not report `run-as-user`, because a service runs as the user who writes its token by default.
   return findMissingRequired(body, config).filter(name => Object.hasOwn(EXAMPLES, name))
 }
 

@@ -23,14 +23,17 @@ export interface WriteOptions extends WaitOptions {
   readonly json?: string
   readonly yaml?: string
   readonly input?: string
-  /** A file of variables. */
+  /** The file that contains the template variables. */
   readonly context?: string
-  /** True: flags win over the file; false: the file wins; absent: a conflict is an error. */
+  /**
+   * Resolves conflicts between flags and the file: flags win if true, the file wins if false. If absent, a conflict is
+   * an error.
+   */
   readonly override?: boolean
-  /** Write the document here instead of sending it to Waiter. */
+  /** A file to write the document to, instead of sending it to Waiter. */
   readonly output?: string
   readonly admin?: boolean
-  /** Parameters with a short flag, as text. */
+  /** The unparsed values of the parameters that have a short flag. */
   readonly parameters: Readonly<Record<string, string | undefined>>
 }
 

@@ -18,13 +18,13 @@ export interface Move {
   readonly to: ServerRules
 }
 
-/** One reason why a token would behave differently. Messages have no values of `env`. */
+/** One reason why a token would behave differently on the new server. Messages never contain `env` values. */
 export interface Difference {
   readonly kind: 'rejected' | 'ignored' | 'default' | 'behaviour' | 'copy' | 'name' | 'unreadable'
   readonly message: string
 }
 
-/** The original's built-in default. It affects nearly every token, so it is reported once. */
+/** The original Waiter's default streaming timeout. It affects nearly every token, so it is reported only once. */
 const ORIGINAL_STREAMING_MS = 20_000
 
 /** @param copy the token of the same name on the new server */
@@ -112,7 +112,10 @@ function runsOnlyProcesses({ platforms }: ServerRules): boolean {
   return [...platforms.values()].every(kind => kind === 'process')
 }
 
-/** Finds tokens of different owners that one host name can mean, such as `shop` and `SHOP`. Both lists are from `/tokens`. */
+/**
+ * Finds tokens of different owners that match the same host name, such as `shop` and `SHOP`. Both lists come from
+ * `/tokens`.
+ */
 export function findNameClashes(moving: readonly Json[], present: readonly Json[]): ReadonlyMap<string, Difference> {
   const byHost = Map.groupBy([...moving, ...present], entry => hostKey(textOf(entry, 'token')))
   const clashes = new Map<string, Difference>()
@@ -126,7 +129,7 @@ export function findNameClashes(moving: readonly Json[], present: readonly Json[
   return clashes
 }
 
-/** Differences that are not about a single token. */
+/** Lists the differences between the servers that are not specific to one token. */
 export function findGeneralNotes({ from, to }: Move, moving: readonly Json[]): readonly string[] {
   const notes: string[] = []
   const { liveTokensPerOwnerMax, defaults } = to.config.token

@@ -1,15 +1,15 @@
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
 
-/** The settings of a server that decide what a token means there. */
+/** The server settings that determine how a token behaves on that server. */
 export interface ServerRules {
-  /** It is Two Sigma's Waiter. */
+  /** True if the server is Two Sigma's original Waiter. */
   readonly isOriginal: boolean
   readonly config: ServicesConfig
   /** The kind of each platform, by name. */
   readonly platforms: ReadonlyMap<string, string>
   readonly authenticator: string
-  /** The default. Servers without this parameter scale as the policy `waiter` does. */
+  /** The default scaling policy. Servers without this parameter behave like the policy `waiter`. */
   readonly scalingPolicy: string
 }
 

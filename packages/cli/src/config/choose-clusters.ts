@@ -26,7 +26,7 @@ export function clusterNamed({ clusters, disabled }: CliConfig, name: string): C
   )
 }
 
-/** @param source what named the URL, for messages */
+/** @param source the flag or variable that supplied the URL, for error messages */
 export function clusterAt({ credentials }: CliConfig, url: string, source: string): Cluster {
   const parsed = parseClusterUrl(url)
   if (!parsed.ok) throw cliError('usage', `${source} ${parsed.error}`)

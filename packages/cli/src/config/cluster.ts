@@ -1,4 +1,4 @@
-/** Where `npm start` and `waiter up` listen. */
+/** The default URL of a Waiter started with `npm start` or `waiter up`. */
 export const LOCAL_URL = 'http://127.0.0.1:9091'
 
 /** The credentials that the client sends to a cluster. */
@@ -6,35 +6,35 @@ export type Credentials =
   | { readonly kind: 'basic'; readonly user: string; readonly pass: string }
   | { readonly kind: 'bearer'; readonly key: string }
 
-/** A Waiter that the command line knows. */
+/** A Waiter cluster that the CLI can connect to. */
 export interface Cluster {
   readonly name: string
-  /** Without a slash at the end. */
+  /** The base URL, without a trailing slash. */
   readonly url: string
   readonly credentials: Credentials | undefined
-  /** New tokens go here when several clusters are configured. */
+  /** If true, new tokens are created in this cluster when several are configured. */
   readonly isDefaultForCreate: boolean
   /** Clusters of one group hold the same tokens. Writes go to the cluster that last changed the token. */
   readonly syncGroup?: string | undefined
   readonly proxy?: URL | undefined
 }
 
-/** How requests are sent (`http` in the configuration). */
+/** The HTTP client settings (`http` in the configuration). */
 export interface HttpSettings {
-  /** Further attempts when a connection fails, or a read is answered 503. */
+  /** The number of retries after a connection failure, or after a 503 response to a read. */
   readonly retries: number
   readonly connectTimeoutMs: number
   /** How long to wait for data from Waiter before failing. */
   readonly readTimeoutMs: number
 }
 
-/** The configuration in force. */
+/** The effective CLI configuration. */
 export interface CliConfig {
   readonly http: HttpSettings
   readonly clusters: readonly Cluster[]
-  /** These are used only if a command names them. */
+  /** Disabled clusters are used only if a command names them. */
   readonly disabled: readonly Cluster[]
-  /** The files list clusters. Otherwise `clusters` has only the Waiter of this machine. */
+  /** True if the configuration files list clusters. Otherwise `clusters` contains only the local Waiter. */
   readonly hasClusters: boolean
   /** The credentials to use with `--url`. */
   readonly credentials: Credentials | undefined

@@ -11,7 +11,7 @@ const FILE_NAME = '.waiter.json'
 const SITE_FILE = '/etc/waiter-cli.json'
 const CONFIG_BYTES_MAX = 1024 * 1024
 const MISTAKES_SHOWN_MAX = 20
-/** Bits of a file's mode that let others read it. */
+/** The permission bits that let the group or others read a file. */
 const OTHERS_MAY_READ = 0o044
 
 export type ConfigIo = Pick<Io, 'workingDirectory' | 'homeDirectory' | 'environment' | 'err'>
@@ -21,7 +21,7 @@ interface Layer {
   readonly content: JsonObject
 }
 
-/** Merges the user's file over the site's file, and checks the result. Undefined: there is neither. */
+/** Merges the user's file over the site's file and validates the result. Returns undefined if neither file exists. */
 export async function readConfigFiles(
   wanted: string | undefined,
   io: ConfigIo,
@@ -73,12 +73,15 @@ async function mergeAndCheck(layers: readonly Layer[], io: ConfigIo): Promise<Co
   for (const path of unknown.slice(0, MISTAKES_SHOWN_MAX))
     io.err(`waiter: ${locate(layers, path)}: unknown key, ignored`)
   const mistakes = issues.filter(({ code }) => code !== 'unrecognized_keys').slice(0, MISTAKES_SHOWN_MAX)
-  // The schema only checks: it has no defaults and converts nothing.
+  // The input can be returned as is, because the schema applies no defaults and converts nothing.
   if (mistakes.length === 0) return merged as ConfigFile
   throw cliError('config', mistakes.map(({ path, message }) => `${locate(layers, path)}: ${message}`).join('\n'))
 }
 
-/** Names a key, with the last file that has it or its nearest parent. Lists are not merged, so their items do not count. */
+/**
+ * Formats a key's location, using the last file that contains the key or its nearest parent. List items are not
+ * considered, because lists are not merged.
+ */
 function locate(layers: readonly Layer[], path: readonly PropertyKey[]): string {
   const keys = path.map(String)
   const depthIn = (value: JsonValue | undefined, [key, ...rest]: readonly string[]): number =>

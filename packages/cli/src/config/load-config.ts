@@ -5,7 +5,7 @@ import { type ConfigIo, readConfigFiles } from './config-files.ts'
 import type { AuthSection, ConfigFile } from './config-schema.ts'
 
 const MS_PER_S = 1000
-/** The pause doubles with each retry: ten of them take over three minutes. */
+/** Limits retries because the delay doubles each time. Ten retries already take over three minutes. */
 const RETRIES_MAX = 10
 const TIMEOUT_S_MAX = 3_600
 
@@ -14,10 +14,10 @@ const HTTP_DEFAULTS: HttpSettings = { retries: 2, connectTimeoutMs: 3_050, readT
 const LOCAL = { name: 'local', url: LOCAL_URL }
 
 /**
- * Reads `--config FILE`, else `./.waiter.json`, else `~/.waiter.json`, on top of the site's file. Without any clusters there, the
- * command uses the Waiter of this machine.
+ * Reads `--config FILE`, else `./.waiter.json`, else `~/.waiter.json`, on top of the site's file. If no clusters are
+ * configured, the command uses the local Waiter.
  *
- * @throws WaiterError naming file and key; it never repeats a value, which may be a password
+ * @throws WaiterError that names the file and key, but never quotes a value, which may be a password
  */
 export async function loadConfig(wanted: string | undefined, io: ConfigIo): Promise<CliConfig> {
   const { file, config = {} } = (await readConfigFiles(wanted, io)) ?? {}

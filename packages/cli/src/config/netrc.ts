@@ -3,11 +3,17 @@ import { FILE_BYTES_MAX, readTextFile } from '../documents/read-text.ts'
 import type { Io } from '../io.ts'
 import type { Credentials } from './cluster.ts'
 
-/** A macro up to its empty line, a comment, a keyword with its value, or a stray word. */
+/**
+ * Matches one item of a `.netrc` file: a macro up to its empty line, a comment, a keyword with its value, or a stray
+ * word.
+ */
 const ITEM =
   /macdef\s.*?(?:\n\n|$)|#[^\n]*|(default)(?!\S)|(machine|login|user|account|password)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))|\S+/gs
 
-/** The login for a URL's host in `~/.netrc`. The `default` entry is ignored: its password was not meant for a Waiter. */
+/**
+ * Finds the login for a URL's host in `~/.netrc`. The `default` entry is ignored, as its password is not meant for
+ * Waiter.
+ */
 export function findNetrcLogin(
   io: Pick<Io, 'environment' | 'homeDirectory' | 'err'>,
   url: string,
@@ -22,7 +28,7 @@ export function findNetrcLogin(
     return user === undefined ? undefined : { kind: 'basic', user, pass: entry?.get('password') ?? '' }
   } catch (error) {
     const { code = '', message } = error as NodeJS.ErrnoException
-    // Service accounts often have no home directory, or another user's.
+    // Ignore these errors silently, because service accounts often have no home directory, or use another user's.
     if (!['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) io.err(`waiter: ignoring ${file}: ${message}`)
     return undefined
   }
@@ -33,7 +39,7 @@ function parseEntries(text: string): readonly ReadonlyMap<string, string>[] {
   for (const [, fallback, keyword, quoted, bare] of text.matchAll(ITEM)) {
     if (fallback !== undefined || keyword === 'machine') entries.push(new Map())
     const entry = entries.at(-1)
-    // The first value counts: a keyword without a value hides the start of the next entry.
+    // Keep the first value, because a keyword without a value swallows the next `machine` and merges two entries.
     if (keyword !== undefined && entry?.has(keyword) === false)
       entry.set(keyword, (quoted ?? bare ?? '').replaceAll(/\\(.)/g, '$1'))
   }

@@ -1,7 +1,7 @@
 import { findTokenKeyProblems, type TokenKeyProblem } from '@waiter/services'
 import type { DocumentProblem, TokenDocument } from './token-document.ts'
 
-/** Maps whose values are all text; people write ports and flags there without quotes. */
+/** The maps whose values must all be strings. Users often forget to quote ports and booleans in them. */
 const TEXT_MAPS = ['env', 'metadata']
 
 /** Validates a document locally, before it is sent to Waiter. */

@@ -17,7 +17,7 @@ export function mergeDeep(base: JsonObject, top: JsonObject): JsonObject {
   return merged
 }
 
-/** Keys that both have, as paths: `env.COLOUR`. */
+/** Returns the paths of the keys that both maps contain, such as `env.COLOUR`. */
 export function commonPaths(one: JsonObject, other: JsonObject, prefix = ''): string[] {
   return Object.entries(other).flatMap(([key, value]) => {
     if (!Object.hasOwn(one, key)) return []

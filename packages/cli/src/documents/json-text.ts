@@ -3,10 +3,11 @@ import { lineOfJsonError } from '@waiter/services'
 import { cliError } from '../errors.ts'
 
 /**
- * Reads JSON that a user wrote.
+ * Parses JSON that a user wrote.
  *
- * @param hint what may be wrong, if it is none of the common mistakes
- * @throws WaiterError naming file and line; `JSON.parse`'s own message would repeat a piece of the text
+ * @param hint the explanation to show if no common mistake is detected
+ * @throws WaiterError that names the file and line; the message of `JSON.parse` is not used, because it quotes the
+ * input
  */
 export async function parseJsonText(
   { name, text }: { readonly name: string; readonly text: string },

@@ -19,8 +19,8 @@ const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
 export type ReadScalar = (text: string) => JsonValue
 
 /**
- * Builds the value of a token's key from texts. They stay texts if the key accepts that (`--image 7`). Otherwise they
- * become the numbers and booleans that they look like (`--cpus .5`).
+ * Builds the value of a token key from strings. They stay strings if the key accepts that (`--image 7`). Otherwise they
+ * are converted to numbers and booleans where possible (`--cpus .5`).
  */
 export function typeParameter(key: string, build: (read: ReadScalar) => JsonValue): JsonValue {
   const asText = build(text => text)

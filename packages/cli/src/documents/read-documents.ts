@@ -11,9 +11,9 @@ export interface ReadDocuments {
 const EXPECTED = 'a token is a map with its name under token: `token: hello`, then its parameters'
 
 /**
- * Reads YAML or JSON: documents and lists of maps, each with its name under `token`.
+ * Reads tokens from YAML or JSON documents and lists. Each token is a map with its name under `token`.
  *
- * @param token the name when the file has a single map without one
+ * @param token the name to use if the file has a single map without a name
  */
 export function readDocuments(file: DocumentFile, token: string | undefined): ReadDocuments {
   const { maps, problems } = readMaps(file, EXPECTED)

@@ -26,7 +26,7 @@ export interface WrittenMap {
   readonly value: JsonObject
   /** Returns the position of a key or of its nearest parent. An empty path means the map itself. */
   placeOf(path: readonly string[]): Place
-  /** A value as it was written, for a message that says how to quote it. */
+  /** Returns a value's source text, for an error message that shows how to quote it. */
   sourceOf(path: readonly string[]): string | undefined
 }
 

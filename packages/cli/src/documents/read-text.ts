@@ -6,7 +6,7 @@ import type { Io } from '../io.ts'
 
 export const FILE_BYTES_MAX: number = 4 * 1024 * 1024
 
-/** A file that a user wrote, as text; `-` is standard input. */
+/** Reads a user's file as text. `-` means standard input. */
 export async function readText(io: Io, name: string): Promise<string> {
   try {
     if (name === '-') return decodeText(await io.readStdin(FILE_BYTES_MAX))
@@ -16,7 +16,7 @@ export async function readText(io: Io, name: string): Promise<string> {
   }
 }
 
-/** @throws {Error} if the file is too large or is not text; with a `code` if the system refuses */
+/** @throws {Error} if the file is too large or is not text; file system errors keep their `code` */
 export function readTextFile(path: string, bytesMax: number): string {
   // A pipe has no size, so the limit is checked again after reading.
   const bytes = statSync(path).size > bytesMax ? undefined : readFileSync(path)

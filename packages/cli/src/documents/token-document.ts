@@ -7,7 +7,7 @@ export interface TokenDocument {
   readonly body: JsonObject
   /** Returns the position of a key or of its nearest parent. An empty path means the document itself. */
   placeOf(path: readonly string[]): Place
-  /** A value as it was written, for a message that says how to quote it. */
+  /** Returns a value's source text, for an error message that shows how to quote it. */
   sourceOf(path: readonly string[]): string | undefined
 }
 
@@ -17,7 +17,7 @@ export interface Place {
   readonly line: number
 }
 
-/** What is wrong with a document, and where. */
+/** A problem in a document, with its position. */
 export interface DocumentProblem extends Place {
   readonly message: string
 }

@@ -7,15 +7,15 @@ const KEY_PARTS_MAX = 8
 export interface TokenWords {
   readonly token: string | undefined
   readonly parameters: JsonObject
-  /** From `--context.NAME VALUE`. */
+  /** The template variables, from `--context.NAME VALUE`. */
   readonly variables: JsonObject
 }
 
 /**
- * Reads `--min-instances 2 TOKEN --env.COLOUR red`. Each flag takes one value, and a name with dots is a place in a map. The
- * word that is left over is the token.
+ * Parses arguments such as `--min-instances 2 TOKEN --env.COLOUR red`. Each flag takes one value, and a dotted name is
+ * a path in a map. The remaining argument is the token.
  *
- * @param declared parameters that have flags of their own
+ * @param declared the parameters that have dedicated flags
  */
 export function readTokenWords(
   words: readonly string[],

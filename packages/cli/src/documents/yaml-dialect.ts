@@ -4,7 +4,7 @@ import { type Document, isPair, isScalar, visit } from 'yaml'
 /** YAML 1.2, with the merge keys (`<<: *common`) of YAML 1.1. */
 export const YAML_OPTIONS = { merge: true, prettyErrors: false, uniqueKeys: true } as const
 
-/** More aliases than anybody writes by hand. */
+/** Limits YAML alias expansion. A handwritten file never needs more. */
 export const ALIASES_MAX = 100
 
 /** Reads a bare `yes`, `no`, `on` or `off` as YAML 1.1 does, but only where a token takes a boolean. */

@@ -4,7 +4,9 @@ import type { Io } from '../io.ts'
 
 const LOOPBACK = /^(?:(?:.*\.)?localhost|127(?:\.\d+){3}|\[::1\])$/
 
-/** The HTTP proxy for a cluster, by `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`. Lower-case names win. */
+/**
+ * Chooses a cluster's HTTP proxy from `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`. Lower-case names win.
+ */
 export function chooseProxy(clusterUrl: string, environment: Io['environment']): URL | undefined {
   const read = (name: string): string => environment[name] ?? environment[name.toUpperCase()] ?? ''
   const url = new URL(clusterUrl)
@@ -23,7 +25,7 @@ export function chooseProxy(clusterUrl: string, environment: Io['environment']):
   return proxy
 }
 
-/** People write a `%` in a password without escaping it. Node throws on that. */
+/** Escapes a literal `%` in a proxy password. Users often leave it unescaped, which makes Node throw. */
 function escapeStrayPercent(text: string): string {
   try {
     decodeURIComponent(text)
@@ -33,7 +35,7 @@ function escapeStrayPercent(text: string): string {
   }
 }
 
-/** Node's own matching knows no networks such as `10.0.0.0/8`. */
+/** Matches a URL against a `NO_PROXY` entry. Node's own matching does not support CIDR ranges such as `10.0.0.0/8`. */
 function covers(entry: string, { hostname, port, protocol }: URL): boolean {
   const host = hostname.replace(/^\[|\]$/g, '')
   const [, network, bits] = /^(.+)\/(\d+)$/.exec(entry) ?? []

@@ -8,10 +8,10 @@ import type { Cluster, HttpSettings } from '../config/cluster.ts'
 import { VERSION } from '../version.ts'
 import { connectionProblem } from './problems.ts'
 
-// To import `node:http` also loads the WebSocket client of Node, which takes 80 ms.
+// Avoid `import`, because importing `node:http` also loads Node's WebSocket client, which takes 80 ms.
 const { Agent: HttpAgent, request: requestHttp } = process.getBuiltinModule('node:http')
 
-/** One call of a Waiter's API. */
+/** One request to Waiter's API. */
 export interface ApiRequest {
   readonly method: 'GET' | 'POST' | 'DELETE'
   /** The path and query, relative to the cluster's URL. */
@@ -37,7 +37,7 @@ export interface ApiAnswer {
 /** Sends requests to one cluster. */
 export interface WaiterClient {
   readonly cluster: Cluster
-  /** @throws WaiterError when there is no answer */
+  /** @throws WaiterError if no response arrives */
   send(request: ApiRequest): Promise<ApiAnswer>
 }
 
@@ -66,7 +66,7 @@ export function createClient(options: {
       for (let attempt = 0; ; attempt++) {
         const isLast = attempt >= http.retries
         const outcome = await attemptOnce(cluster, http, request, trace)
-        // A call with a long time-out has already waited when it fails.
+        // Do not retry a call with its own long timeout, because it has already waited when it fails.
         const isRepeatable = request.method === 'GET' && request.readTimeoutMs === undefined
         if (outcome.kind === 'answer') {
           if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer
@@ -126,7 +126,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
     outgoing.setTimeout(readTimeoutMs, () => fail(new Error(`no answer within ${readTimeoutMs} ms`)))
   }
   outgoing.once('socket', socket => {
-    // A tunnel through a proxy arrives connected.
+    // A socket that is tunnelled through a proxy is already connected.
     if (socket.connecting) socket.once(url.protocol === 'https:' ? 'secureConnect' : 'connect', onConnected)
     else onConnected()
   })
@@ -149,7 +149,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
 function agentFor({ url, proxy }: Cluster, http: HttpSettings): RequestOptions['agent'] {
   if (proxy === undefined) return false
   if (url.startsWith('http:')) return new HttpAgent({ proxyEnv: { HTTP_PROXY: proxy.href } })
-  // The time-out closes the connection to a proxy that never opens the tunnel.
+  // The timeout closes the connection if the proxy never opens the tunnel.
   return new HttpsAgent({ proxyEnv: { HTTPS_PROXY: proxy.href }, timeout: http.connectTimeoutMs })
 }
 

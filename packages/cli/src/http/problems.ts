@@ -22,7 +22,7 @@ export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
       : code?.startsWith('ERR_TLS') || code?.includes('CERT') || code?.includes('SIGNED')
         ? 'Its certificate is not trusted: give the authority that signed it in NODE_EXTRA_CA_CERTS.'
         : 'Check the URL and whether a Waiter runs there.'
-  // Node's message has the proxy's URL, with its password.
+  // Strip credentials, because Node's message includes the proxy's URL with its password.
   const what = error.message === '' ? (code ?? 'failed') : error.message.replaceAll(/\/\/[^\s/]*@/g, '//')
   const via = cluster.proxy === undefined ? '' : ` through the proxy ${cluster.proxy.host} (NO_PROXY avoids it)`
   return cliError('unreachable', `Encountered connection error with ${labelOf(cluster)}${via}: ${what}. ${hint}`, error)

@@ -9,14 +9,14 @@ export type Json = Readonly<Record<string, unknown>>
 /** A token's current stored state. */
 export interface StoredToken {
   readonly etag: string
-  /** With metadata: `cluster`, `last-update-time`, `deleted` … */
+  /** The token's body, including metadata such as `cluster`, `last-update-time` and `deleted`. */
   readonly body: Json
 }
 
 /** Part of a file. */
 export interface FilePiece {
   readonly bytes: Buffer
-  /** Where the piece begins. */
+  /** The position of these bytes in the file. */
   readonly offset: number
   /** The size of the whole file. */
   readonly size: number
@@ -30,7 +30,10 @@ export interface FileAddress {
   readonly file: string
 }
 
-/** No data arrives while a large cluster's tokens are read or written: 4 GiB at some megabytes a second. */
+/**
+ * The read timeout for snapshots. No data arrives while the server reads or writes up to 4 GiB of tokens at a few
+ * megabytes per second.
+ */
 const SNAPSHOT_MS = 1_800_000
 const NOT_FOUND = 404
 const PARTIAL = 206
@@ -41,7 +44,7 @@ const UNSATISFIABLE = 416
 const PING_SLACK_MS = 15_000
 /** The server waits at most this long in one call. */
 export const CALL_MS_MAX = 3_600_000
-/** A Waiter refuses to wait longer for its routers after a kill. */
+/** The longest time that the server agrees to wait for its routers after a kill. */
 const KILL_MS_MAX = 300_000
 
 /** A typed client for Waiter's API. It throws on every unexpected response. */
@@ -56,12 +59,12 @@ export class WaiterApi {
     return this.#client.cluster
   }
 
-  /** The user that Waiter authenticates us as. */
+  /** Returns the user as whom Waiter authenticates this client. */
   async whoAmI(): Promise<string> {
     return (await this.#expect({ method: 'GET', path: '/waiter-auth' })).body.toString('utf8').trim()
   }
 
-  /** @param wanted set `deleted: true` to include a deleted token */
+  /** @param wanted set `isDeletedWanted` to include a deleted token */
   async readToken(
     token: string,
     wanted: { readonly isDeletedWanted?: boolean } = {},
@@ -73,12 +76,12 @@ export class WaiterApi {
     return { etag: answer.header('etag') ?? '', body: this.#json(request, answer) }
   }
 
-  /** Any call that answers with JSON. */
+  /** Sends any request and parses its JSON response. */
   async call(request: ApiRequest): Promise<unknown> {
     return this.#parse(request, await this.#client.send(request))
   }
 
-  /** The configuration in force. */
+  /** Reads the server's effective configuration. */
   async readSettings(): Promise<Json> {
     const request: ApiRequest = { method: 'GET', path: '/settings' }
     return this.#json(request, await this.#client.send(request))
@@ -90,10 +93,10 @@ export class WaiterApi {
   }
 
   /**
-   * Replaces a token, or creates it when `etag` is empty.
+   * Replaces a token, or creates it if `etag` is empty.
    *
-   * @param mode `admin`: as an administrator, who may set everything
-   * @returns its new etag, what Waiter did, and which parameters have no effect
+   * @param mode `admin` writes as an administrator, who may set every key
+   * @returns the new etag, the operation's result, and warnings about parameters that have no effect
    */
   async writeToken(token: string, body: Json, etag: string, mode?: 'admin'): Promise<WrittenToken> {
     const request: ApiRequest = {
@@ -128,7 +131,7 @@ export class WaiterApi {
     return services.toSorted((a, b) => textOf(b, 'last-request-time').localeCompare(textOf(a, 'last-request-time')))
   }
 
-  /** The requests that the leader has counted for a token, by interval. */
+  /** Reads the leader's request counts for a token, per interval. */
   async readDemand(token: string, sinceSeconds: number): Promise<Json> {
     const request: ApiRequest = {
       method: 'GET',
@@ -144,7 +147,9 @@ export class WaiterApi {
   }
 
   /**
-   * @param timeoutMs how long Waiter waits for its routers to learn of it
+   * Stops a service.
+   *
+   * @param timeoutMs how long Waiter waits for its routers to drop the service
    * @returns undefined if the service has already stopped
    */
   async killService(serviceId: string, timeoutMs: number): Promise<Json | undefined> {
@@ -158,7 +163,7 @@ export class WaiterApi {
     return isGone ? undefined : this.#json(request, answer)
   }
 
-  /** Replaces an instance, or stops it. @returns what Waiter says it did */
+  /** Replaces or stops an instance, and returns Waiter's report of the result. */
   async signalInstance(address: {
     readonly serviceId: string
     readonly instanceId: string
@@ -183,7 +188,7 @@ export class WaiterApi {
     return { isDone: said['success'] === true, message: textOf(said, 'message') }
   }
 
-  /** The control nodes. */
+  /** Lists the control nodes. */
   async readMembers(): Promise<Json> {
     const request: ApiRequest = { method: 'GET', path: '/cluster/members' }
     return this.#json(request, await this.#client.send(request))
@@ -232,7 +237,7 @@ export class WaiterApi {
     await this.#expect({ method: 'POST', path: `/cluster/leave?${query({ node, force: String(force) })}` })
   }
 
-  /** Resolves when `node` leads. */
+  /** Transfers leadership, and resolves once `node` is the leader. */
   async transferLeader(node: string): Promise<Json> {
     const request: ApiRequest = { method: 'POST', path: `/cluster/transfer-leader?${query({ node })}` }
     return this.#json(request, await this.#client.send(request))
@@ -250,9 +255,9 @@ export class WaiterApi {
   }
 
   /**
-   * A piece of a file: the last `tailBytes`, or what follows `from`.
+   * Reads part of a file: the last `tailBytes` bytes, or everything from offset `from`.
    *
-   * @returns undefined when there is no such file
+   * @returns undefined if there is no such file
    */
   async readFile(
     address: FileAddress,
@@ -278,7 +283,7 @@ export class WaiterApi {
     return { bytes: answer.body.subarray(offset), offset, size: answer.body.length }
   }
 
-  /** One page of `/logs`. Undefined: there is no such log, or no such endpoint. */
+  /** Reads one page of `/logs`. Returns undefined if the log or the endpoint does not exist. */
   async readLog(parameters: Query): Promise<Json | undefined> {
     const request: ApiRequest = { method: 'GET', path: `/logs?${query(parameters)}` }
     const answer = await this.#client.send(request)

@@ -6,8 +6,8 @@ const NOT_ALLOWED = '`pod-template` does not allow this field or its value'
 const LISTS = new Set(['volumes', 'env', 'envFrom'])
 
 /**
- * Converts what only pods have. Call it last: every field that has not become a parameter goes into `pod-template`,
- * if that allows it.
+ * Converts the pod-specific fields. Call it last, because every field that has not become a parameter goes into
+ * `pod-template`, if it is allowed there.
  */
 export function convertPod(pod: Fields, [app, ...sidecars]: readonly Fields[]): JsonObject {
   const parameters = {
@@ -45,7 +45,10 @@ export function noteGrants(pod: Fields, body: JsonObject, namespace: string): vo
   )
 }
 
-/** Variables with a plain value have become `env`. Those from Secrets and other sources stay in the container. */
+/**
+ * Copies the remaining fields of the main container. Plain variables are already in `env`; those from Secrets and other
+ * sources stay in the container.
+ */
 function copyApp(app: Fields, volumes: ReadonlySet<unknown>): JsonObject {
   const base = { name: APP_CONTAINER }
   const references = app.maps('env').filter(variable => variable.has('valueFrom'))

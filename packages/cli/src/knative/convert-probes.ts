@@ -1,12 +1,12 @@
 import type { JsonObject } from '@waiter/services'
 import type { Fields } from './fields.ts'
 
-/** How long Knative waits for a new revision, unless its services say otherwise. */
+/** Knative's default progress deadline for a new revision. */
 const DEADLINE_SECS = 600
 const GRACE_SECS_MAX = 3_600
 const INTERVAL_SECS = { min: 5, max: 600 }
 const FAILURES_MAX = 36
-/** Defaults of Kubernetes. */
+/** The Kubernetes defaults for a probe's period and failure threshold. */
 const PERIOD_SECS = 10
 const FAILURES = 3
 const OTHER_KINDS = ['exec', 'grpc']
@@ -52,7 +52,7 @@ function frequencyOf(liveness: Fields): JsonObject {
   }
 }
 
-/** How long a container may take to start. */
+/** Returns the total time that a startup probe gives a container to start. */
 function budgetOf(startup: Fields): number | undefined {
   if (startup.isEmpty) return undefined
   const delay = startup.number('initialDelaySeconds') ?? 0

@@ -68,7 +68,7 @@ export function convertService(document: JsonObject, { domain, runAsUser }: Conv
   return { token: domain === undefined ? name : `${name}.${namespace}.${domain}`, body, notes: withoutRepeats(notes) }
 }
 
-/** A malformed field is reported each time it is read. */
+/** Removes duplicate notes, because a malformed field is reported each time it is read. */
 function withoutRepeats(notes: readonly Note[]): readonly Note[] {
   return [...new Map(notes.map(note => [JSON.stringify(note), note])).values()]
 }

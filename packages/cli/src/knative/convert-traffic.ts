@@ -16,7 +16,10 @@ function milliseconds(key: string, seconds: number | undefined): JsonObject {
   return seconds === undefined || seconds <= 0 ? {} : { [key]: Math.round(seconds * 1_000) }
 }
 
-/** Converts traffic rules. The file describes only the newest revision; Waiter knows others only if written earlier. */
+/**
+ * Converts traffic rules. The file describes only the newest revision; Waiter knows older ones only from earlier writes
+ * of the token.
+ */
 export function convertTraffic(spec: Fields): JsonObject {
   let newest: number | undefined
   let older = 0

@@ -1,7 +1,7 @@
 import { isJsonObject, type JsonObject, ownValue } from '@waiter/services'
 import { parseDurationSecs } from './quantity.ts'
 
-/** Something that was not converted, or not fully. */
+/** A report about a field that was not converted, or only partly. */
 export interface Note {
   /** The field's path in the document. */
   readonly path: readonly string[]
@@ -11,7 +11,9 @@ export interface Note {
 
 const NO_PARAMETER = 'Waiter has no parameter for this'
 
-/** A map whose keys are taken one by one. Those that are left in the end have not been converted, and are reported. */
+/**
+ * A map whose keys are consumed one by one during conversion. Keys that remain at the end are reported as unconverted.
+ */
 export class Fields {
   readonly #map: JsonObject
   readonly #path: readonly string[]
@@ -28,7 +30,7 @@ export class Fields {
     return Object.keys(this.#map)
   }
 
-  /** The keys that have not been taken yet. */
+  /** The keys that have not been consumed yet. */
   get remainingKeys(): readonly string[] {
     return this.keys.filter(key => !this.#taken.has(key))
   }
@@ -107,7 +109,7 @@ export class Fields {
     for (const key of keys) this.#taken.add(key)
   }
 
-  /** Reports one key, and takes it. */
+  /** Reports a key as unconverted, and consumes it. */
   note(path: readonly string[], reason: string): void {
     this.skip(...path.slice(0, 1))
     const full = [...this.#path, ...path]

@@ -13,12 +13,12 @@ export interface Change {
 
 /** Keys whose lists are compared as sets, ignoring order. */
 const SETS: ReadonlySet<string> = new Set(['allowed-params'])
-/** A longer value is cut. */
+/** Longer values are truncated. */
 const VALUE_CHARS_MAX = 160
-/** Values below these keys may be secrets, and a diff ends up in logs. */
+/** Values under these keys are hidden, because they may be secrets and diffs often end up in logs. */
 const HIDDEN_BELOW: ReadonlySet<string> = new Set(['env'])
 
-/** All differences, by path. Maps are compared key by key, everything else as a whole. */
+/** Lists all differences, sorted by path. Maps are compared key by key, and other values as a whole. */
 export function computeChanges(from: Json, to: Json): Change[] {
   const changes: Change[] = []
   collect(from, to, [], changes)

@@ -16,7 +16,7 @@ export interface LogRecord {
 const COMMON = ['level', 'time', 'pid', 'hostname', 'name', 'msg']
 const STYLES: Readonly<Partial<Record<LogLevel, Style>>> = { warn: 'yellow', error: 'red', debug: 'dim' }
 
-/** @returns undefined for a line that Waiter's log did not write */
+/** Parses a line of Waiter's own log. Returns undefined for a line in any other format. */
 export function readLogLine(line: string): LogRecord | undefined {
   if (!line.startsWith('{"level":')) return undefined
   try {
@@ -28,7 +28,9 @@ export function readLogLine(line: string): LogRecord | undefined {
   }
 }
 
-/** `2030-01-02 03:04:05.678 warn  node-1-control  a router was lost  routerId=x`, in local time. */
+/**
+ * Formats a log record with local time: `2030-01-02 03:04:05.678 warn  node-1-control  a router was lost  routerId=x`.
+ */
 export function renderLogRecord({ timeMs, level, fields }: LogRecord, { style }: Pick<Io, 'style'>): string {
   const name = nameOfLevel(level)
   const mark = STYLES[name] === undefined ? name : style(STYLES[name], name)

@@ -5,10 +5,10 @@ import type { Io } from '../io.ts'
 import { printable } from './printable.ts'
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-/** The random end of the id of a process. Ids on other platforms may end in a counter. */
+/** Matches the random suffix of a process instance's id. Ids on other platforms may end in a counter. */
 const RANDOM_END = /[0-9a-z]{6}$/
 
-/** One line of an instance: local time, the end of the instance's id, the stream and the text. */
+/** Formats one line of instance output: local time, the end of the instance id, the stream and the text. */
 export function renderOutputLine(line: Json, io: Pick<Io, 'style'>): string {
   const stream = textOf(line, 'stream')
   const id = textOf(line, 'instance-id')

@@ -1,12 +1,12 @@
 import { Document, type ScalarTag, visit } from 'yaml'
 import { printable } from './printable.ts'
 
-/** YAML 1.1 takes these for line breaks, or forbids them. */
+/** YAML 1.1 treats these characters as line breaks, or forbids them. */
 const NEEDS_ESCAPE = /[\u2028\u2029\uFEFF\uFFFE\uFFFF]/g
-/** What PyYAML misreads without quotes, and the option `compat` does not quote. */
+/** Matches strings that PyYAML misreads without quotes, and that the option `compat` does not quote. */
 const NEEDS_QUOTES = /^(?:=|<<|\s*)$|\t|^\d{4}-\d\d?-\d/
 
-/** YAML 1.1 takes `1e-7` for text, and `1.0e-7` for a number. */
+/** Writes `1e-7` as `1.0e-7`, because YAML 1.1 reads the former as a string. */
 const EXPONENT: ScalarTag = {
   tag: 'tag:yaml.org,2002:float',
   default: true,
@@ -16,7 +16,7 @@ const EXPONENT: ScalarTag = {
   stringify: ({ value }) => String(value).replace('e', '.0e'),
 }
 
-/** YAML that readers of versions 1.1 and 1.2 understand alike. */
+/** Renders YAML that version 1.1 and 1.2 parsers read in the same way. */
 export function renderYaml(data: unknown): string {
   const document = new Document(data, {
     aliasDuplicateObjects: false,

@@ -2,7 +2,10 @@ import { accessSync, constants, lstatSync, writeFileSync } from 'node:fs'
 import { replaceFile } from '@waiter/base/node'
 import { cliError } from '../errors.ts'
 
-/** The file may be writable although it cannot be replaced: its directory is read-only, or it is a mount point. */
+/**
+ * The errors that mean that a file cannot be replaced but may still be writable: its directory is read-only, or it is a
+ * mount point.
+ */
 const NOT_REPLACEABLE = new Set(['EACCES', 'EBUSY', 'EPERM', 'EROFS'])
 
 /**
@@ -21,7 +24,10 @@ export function saveFile(path: string, text: string, name: string, isNew = false
   }
 }
 
-/** Replaces an ordinary file atomically. A rename would detach links, devices and the files of other users. */
+/**
+ * Replaces a regular file atomically. Returns false for links, devices and other users' files, which a rename would
+ * break.
+ */
 function tryReplacing(path: string, text: string): boolean {
   const stats = lstatSync(path, { throwIfNoEntry: false })
   if (!stats?.isFile() || stats.nlink > 1) return false

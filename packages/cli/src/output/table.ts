@@ -6,11 +6,11 @@ const GAP = '  '
 export interface TableFit {
   /** The terminal's width. Undefined means unlimited. */
   readonly columns: number | undefined
-  /** Heads of columns that can be left out, the least important one first. */
+  /** The headings of the columns that may be omitted, least important first. */
   readonly spare: readonly string[]
 }
 
-/** A table of text: columns as wide as their widest cell, no line ends with blanks. */
+/** Renders a text table. Each column is as wide as its widest cell, and lines have no trailing spaces. */
 export function renderTable(head: readonly string[], rows: readonly (readonly string[])[], fit?: TableFit): string {
   const omitted = fit === undefined ? [] : chooseOmitted(head, rows, fit)
   if (omitted.length === 0) return renderLines([head, ...rows])
@@ -38,7 +38,7 @@ function chooseOmitted(
   return spare.slice(0, count)
 }
 
-/** Names and values, one pair a line. */
+/** Renders names and values, one pair per line. */
 export function renderFields(fields: readonly (readonly [string, string])[]): string {
   return renderLines(fields)
 }

@@ -6,11 +6,14 @@ export const CURRENT = '/opt/waiter/current'
 export const PREVIOUS = '/opt/waiter/previous'
 /** The supervisor recreates this socket when Waiter is ready. */
 const RELOAD_SOCKET = '/var/lib/waiter/run/reload'
-/** A start waits half as long for its first leader. */
+/** How long to wait for Waiter to start. This is twice as long as Waiter itself waits for its first leader. */
 const START_MS_MAX = 60_000
 const LOOK_MS = 250
 
-/** Switches to a release. If Waiter does not start with it, the link goes back, so that a reboot starts what worked. */
+/**
+ * Switches to a release. If Waiter fails to start with it, the symlink is reverted, so that a reboot starts the working
+ * release.
+ */
 export function activationStep(machine: Machine, release: string): Step {
   const former = machine.readLink(CURRENT)
   const previous = machine.readLink(PREVIOUS)

@@ -1,4 +1,4 @@
-/** Files that are written once, and belong to the operator afterwards. */
+/** These configuration files are created once, and are maintained by the operator afterwards. */
 import { createHash, randomBytes } from 'node:crypto'
 import { execute, type Machine, type Step } from './machine.ts'
 import { readTemplate } from './release.ts'
@@ -14,7 +14,7 @@ const SELF_SIGNED =
 export function planFirstFiles(machine: Machine): readonly Step[] {
   const create = (path: string, what: string, mode: number, render: () => string): Step[] =>
     machine.has(path) ? [] : [{ text: `write ${path}: ${what}`, run: () => machine.write(path, render(), mode) }]
-  // An existing configuration would neither know a new key nor need this certificate.
+  // If a configuration exists, create nothing: it would not accept a new key or use this certificate.
   if (machine.has(SERVER_CONFIG)) return []
   return [
     ...create(CERTIFICATE, 'a self-signed certificate', 0o640, () => execute('openssl', ...SELF_SIGNED.split(' '))),

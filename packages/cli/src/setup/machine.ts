@@ -3,16 +3,16 @@ import { existsSync, lstatSync, mkdirSync, readFileSync, readlinkSync, renameSyn
 import { dirname, join } from 'node:path'
 import { replaceFile } from '@waiter/base/node'
 
-/** Longer than the unit allows for a reload. */
+/** The timeout for a command. It exceeds the systemd unit's timeout for a reload. */
 const COMMAND_MS_MAX = 660_000
 
-/** One line of a plan. Every step can be repeated after a crash. */
+/** One step of a setup plan. Every step can safely be repeated after a crash. */
 export interface Step {
   readonly text: string
   run(): void | Promise<void>
 }
 
-/** The system that is set up. Paths are given as that system sees them. */
+/** The system being set up. Paths are relative to that system's root directory. */
 export class Machine {
   readonly #root: string
   /** True if systemd is running, so units can be started. */
@@ -52,7 +52,7 @@ export class Machine {
     this.replace(path, temporary => symlinkSync(target, temporary))
   }
 
-  /** Creates a link or a folder, which appears complete or not at all. */
+  /** Atomically creates or replaces a link or a directory. */
   replace(path: string, create: (temporary: string) => void): void {
     const temporary = `${this.locate(path)}.new`
     mkdirSync(dirname(temporary), { recursive: true })
@@ -71,7 +71,7 @@ export class Machine {
   }
 }
 
-/** @returns stdout; an error contains stderr */
+/** Runs a program and returns its stdout. If it fails, the error contains its stderr. */
 export function execute(program: string, ...args: readonly string[]): string {
   try {
     return execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', timeout: COMMAND_MS_MAX })

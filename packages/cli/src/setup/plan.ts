@@ -1,4 +1,4 @@
-/** Compares the machine with what it should have. Planning changes nothing. */
+/** Plans the steps that bring the machine to its desired state. Planning changes nothing. */
 import { readdirSync, rmdirSync } from 'node:fs'
 import { cliError } from '../errors.ts'
 import { activationStep, CURRENT, PREVIOUS } from './activate.ts'
@@ -11,9 +11,9 @@ const RELEASES = `${PROGRAMS}/releases`
 const UNITS = '/etc/systemd/system'
 const SYSCTL = '/etc/sysctl.d/60-waiter.conf'
 const ENABLED_UNITS = ['waiter.service', 'waiter-backup.timer']
-/** Only files that begin with this are replaced or removed. */
+/** Setup replaces or removes only files that begin with this marker. */
 const MARK = '# Managed by `waiter setup`.'
-/** Files of `deploy/systemd`, and their places. */
+/** Maps the files in `deploy/systemd` to their installation paths. */
 const MANAGED_FILES = {
   'sysusers.conf': '/etc/sysusers.d/waiter.conf',
   'tmpfiles.conf': '/etc/tmpfiles.d/waiter.conf',
@@ -23,7 +23,7 @@ const MANAGED_FILES = {
   'waiter-backup.timer': `${UNITS}/waiter-backup.timer`,
 }
 
-/** A first installation and an upgrade have the same plan, without the files that are right already. */
+/** Plans an installation or an upgrade. Both use the same steps, and skip files that are already correct. */
 export function planSetup(machine: Machine): readonly Step[] {
   refuseForeignFiles(machine)
   const { rootOption } = machine

@@ -7,7 +7,7 @@ import { THIS_RELEASE } from '@waiter/server/reload'
 import { VERSION } from '../version.ts'
 import { execute } from './machine.ts'
 
-/** The checkout, or the installed package. */
+/** The root directory of the checkout or the installed package. */
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const OWN_FILES = ['package.json', 'LICENSE', '{deploy,docs,dist}/**']
 const COMMAND = `#!/bin/sh
@@ -15,12 +15,12 @@ release=$(dirname "$(dirname "$(readlink -f "$0")")")
 exec "$release/bin/node" "$release/waiter/dist/cli-main.js" "$@"
 `
 
-/** A file of `deploy/systemd`. */
+/** Reads a template from `deploy/systemd`. */
 export function readTemplate(name: string): string {
   return readFileSync(join(ROOT, 'deploy/systemd', name), 'utf8')
 }
 
-/** The version and a hash of the content, because builds from Git share their version. */
+/** Names a release by its version and a content hash, because different builds from Git have the same version. */
 export function nameRelease(): string {
   const hash = createHash('sha256').update(process.version)
   for (const file of listOwnFiles()) hash.update(file).update(readFileSync(join(ROOT, file)))
@@ -28,7 +28,7 @@ export function nameRelease(): string {
 }
 
 export function copyRelease(target: string): void {
-  // The sources run only if `dist` may be missing or out of date.
+  // Waiter runs from its TypeScript sources only if `dist` may be missing or out of date, so refuse to copy it.
   if (THIS_RELEASE.entry.endsWith('.ts'))
     throw new Error(
       'this checkout is not built. Make it writable and run packages/cli/bin/waiter.mjs, or install a package.',
@@ -36,7 +36,7 @@ export function copyRelease(target: string): void {
   for (const file of listOwnFiles()) cpSync(join(ROOT, file), join(target, 'waiter', file))
   cpSync(process.execPath, join(target, 'bin/node'))
   writeFileSync(join(target, 'bin/waiter'), COMMAND, { mode: 0o755 })
-  // Root runs these files, so whoever owns the originals must not own the copies.
+  // Root runs these files, so the owner of the originals must not own the copies.
   execute('chown', '-hR', '0:0', target)
   execute('chmod', '-R', 'a+rX,go-w', target)
   execute(join(target, 'bin/waiter'), 'up', '--help')

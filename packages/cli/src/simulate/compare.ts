@@ -12,10 +12,10 @@ import type { Trace } from './parse-trace.ts'
 import { setupOf, type Variant } from './variants.ts'
 
 const SECONDS_PER_HOUR = 3_600
-/** A report explains this many changes of each policy. */
+/** The maximum number of scaling changes per policy that a report explains. */
 const REASONS_MAX = 100
 
-/** Traffic, and what is known about the service that got it. */
+/** A traffic trace, with the known settings of the service that received it. */
 export interface Source extends Trace {
   readonly name: string
   readonly parameters?: ServiceDescription
@@ -28,11 +28,11 @@ export interface Outcome extends Variant, Omit<Run, 'waits'> {
   /** Instance-seconds relative to the baseline. */
   readonly cost: number
   readonly waits: Waits
-  /** Per service. */
+  /** The average number of scaling changes per service and hour. */
   readonly changesPerHour: number
-  /** The value of `max-instances`, if a service grew to it. */
+  /** The value of `max-instances`, if a service reached it. */
   readonly reachedMaximum: number | undefined
-  /** The first changes, if there is only one service. */
+  /** The reasons for the first scaling changes. Recorded only if the trace has a single service. */
   readonly reasons: readonly { readonly seconds: number; readonly reason: string }[]
 }
 
@@ -43,7 +43,7 @@ export interface Comparison extends Conditions {
   readonly outcomes: readonly Outcome[]
 }
 
-/** Runs each variant on the same requests and start times. There must be at least one. */
+/** Runs each variant on the same requests and start times. `variants` must not be empty. */
 export function compare(source: Source, variants: readonly Variant[], conditions: Conditions): Comparison {
   const { workload } = source
   const merged = variants.map(variant => ({ ...variant, parameters: { ...source.parameters, ...variant.parameters } }))

@@ -1,7 +1,7 @@
-/** CSV as programs and spreadsheets write it. */
+/** Parses the CSV dialects that programs and spreadsheets write. */
 import { parse } from 'csv-parse/sync'
 
-/** The separator is chosen from this much of the text. */
+/** The number of characters that are sampled to detect the separator. */
 const SAMPLE_CHARS = 65_536
 const SAMPLE_LINES = 20
 /** The comma comes last, because it can also be a decimal mark. */
@@ -22,7 +22,7 @@ export class Row {
     this.#separator = separator
   }
 
-  /** NaN if the cell is no number, or if its comma may separate thousands. */
+  /** Parses a cell as a number. Returns NaN if it is not one, or if its comma could be a thousands separator. */
   tryNumber(column: number): number {
     const text = this.cells[column] ?? ''
     const isDecimalComma = text.includes(',') && (this.#separator === ';' || !/^[1-9]\d{0,2},\d{3}$/.test(text))
@@ -36,14 +36,14 @@ export class Row {
     throw this.error(column, 'a number of 0 or more, such as 1234.5')
   }
 
-  /** A count may have a fraction, as those of Prometheus do. `1.200` could mean either, so it is refused. */
+  /** Parses a count, which may be fractional as in Prometheus. `1.200` is rejected, as it could mean 1.2 or 1200. */
   count(column: number): number {
     const isAmbiguous = /^[1-9]\d{0,2}[.,]\d{3}$/.test(this.cells[column] ?? '')
     if (isAmbiguous) throw this.error(column, 'a whole number without a thousands separator')
     return this.amount(column)
   }
 
-  /** Seconds since 1970; NaN if the cell is no ISO 8601 time. A time without a zone is UTC. */
+  /** Parses an ISO 8601 time into seconds since 1970, or NaN if it is invalid. A time without a zone is UTC. */
   tryDate(column: number): number {
     const [, year, month, day, time = '00:00', fraction = '0', hours = '+00', minutes = '00'] =
       ISO_TIME.exec(this.cells[column] ?? '') ?? []
@@ -77,7 +77,7 @@ export function forEachRow(text: string, visit: (row: Row) => void, { firstLine 
       const cells = record.map(cell => cell.trim())
       while (cells.at(-1) === '') cells.pop()
       if (cells.length > 0) visit(new Row(lines, cells, separator))
-      // The parser keeps no row, because a trace may have millions.
+      // Return null so that the parser does not accumulate rows, because a trace may have millions.
       return null
     },
   })

@@ -4,35 +4,38 @@ import { forEachRow, type Row, readRows } from './csv.ts'
 import { type Columns, durationIn, findColumns, serviceIn, timeIn } from './trace-columns.ts'
 
 export const DEFAULT_DURATION_SECONDS = 0.5
-/** Where only the mean duration is known, nine of ten requests take 0.4 to 2 times as long. */
+/** The spread of durations if only their mean is known. With it, 90 % of requests take 0.4 to 2 times the mean. */
 export const DURATION_SPREAD = 0.5
-/** A longer trace is more likely a wrong unit, and its idle time alone would take minutes to simulate. */
+/** Limits a trace's length. A longer one probably has the wrong time unit, and would take minutes to simulate. */
 export const TRACE_DAYS_MAX = 400
-/** Titles and notes may precede the header. */
+/** The last line on which the header may appear. Titles and notes may precede it. */
 const HEADER_LINE_MAX = 20
-/** Shorter steps are probably the dates of a spreadsheet, which count days. */
+/** The shortest accepted interval. Shorter ones probably come from spreadsheet dates, which count days. */
 const INTERVAL_SECONDS_MIN = 0.05
 const SECONDS_PER_MINUTE = 60
 const SECONDS_PER_DAY = 86_400
 
 export interface TraceOptions {
   readonly seed: number
-  /** The mean duration of requests that have none in the trace. */
+  /** The mean duration to assume for requests whose duration is not in the trace. */
   readonly durationSeconds?: number | undefined
   /** Mean durations by service, from `parseDurations`. */
   readonly durations?: ReadonlyMap<string, number> | undefined
   readonly durationSecondsMax?: number | undefined
-  /** Each interval of a rate profile lasts this many times as long. */
+  /** The factor by which each interval of a rate profile is lengthened. */
   readonly stretch?: number | undefined
 }
 
 export interface Trace {
   readonly workload: Workload
-  /** Sentences about what the trace did not say. */
+  /** The assumptions made where the trace lacks information, as sentences for the user. */
   readonly assumptions: readonly string[]
 }
 
-/** Reads a row per request, a row per interval, or a row per service. @throws {Error} that names the line */
+/**
+ * Parses a trace that has one row per request, per interval or per service.
+ * @throws {Error} that names the invalid line
+ */
 export function parseTrace(text: string, options: TraceOptions): Trace {
   const { columns, line } = findHeader(text)
   const reader = new TraceReader(columns, options)
@@ -68,7 +71,7 @@ function findHeader(text: string): { readonly columns: Columns; readonly line: n
     const columns = findColumns(row.cells)
     const hasMinutes = columns.minutes.length > 1 && (columns.service ?? columns.app ?? columns.duration) !== undefined
     if (hasMinutes || (columns.start ?? columns.end) !== undefined) return { columns, line: row.line }
-    // A LIMBO profile gives the middle of each second.
+    // Detect a LIMBO load profile, which has no header and whose times are the midpoints of seconds (0.5, 1.5, …).
     if (previous?.line === 1 && previous.tryNumber(0) === 0.5 && row.tryNumber(0) === 1.5)
       return { columns: findColumns(['time', 'rate']), line: 0 }
     previous = row
@@ -180,7 +183,7 @@ class TraceReader {
   }
 }
 
-/** The most common step between two times, and of those the shortest. Intervals without requests may be missing. */
+/** Returns the most common gap between consecutive times, or the shortest in a tie. Empty intervals may be missing. */
 function findInterval(times: readonly number[]): number {
   const sorted = Float64Array.from(times).sort()
   const counts = new Map<number, number>()

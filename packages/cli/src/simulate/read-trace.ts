@@ -8,7 +8,7 @@ import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { parseDurations, parseTrace, type Trace, type TraceOptions } from './parse-trace.ts'
 
-/** Compressed or not. This is half of the longest string that Node can hold. */
+/** The size limit of a trace, both compressed and uncompressed. It is half of Node's maximum string length. */
 export const TRACE_BYTES_MAX = 256 * 1024 * 1024
 const TOO_LARGE = `it is larger than ${TRACE_BYTES_MAX} bytes; simulate a shorter time`
 

@@ -49,7 +49,10 @@ export async function readRecorded(
   }
 }
 
-/** What the token, its profile, an override or the cluster has set. Built-in defaults are left out: they depend on the policy. */
+/**
+ * Returns the parameters that the token, its profile, an override or the cluster has set. Built-in defaults are left
+ * out, because they depend on the policy.
+ */
 function chosenParameters(token: Json, effective: Json): ServiceDescription {
   const defaults: ServiceDescription = createServicesConfig().defaults
   return Object.fromEntries(

@@ -11,11 +11,11 @@ export interface Plot {
   readonly height: number
   readonly seconds: number
   readonly max: number
-  /** Values in equal steps of time, by the name of their CSS class. Later ones are drawn on top. */
+  /** Maps a CSS class to its values at equal time steps. Later entries are drawn on top. */
   readonly areas: Readonly<Record<string, Float64Array>>
 }
 
-/** An area chart over time, as SVG. */
+/** Renders a time series as an SVG area chart. */
 export function renderPlot({ title, height, seconds, max, areas }: Plot): string {
   const valueStep = roundStep((max || 1) / (height / PIXELS_PER_VALUE_TICK))
   const top = Math.ceil((max || 1) / valueStep) * valueStep

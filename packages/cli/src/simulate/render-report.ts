@@ -16,7 +16,7 @@ i { display: inline-block; width: .8em; height: .8em; margin: 0 .35em 0 1em; bac
 path { fill: currentColor } .grid { stroke: var(--line) } .demand { color: var(--demand); opacity: .8 } .wait { color: var(--wait) }
 .supply { color: var(--supply); stroke: currentColor; fill-opacity: .25 }`
 
-/** One file without scripts or links, so it opens offline. The plots of all policies share their scales. */
+/** Renders the report as one HTML file without scripts or links, so it opens offline. All plots use the same scales. */
 export function renderReport(comparison: Comparison): string {
   const name = escapeHtml(comparison.source.name)
   const notes = [

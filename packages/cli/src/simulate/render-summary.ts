@@ -58,7 +58,7 @@ export function notesOf({ baseline, source, outcomes }: Comparison): readonly st
   ]
 }
 
-/** The name and the seconds of a unit that suits this time. */
+/** Picks a suitable unit for a duration, and returns its name and its length in seconds. */
 export function unitFor(seconds: number): readonly [string, number] {
   if (seconds < 1) return ['ms', 0.001]
   if (seconds < 180) return ['s', 1]

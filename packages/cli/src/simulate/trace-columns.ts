@@ -1,6 +1,8 @@
 import type { Row } from './csv.ts'
 
-/** The names of each column, best first. Case, punctuation and a unit at the end do not matter. */
+/**
+ * The accepted header names of each column, in order of preference. Case, punctuation and a unit suffix are ignored.
+ */
 const NAMES = {
   start:
     'start starttime starttimestamp startedat requeststart arrival arrivaltime timestamp time datetime date ts t second minute hour',
@@ -23,19 +25,19 @@ const UNITS: readonly (readonly [RegExp, number])[] = [
   [/^(?:mins?|minutes?)$/, 60],
   [/^(?:h|hours?)$/, 3_600],
 ]
-/** As seconds since 1970, this is in the year 5138. */
+/** Larger timestamps must be in a smaller unit than seconds, because this many seconds since 1970 is the year 5138. */
 const EPOCH_SECONDS_MAX = 1e11
 
 export interface Column {
   readonly index: number
-  /** Its unit in seconds, if the name has one. */
+  /** The column's unit in seconds, if its name includes one. */
   readonly unit: number | undefined
 }
 
 export type Columns = { readonly [Role in keyof typeof NAMES]?: Column } & {
   /** In a table with one row per service: the columns with the counts of consecutive minutes. */
   readonly minutes: readonly number[]
-  /** The names of the columns that have no meaning here. */
+  /** The names of the unrecognized columns. */
   readonly unknown: readonly string[]
   readonly width: number
 }
@@ -72,7 +74,7 @@ export function durationIn(row: Row, { index, unit = 1 }: Column): number {
   return row.amount(index) * unit
 }
 
-/** Reads a date or a number. The size of a Unix time tells its unit. */
+/** Parses a date or a number into seconds. The unit of a Unix timestamp is inferred from its magnitude. */
 export function timeIn(row: Row, { index, unit }: Column): number {
   const number = row.tryNumber(index)
   let seconds = Number.isNaN(number) ? row.tryDate(index) : number * (unit ?? 1)

@@ -20,10 +20,10 @@ const HAPPENINGS: Readonly<Record<EventKind, string>> = {
   'took-over': 'took over',
   withdrawn: 'was withdrawn',
 }
-/** Equal events of several instances share a line if they are this close. */
+/** Identical events of several instances are shown on one line if they occur within this time. */
 const TOGETHER_MS = 2_000
 
-/** `waiter explain`. */
+/** `waiter explain`: shows why a token or a service is in its current state. */
 export async function explain(
   context: CommandContext,
   name: string,

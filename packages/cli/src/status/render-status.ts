@@ -14,7 +14,7 @@ const STYLES: Readonly<Record<StatusState, Style>> = {
 }
 /** A reason gets one line, or up to this many if the service needs attention. */
 const TROUBLE_LINES_MAX = 3
-/** One version gets this part of the width. */
+/** The share of the terminal's width that one version name may take. */
 const VERSION_SHARE = 0.1
 
 export interface Screen extends Pick<Io, 'columns' | 'style'> {
@@ -22,7 +22,7 @@ export interface Screen extends Pick<Io, 'columns' | 'style'> {
   readonly linesMax: number
 }
 
-/** A line of figures for each service, and below it its URL and the reason for its state. */
+/** Renders one line of figures per service, followed by its URL and the reason for its state. */
 export function renderStatus({ services, total }: Overview, screen: Screen): readonly string[] {
   const width = widthOf(screen)
   const cells = services.map(row => cellsOf(row, Math.floor(width * VERSION_SHARE), screen.nowMs))

@@ -22,7 +22,7 @@ type Query = Parameters<typeof ask>[2]
 const REDRAW = '\u001b[H\u001b[J'
 const MS_PER_SECOND = 1_000
 
-/** `waiter status`. */
+/** `waiter status`: lists the state of tokens and services. */
 export async function status(
   context: CommandContext,
   names: readonly string[],

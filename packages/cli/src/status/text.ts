@@ -8,13 +8,13 @@ export function widthOf({ columns }: Pick<Io, 'columns'>): number {
   return Math.max(COLUMNS_MIN, columns || COLUMNS)
 }
 
-/** One printable line of at most `width` characters. */
+/** Returns the text as one printable line, truncated to `width` characters. */
 export function clip(text: string, width: number): string {
   const characters = [...printableLine(text)]
   return characters.length <= width ? characters.join('') : `${characters.slice(0, width - 1).join('')}…`
 }
 
-/** Keeps both ends: commit hashes differ at the beginning, dates and build numbers at the end. */
+/** Truncates text in the middle, because commit hashes differ at the start, and dates and build numbers at the end. */
 export function clipMiddle(text: string, width: number): string {
   const characters = [...printableLine(text)]
   if (characters.length <= width) return characters.join('')
@@ -22,7 +22,7 @@ export function clipMiddle(text: string, width: number): string {
   return [...characters.slice(0, head), '…', ...characters.slice(head + 1 - width)].join('')
 }
 
-/** Printable lines. The first one begins with `lead`, and the others are indented as far. */
+/** Wraps text into printable lines. The first begins with `lead`, and the others are indented to match. */
 export function wrap(lead: string, text: string, width: number): string[] {
   const room = Math.max(COLUMNS_MIN / 2, width - lead.length)
   const lines = printableLine(text).match(new RegExp(`\\S.{0,${room - 1}}(?= |$)|\\S{1,${room}}`, 'gu')) ?? ['']
@@ -33,7 +33,7 @@ export function renderMs(ms: number): string {
   return ms < 1_000 ? `${ms} ms` : `${Number((ms / 1_000).toFixed(1))} s`
 }
 
-/** Local time, with the date unless it is today's. */
+/** Formats a local time, with the date unless it is today. */
 export function renderTime(time: string | number, nowMs: number): string {
   const date = new Date(time)
   const clock = date.toTimeString().slice(0, 8)

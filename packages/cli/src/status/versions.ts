@@ -10,12 +10,15 @@ import { ask } from './status-api.ts'
 import { renderTime, widthOf, wrap } from './text.ts'
 import { poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
 
-/** Enough to tell a token's few versions apart. */
+/** The length of a displayed etag, which is enough to distinguish a token's versions. */
 const ETAG_CHARS = 8
-/** A restart stops a failing service first, so it is idle for a moment. One that stays idle was scaled to zero. */
+/**
+ * Limits the polls that find the service idle. A failing service is briefly idle during a restart; one that stays idle
+ * was scaled to zero.
+ */
 const IDLE_POLLS_MAX = 5
 
-/** `waiter history`. */
+/** `waiter history`: lists a token's versions. */
 export async function history(context: CommandContext, token: string, options: FormatOptions): Promise<number> {
   const format = formatOf(options)
   const { api } = await findToken(context, token)
@@ -42,7 +45,7 @@ function renderHistory(io: Io, versions: readonly HistoryEntry[]): string {
   return [head, ...explained].join('\n')
 }
 
-/** `waiter rollback`. */
+/** `waiter rollback`: restores an earlier version of a token. */
 export async function rollback(
   context: CommandContext,
   token: string,
@@ -54,7 +57,7 @@ export async function rollback(
   return await waitIfWanted(context.io, { api, token, etag }, options)
 }
 
-/** `waiter retry`. */
+/** `waiter retry`: deploys a withdrawn version again. */
 export async function retry(context: CommandContext, token: string, options: WaitOptions): Promise<number> {
   const { api } = await findToken(context, token)
   const { etag, version } = await ask(api, 'POST /token-retry', { token })
@@ -62,7 +65,7 @@ export async function retry(context: CommandContext, token: string, options: Wai
   return await waitIfWanted(context.io, { api, token, etag }, options)
 }
 
-/** `waiter restart`. */
+/** `waiter restart`: replaces the instances that serve a token. */
 export async function restart(context: CommandContext, token: string, options: WaitOptions): Promise<number> {
   const { io } = context
   const { api } = await findToken(context, token)

@@ -12,7 +12,7 @@ export interface WaitOptions {
   readonly waitTimeout?: number
 }
 
-/** A write whose result is awaited. */
+/** A token write whose rollout the CLI waits for. */
 export interface Written {
   readonly api: WaiterApi
   readonly token: string
@@ -20,7 +20,7 @@ export interface Written {
 }
 
 export interface Outcome extends Partial<Omit<DeploymentReport, 'state'>> {
-  /** `superseded`: the token was written again. `unknown`: Waiter refused to tell. */
+  /** `superseded` means that the token was written again. `unknown` means that Waiter refused the status request. */
   readonly state: 'serving' | 'withdrawn' | 'failed' | 'blocked' | 'superseded' | 'timed-out' | 'unknown'
   readonly reason: string
 }
@@ -32,7 +32,7 @@ const PAUSE_MS_FIRST = 50
 const PAUSE_MS_MAX = 500
 /** How long a version is watched after it takes over. Under load, a bad one is withdrawn sooner. */
 const OBSERVE_MS = 5_000
-/** Deployments that are followed at the same time. */
+/** The maximum number of deployments that are polled concurrently. */
 const PARALLEL_MAX = 16
 
 export function wantsWait({ wait, waitTimeout }: WaitOptions): boolean {
@@ -57,7 +57,7 @@ export async function* poll<Answer>(
   }
 }
 
-/** Prints progress, but no line twice in a row. */
+/** Returns a function that prints progress and skips consecutive duplicate lines. */
 export function progressOf(io: Io, token: string): (text: string) => void {
   let last = ''
   return text => {
@@ -66,7 +66,7 @@ export function progressOf(io: Io, token: string): (text: string) => void {
   }
 }
 
-/** Follows one write if the options ask for it. @returns the exit code */
+/** Waits for the rollout of one write if the options request it, and returns the exit code. */
 export async function waitIfWanted(io: Io, written: Written, options: WaitOptions): Promise<number> {
   const outcomes = await followAll(io, [written], options)
   return areServing(outcomes) ? EXIT.ok : EXIT.failed
@@ -76,7 +76,7 @@ export function areServing(outcomes: ReadonlyMap<string, Outcome>): boolean {
   return [...outcomes.values()].every(({ state }) => state === 'serving')
 }
 
-/** Follows writes if the options ask for it, and prints each result. @returns the results by token */
+/** Waits for the rollouts of writes if the options request it. Prints each result, and returns the results by token. */
 export async function followAll(
   io: Io,
   writes: readonly Written[],
@@ -107,7 +107,7 @@ async function follow(io: Io, { api, token, etag }: Written, options: WaitOption
   for await (const report of poll(() => ask(api, 'POST /token-deploy', { token }), tell, options)) {
     const { state, version, reason } = report
     if (report.etag !== etag) return { state: 'superseded', reason: `The token has version ${version} now.` }
-    // It has served, and was scaled to zero.
+    // The version was serving and has since been scaled to zero, which counts as success.
     if (state === 'idle' && outcome.state === 'serving') break
     if (state === 'idle' || state === 'starting') {
       observedSinceMs = undefined

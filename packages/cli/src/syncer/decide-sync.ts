@@ -13,7 +13,7 @@ export type Reading =
   | { readonly kind: 'absent' }
   | { readonly kind: 'failed'; readonly message: string }
 
-/** What to do with a token in one cluster. */
+/** The sync action for a token in one cluster. */
 export type SyncStep =
   | { readonly kind: 'none'; readonly code: SyncCode }
   | { readonly kind: 'write'; readonly code: SyncCode; readonly body: Json; readonly etag: string }
