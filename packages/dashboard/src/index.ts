@@ -1,4 +1,7 @@
-/** The web page at `/`. `page` runs in browsers, `files` prepares it for them, and `feed` keeps it up to date. */
+/**
+ * The web dashboard at `/`. `page/` runs in the browser, `files/` prepares its assets, and `feed/` streams updates to
+ * it.
+ */
 export { Feed } from './feed/feed.ts'
 export { parseView } from './feed/parse-view.ts'
 export { renderLogin, renderPage } from './files/documents.ts'

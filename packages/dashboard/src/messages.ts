@@ -1,4 +1,5 @@
-// What the page and its router exchange. This is no public API: both come from the same release.
+// The messages between the dashboard page and its router. They are not a public API, as both come from the same
+// release.
 import type { Explanation, StatusRow, StatusState } from '@waiter/services/status'
 
 export type Filter = StatusState | 'all' | 'attention'
@@ -7,9 +8,9 @@ export type SortKey = Figure | 'median-latency-ms'
 
 export interface ListView {
   readonly kind: 'list'
-  /** Only this user's services. Undefined: all. */
+  /** Restricts the list to this user's services. If undefined, all services are listed. */
   readonly requester: string | undefined
-  /** Part of a name or an owner, in lower case. */
+  /** The lower-case search text, which is matched against names and owners. */
   readonly search: string
   readonly filter: Filter
   readonly sort: SortKey | undefined
@@ -21,22 +22,22 @@ export interface ServiceView {
   readonly kind: 'service'
   readonly name: string
   readonly requester: string
-  /** How the viewer reached the router. */
+  /** The base URL at which the viewer reached the router. */
   readonly baseUrl: string
 }
 
-/** What a viewer looks at. Viewers with equal views get the same messages. */
+/** The view that a viewer has open. Viewers of the same view get the same messages. */
 export type View = ListView | ServiceView | { readonly kind: 'cluster' }
 
 export interface Listing {
-  /** These two cover all services that the search finds, whatever the filter and the page. */
+  /** `counts` and `totals` cover all services that match the search, regardless of the filter and the page. */
   readonly counts: Readonly<Record<Filter, number>>
   readonly totals: Readonly<Record<Figure, number>>
   readonly page: number
   readonly pages: number
 }
 
-/** What the page uses of `/cluster/members`. */
+/** The fields of `/cluster/members` that the page uses. */
 export interface Members {
   readonly leader: string | null
   readonly term: number
@@ -78,7 +79,7 @@ export interface Parts {
   readonly status?: StatusRow
   readonly explanation?: Omit<Explanation, 'status'>
   readonly url?: string | null
-  /** The viewer is the owner, an editor or an administrator. */
+  /** True if the viewer is the owner, the editor or an administrator. */
   readonly isOwn?: boolean
   readonly cluster?: Members
 }

@@ -1,6 +1,6 @@
 import type { Parts } from '../messages.ts'
 
-/** The response to one viewer. */
+/** The response stream of one viewer. */
 export interface Output {
   /** Returns false if the caller must wait for `onDrain`. */
   write(piece: Uint8Array): boolean
@@ -29,7 +29,7 @@ export class Channel {
     return this.#viewers.size
   }
 
-  /** @param messages the response ends after this many */
+  /** @param messages the number of messages after which the response ends */
   add(output: Output, messages: number): void {
     const viewer = { messagesLeft: messages, isBlocked: false, isCurrent: false }
     this.#viewers.set(output, viewer)

@@ -6,18 +6,20 @@ import { openReader, type Reader, type Sources } from './readers.ts'
 import { RowIndex } from './row-index.ts'
 
 export const VIEWERS_MAX = 500
-/** Figures that change faster are hard to read. */
+/** The update interval. Figures that change more often are hard to read. */
 export const UPDATE_MS = 2_000
 /** A stream ends after five minutes. The page then reconnects, and its login is checked again. */
 export const STREAM_MESSAGES = 150
-/** The rows are followed for this long after the last viewer: each click ends one stream and opens another. */
+/**
+ * How many updates the row subscription outlives the last viewer, because each click ends one stream and opens another.
+ */
 const LINGER_UPDATES = 15
 const SLOW_LEADER = { message: 'The router is waiting for the leader.', isMissing: false }
 
 interface Topic {
   readonly channel: Channel
   readonly reader: Reader
-  /** Updates that were due since the running read began. 0: no read runs. */
+  /** The number of updates that have come due since the current read began, or 0 if no read is running. */
   due: number
 }
 
@@ -40,14 +42,16 @@ export class Feed {
     this.#log = log
   }
 
-  /** Starts to fetch the rows, because a viewer is about to come. */
+  /** Prefetches the rows for a viewer that is about to connect. */
   prepare(): void {
     this.#follow()
   }
 
   /**
-   * @param isWatch false: send one message only
-   * @param respond begins the response, once the viewer is accepted
+   * Adds a viewer.
+   *
+   * @param isWatch if false, only one message is sent
+   * @param respond starts the response once the viewer is accepted
    * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
    */
   add(view: View, isWatch: boolean, respond: () => Output): void {
@@ -113,7 +117,7 @@ export class Feed {
 
   async #publish(topic: Topic): Promise<void> {
     topic.due += 1
-    // Report a slow leader, because after a long silence the page would blame this router.
+    // Report a slow leader. Without any message, the page would assume that its connection to this router is broken.
     if (topic.due > 2) topic.channel.publish({ problem: SLOW_LEADER })
     if (topic.due > 1) return
     const parts = await this.#read(topic.reader)

@@ -2,10 +2,10 @@ import type { StatusRow } from '@waiter/services/status'
 import type { Listing, ListView } from '../messages.ts'
 import type { Cell } from './row-index.ts'
 
-/** A browser gets no more than this, however many services there are. */
+/** The number of rows per page, which limits what a browser receives however many services there are. */
 export const PAGE_ROWS = 50
 
-/** One page of these rows, with the sums of all of them. */
+/** Returns one page of rows, with the totals over all rows. */
 export function listPage(
   cells: readonly Cell[],
   { filter, sort, page: wanted }: ListView,

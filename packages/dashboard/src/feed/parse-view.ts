@@ -16,7 +16,7 @@ export interface Visitor {
   readonly baseUrl: string
 }
 
-/** Reads the query of the page's address. Unknown values get defaults, so that old bookmarks still open. */
+/** Parses the query of the page's URL. Unknown values get defaults, so that old bookmarks still work. */
 export function parseView(query: URLSearchParams, { requester, isAdministrator, baseUrl }: Visitor): View {
   const name = query.get('service')
   if (name) return { kind: 'service', name, requester, baseUrl }

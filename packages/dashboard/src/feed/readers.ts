@@ -8,7 +8,7 @@ export interface Sources {
   readonly overview: {
     readonly rows: ReadonlyMap<string, StatusRow>
     readonly warnings: readonly string[]
-    /** False: no leader has answered yet, so the rows are missing. */
+    /** False until a leader has responded. Until then there are no rows. */
     readonly isInformed: boolean
     refresh(): Promise<void>
     subscribe(listener: (change: RowChange) => void): () => void
@@ -21,7 +21,7 @@ export interface Sources {
 
 /** Reads the current data of one view on each update. */
 export interface Reader {
-  /** @param views how many views the router has open */
+  /** @param views the number of views that are open on this router */
   read(views: number): Parts | Promise<Parts>
   close?(): void
 }
@@ -31,7 +31,7 @@ export interface Reader {
  * reads as there are open views, up to this limit.
  */
 const EXPLANATION_READS_MAX = 30
-/** The corresponding limit for the cached list of cluster members. */
+/** The maximum number of reads for which the cached list of cluster members is reused. */
 const MEMBERS_READS_MAX = 3
 const EXPLAINED = ['state', 'needs-attention', 'instances', 'wanted-instances', 'service-id', 'wanted-version'] as const
 
@@ -76,7 +76,7 @@ function openService({ name, requester, baseUrl }: ServiceView, { overview }: So
       age = Number.POSITIVE_INFINITY
       const { status, ...explanation } = await overview.explain(name, requester)
       explained = status
-      // A start makes progress that the row does not show.
+      // Do not cache the explanation of a starting service, because its progress is not visible in the row.
       if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') age = 0
       const url = status.kind === 'token' ? tokenUrl(name, baseUrl) : null
       return { status, explanation, url, isOwn: overview.isOwn(requester, status) }

@@ -1,9 +1,9 @@
 import { compareRows, type StatusRow } from '@waiter/services/status'
 
-/** Holds a row for as long as it keeps its owner and its place in the order. */
+/** A mutable holder of a row. It is reused as long as the row's owner and sort position stay the same. */
 export interface Cell {
   row: StatusRow
-  /** The place among all rows, or `REMOVED`. */
+  /** The row's position in the sort order, or `REMOVED`. */
   rank: number
 }
 
@@ -12,7 +12,7 @@ export interface RowChange {
   readonly removed: readonly string[]
 }
 
-/** Some of the rows, in order. The index keeps `cells` up to date until `release`. */
+/** A sorted subset of the rows. The index keeps `cells` up to date until `release` is called. */
 export interface Selection {
   cells: readonly Cell[]
   readonly matches: (row: StatusRow) => boolean
@@ -26,7 +26,7 @@ export class RowIndex {
   readonly #selections = new Set<Selection>()
   #sorted: readonly Cell[] = []
 
-  /** @param matches must not depend on the load */
+  /** @param matches the row filter, which must not depend on load figures */
   select(matches: Selection['matches']): Selection {
     const selection = { matches, cells: this.#sorted.filter(cell => matches(cell.row)) }
     this.#selections.add(selection)
@@ -60,7 +60,7 @@ export class RowIndex {
     this.#byName.delete(name)
   }
 
-  /** The lists are almost in order, so sorting takes linear time. */
+  /** Inserts the added cells and sorts again. The lists are almost sorted, so this takes linear time. */
   #reorder(added: readonly Cell[]): void {
     const join = (old: readonly Cell[], fresh: readonly Cell[]) =>
       old.concat(fresh).filter(cell => cell.rank !== REMOVED)

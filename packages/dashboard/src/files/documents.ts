@@ -5,7 +5,7 @@ import type { PageFiles } from './load-files.ts'
 const LOGIN_STYLE = `body{font:1rem/1.5 system-ui,sans-serif;text-align:center;margin:20vh 1rem 0}
 a{display:inline-block;padding:.5rem 1.5rem;border-radius:6px;background:#2461b0;color:#fff;text-decoration:none}`
 
-/** The document for a user who is logged in. The stream brings everything about services. */
+/** Renders the HTML page for a logged-in user. All data about services arrives later through the event stream. */
 export function renderPage(files: PageFiles, session: Session): Response {
   const url = (path: string): string => `/dashboard/files/${files.version}/${path}`
   const imports = Object.fromEntries(Object.entries(files.libraries).map(([name, path]) => [name, url(path)]))
@@ -22,7 +22,9 @@ export function renderPage(files: PageFiles, session: Session): Response {
   )
 }
 
-/** The document for everybody else. The login leads back to the view that `query` names. */
+/**
+ * Renders the HTML page for a visitor who is not logged in. After login, the browser returns to the view in `query`.
+ */
 export function renderLogin(query: URLSearchParams): Response {
   const target = `/dashboard/login?${query}`.replaceAll('&', '&amp;')
   return renderDocument(
@@ -35,7 +37,7 @@ function renderDocument(head: (nonce: string) => readonly string[], body: string
   const nonce = randomBytes(16).toString('base64')
   const policy = [
     "default-src 'none'",
-    // Not 'self': responses of services can have this origin, too.
+    // Use a nonce instead of 'self', because responses of services can have this origin too.
     `script-src 'nonce-${nonce}'`,
     `style-src 'nonce-${nonce}'`,
     "connect-src 'self'",
@@ -43,7 +45,7 @@ function renderDocument(head: (nonce: string) => readonly string[], body: string
     "base-uri 'none'",
     "form-action 'none'",
     "frame-ancestors 'none'",
-    // The browser refuses to turn any string into markup.
+    // With Trusted Types, the browser refuses to turn any string into markup.
     "require-trusted-types-for 'script'",
     "trusted-types 'none'",
   ]
@@ -54,7 +56,7 @@ function renderDocument(head: (nonce: string) => readonly string[], body: string
 ${head(`nonce="${nonce}"`).join('\n')}
 </head><body>${body}</body></html>`
   const headers = {
-    // Some clients compare the whole value. The document names its encoding itself.
+    // Omit the charset, because some clients compare the whole header value. The document declares its own encoding.
     'content-type': 'text/html',
     'cache-control': 'no-store',
     'content-security-policy': policy.join('; '),

@@ -19,7 +19,7 @@ export interface PageFile {
 
 /** The scripts and styles of the page. All paths are relative. */
 export interface PageFiles {
-  /** A hash of all files. It is part of their addresses, so browsers can keep them. */
+  /** A hash of all files. It is part of their URLs, so browsers can cache them. */
   readonly version: string
   readonly byPath: ReadonlyMap<string, PageFile>
   /** The path of each library, by the name that imports use. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 
 const PAGE = join(import.meta.dirname, '..', 'page')
 
-/** The text of each file, by its path below the page's address. Scripts have no types. */
+/** The text of each file, keyed by its relative URL path. Type annotations are stripped from scripts. */
 export const PAGE_TEXTS: Readonly<Record<string, string>> = {
   'libraries/preact.js': readLibrary('preact'),
   'libraries/hooks.js': readLibrary('preact/hooks'),

@@ -1,4 +1,4 @@
-/** The script of the page. Browsers run these files as they are, so views call `h` instead of using JSX. */
+/** The page's entry point. Browsers run these files without a JSX transform, so views call `h` directly. */
 import { type ComponentChild, type FunctionComponent, h, render } from 'preact'
 import { useEffect, useErrorBoundary } from 'preact/hooks'
 import type { Session } from '../messages.ts'

@@ -8,7 +8,7 @@ import { changed, go, link } from '../state/address.ts'
 import type { PageProps } from '../state/stream.ts'
 import { serviceTable } from './service-table.ts'
 
-/** Each search opens a stream, so it waits for a pause in the typing. */
+/** The debounce delay of the search box, because each search opens a new stream. */
 const TYPING_MS = 150
 const FILTERS: readonly (readonly [Filter, string])[] = [
   ['all', 'All'],
@@ -61,7 +61,7 @@ function Search({ text }: { readonly text: string }): ComponentChild {
   const input = useRef<HTMLInputElement>(null)
   const timer = useRef(0)
   useLayoutEffect(() => {
-    // The user may have typed more since the address changed.
+    // Do not overwrite the input if the user has typed more since the URL changed.
     if (input.current && timer.current === 0) input.current.value = text
   }, [text])
   useLayoutEffect(() => {

@@ -8,7 +8,7 @@ export type Tone = 'good' | 'busy' | 'warn' | 'bad' | 'quiet'
 export interface Column<Row> {
   readonly title: ComponentChild
   readonly cell: (row: Row) => ComponentChild
-  /** `number` aligns to the right. `wide` is hidden on phones. */
+  /** The CSS class: `number` aligns to the right, and `wide` is hidden on phones. */
   readonly class?: string
 }
 
@@ -34,7 +34,7 @@ export function card(title: string, ...content: ComponentChild[]): ComponentChil
   return h('section', { class: 'card', 'aria-label': title }, h('h2', null, title), ...content)
 }
 
-/** Limits the height of a list. The keyboard can scroll it. */
+/** Wraps a list in a container of limited height that can be scrolled with the keyboard. */
 export function scrolling(content: ComponentChild): ComponentChild {
   return h('div', { class: 'scrolling', tabIndex: 0 }, content)
 }
@@ -43,7 +43,7 @@ export function moment(time: string): ComponentChild {
   return h('time', { dateTime: time, title: time }, clock(time))
 }
 
-/** A user's text on one line. Its writing direction does not affect its neighbours. */
+/** Shows user-supplied text on one line, isolated so that its writing direction does not affect its neighbours. */
 export function clipped(text: string): ComponentChild {
   return h('bdi', { class: 'clipped', title: text }, text)
 }

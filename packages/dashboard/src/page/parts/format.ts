@@ -1,6 +1,6 @@
 export const NONE = '–'
 
-/** Rows lag by a few seconds, so smaller ages would only flicker. */
+/** Ages below this are shown as "just now". Rows lag by a few seconds, so exact values would only flicker. */
 const JUST_NOW_MS = 10_000
 const UNITS = [
   ['d', 86_400_000],
@@ -31,7 +31,7 @@ export function ago(time: string | null, nowMs: number): string {
   return nowMs - Date.parse(time) < JUST_NOW_MS ? 'just now' : `${age(time, nowMs)} ago`
 }
 
-/** Local time, with the date unless it is today. */
+/** Formats a local time, with the date unless it is today. */
 export function clock(time: string | number): string {
   const date = new Date(time)
   const day = date.toDateString()

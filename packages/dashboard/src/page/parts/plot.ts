@@ -49,7 +49,7 @@ export function Plot(props: PlotProps): ComponentChild {
 }
 
 function optionsOf({ lines, format }: PlotProps): Omit<uPlot.Options, 'width' | 'height'> {
-  // Colours are read at each drawing, so they follow a change to dark mode.
+  // Read the colours on every redraw, so that they follow a switch to dark mode.
   const colour =
     (name: string, alpha = '') =>
     () =>
@@ -93,7 +93,7 @@ function spanOf(firstMs: number, lastMs: number): [number, number] {
   return [Math.min(firstMs, lastMs - SPAN_MS_MIN), lastMs]
 }
 
-/** There is no room for date and time, so only midnight shows the date. */
+/** Formats an axis label. There is no room for both date and time, so only midnight shows the date. */
 function tickLabel(ms: number): string {
   const date = new Date(ms)
   const time = date.toTimeString().slice(0, 8)

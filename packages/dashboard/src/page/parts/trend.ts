@@ -5,26 +5,26 @@ import { count } from './format.ts'
 import type { Sample } from './plot.ts'
 
 const HISTORY_MS = 30 * 60_000
-/** After a longer silence the line has a gap. */
+/** The plotted line is interrupted if two samples are further apart than this. */
 const GAP_MS = 10_000
 const PLOTS_MAX = 100
 
-/** The samples of recent plots, so that they are still there when the user comes back. The oldest plot is first. */
+/** Caches the samples of recent plots, oldest plot first, so that they reappear when the user returns to a view. */
 const histories = new Map<string, readonly Sample[]>()
 const Plot = lazy(async () => (await import('./plot.ts')).Plot)
 
 export interface TrendProps {
-  /** Identifies what the values describe. */
+  /** The key under which the samples are cached. It identifies what the values describe. */
   readonly subject: string
   readonly title: string
   readonly time: number
   readonly lines: readonly { readonly label: string; readonly tone: Tone; readonly value: number | null }[]
   readonly format?: (value: number | null) => string
-  /** Values that the leader remembers, oldest first. They replace the page's own. */
+  /** The history from the leader, oldest first. It replaces the samples that the page has collected. */
   readonly past?: readonly Sample[]
 }
 
-/** Current values, and a plot of all values that it has been given. */
+/** Shows the current values, and a plot of all values received so far. */
 export function Trend({ subject, title, time, lines, format = count, past = [] }: TrendProps): ComponentChild {
   const latest = { time, values: lines.map(line => line.value) }
   const seen = remember(`${subject} ${title}`, latest)
@@ -52,7 +52,7 @@ function remember(key: string, sample: Sample): readonly Sample[] {
   return samples
 }
 
-/** The requests of one service, or of many. */
+/** Shows the request trends of one service, or the totals of several. */
 export function requestTrends(
   subject: string,
   time: number,

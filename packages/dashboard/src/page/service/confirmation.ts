@@ -10,7 +10,7 @@ export interface Action {
   readonly token: string
   readonly effect: string
   readonly path: string
-  /** The write of the token that the user saw. Waiter refuses the action after a later write. */
+  /** The etag of the token version that the user saw. Waiter refuses the action if the token has changed since. */
   readonly etag: string
 }
 
@@ -20,7 +20,7 @@ interface ConfirmationProps {
   onClose(): void
 }
 
-/** Asks before it sends an action, and stays open if that fails. */
+/** A dialog that asks for confirmation before it sends an action. It stays open if the action fails. */
 export function Confirmation({ action, onDone, onClose }: ConfirmationProps): ComponentChild {
   const dialog = useRef<HTMLDialogElement>(null)
   const [isSent, setIsSent] = useState(false)

@@ -7,9 +7,9 @@ import { callApi, describeFailure, pause, useLoop } from '../state/requests.ts'
 const LINES_MAX = 1_000
 /** The long-poll duration, which stays below the timeouts of common load balancers. */
 const WAIT_SECS = 25
-/** A service that writes all the time is read this often. */
+/** The pause between reads, which limits polling of a service that logs continuously. */
 const PAUSE_MS = 2_000
-/** A reader who is this close to the end follows new lines. */
+/** The log scrolls automatically while the user is within this many pixels of its end. */
 const END_PX = 24
 
 interface Line {
@@ -33,7 +33,7 @@ interface Shown {
   readonly warnings: readonly string[]
 }
 
-/** The last lines of all instances, also of those that have ended. */
+/** Shows the last log lines of all instances, including those that have ended. */
 export function Log({
   subject,
   name,
@@ -89,7 +89,7 @@ function useLog(selection: Record<string, string>): Shown {
         const piece: Piece = await (await callApi(path + next, { signal })).json()
         lines = next === '' ? piece.lines : [...lines, ...piece.lines].slice(-LINES_MAX)
         setShown({ lines, warnings: piece.warnings })
-        // A page that falls behind continues at the end of the log.
+        // If the page has fallen behind, skip to the end of the log.
         next = next !== '' && piece.more ? '' : `&wait=${WAIT_SECS}&cursor=${encodeURIComponent(piece.cursor)}`
         await pause(PAUSE_MS)
       },

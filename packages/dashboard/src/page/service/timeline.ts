@@ -19,7 +19,10 @@ const EVENTS: Record<EventKind, readonly [title: string, tone: Tone]> = {
   'took-over': ['Version took over', 'good'],
   withdrawn: ['Version was withdrawn', 'bad'],
 }
-/** Routine events. One scaling decision causes many of them, and they would bury it. */
+/**
+ * The routine event kinds, which are hidden by default. One scaling decision causes many of them, and would get lost
+ * among them.
+ */
 const ROUTINE: readonly EventKind[] = ['instance-started', 'instance-healthy', 'instance-stopped']
 
 export function Timeline({ decisions, events }: History): ComponentChild {
@@ -35,7 +38,9 @@ export function Timeline({ decisions, events }: History): ComponentChild {
   )
 }
 
-/** Healthy and wanted instances after each entry. An idle token has no service, so its latest one is shown. */
+/**
+ * Returns the healthy and wanted instance counts after each entry. For an idle token, it uses the most recent service.
+ */
 export function instanceHistory(history: History, serviceId: string | null): Sample[] {
   const entries = newestFirst(history)
   const shownId = serviceId ?? entries[0]?.['service-id']
@@ -57,7 +62,7 @@ function newestFirst({ decisions, events }: History): Entry[] {
 
 function item(entry: Entry): ComponentChild {
   const isDecision = 'to' in entry
-  // A leader of a later release may know more kinds.
+  // A leader of a later release may send event kinds that this page does not know.
   const [title, tone] = isDecision
     ? [`Scaled from ${entry.from} to ${entry.to}`, 'busy']
     : (EVENTS[entry.kind] ?? [entry.kind, 'quiet'])

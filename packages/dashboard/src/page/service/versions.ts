@@ -24,7 +24,7 @@ interface VersionsProps {
   readonly mayChange: boolean
 }
 
-/** What became of the latest deployment, and the writes before it. */
+/** Shows the outcome of the latest deployment, and the token's earlier versions. */
 export function Versions({ token, deployment, mayChange }: VersionsProps): ComponentChild {
   const [action, setAction] = useState<Action>()
   const [done, setDone] = useState<Action>()

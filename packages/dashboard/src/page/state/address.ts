@@ -1,8 +1,8 @@
-// The address holds the whole view, so that it can be bookmarked and shared.
+// The URL holds the whole state of the view, so that it can be bookmarked and shared.
 import { type ComponentChild, h } from 'preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
 
-/** A query. Empty values are left out. */
+/** The query parameters of a view. Empty values are left out of the URL. */
 export type Target = Readonly<Record<string, string>>
 
 export function useQuery(): URLSearchParams {
@@ -15,7 +15,7 @@ export function useQuery(): URLSearchParams {
   return new URLSearchParams(search)
 }
 
-/** The current list with these changes, from its first page. */
+/** Returns the current query with these changes applied, reset to the first page. */
 export function changed(changes: Target): Target {
   return { ...Object.fromEntries(new URLSearchParams(location.search)), page: '', ...changes }
 }
@@ -31,7 +31,7 @@ export function link(target: Target, content: ComponentChild, attributes: object
     event.preventDefault()
     go(target)
     if (!target.service && !target.page) return
-    // The link is about to disappear. The keyboard continues at the top of the new content.
+    // The clicked link is about to disappear, so move the keyboard focus to the top of the new content.
     document.querySelector('main')?.focus()
     scrollTo(0, 0)
   }

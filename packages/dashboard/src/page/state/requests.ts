@@ -3,7 +3,7 @@ import { useLayoutEffect } from 'preact/hooks'
 /** The retry delay. Each viewer adds jitter of up to the same amount, so that they do not all reconnect at once. */
 const RETRY_MS = 1_500
 
-/** An error response of Waiter. */
+/** An error response from Waiter. */
 export class Refusal extends Error {
   readonly status: number
 
@@ -38,8 +38,8 @@ export interface Loop {
 }
 
 /**
- * Repeats a request while the tab is visible, until `key` changes or the user is refused. Hidden tabs must rest: all
- * tabs of a browser share six connections to a router.
+ * Repeats a request while the tab is visible, until `key` changes or the user is refused. Hidden tabs must pause,
+ * because all tabs of a browser share six connections to a router.
  */
 export function useLoop(key: string, open: () => Loop): void {
   useLayoutEffect(() => {

@@ -2,9 +2,9 @@ import { useState } from 'preact/hooks'
 import type { Parts, Session } from '../../messages.ts'
 import { callApi, describeFailure, pause, Refusal, useLoop } from './requests.ts'
 
-/** The router writes every few seconds. A connection that is silent for this long is broken. */
+/** The router sends a message every few seconds, so a connection that is idle for this long is treated as broken. */
 const SILENCE_MS_MAX = 20_000
-/** A router that stops ends every stream at once. */
+/** The delay before reconnecting. A router that shuts down ends all its streams at the same time. */
 const RECONNECT_MS = 500
 
 export type Connection = 'connecting' | 'live' | 'lost'
@@ -25,7 +25,7 @@ interface Stream extends Pick<PageProps, 'parts' | 'source'> {
 
 const NOTHING: Stream = { page: '', parts: {}, source: '', connection: 'connecting' }
 
-/** Follows the view of this query. Within one `page`, the old parts stay until new ones come. */
+/** Subscribes to the view for this query. While `page` stays the same, the old data is kept until new data arrives. */
 export function useStream(query: string, page: string): Stream {
   const [stream, setStream] = useState(NOTHING)
   const ofPage = (known: Stream): Stream => (known.page === page ? known : { ...NOTHING, page })
@@ -46,7 +46,9 @@ export function useStream(query: string, page: string): Stream {
   return ofPage(stream)
 }
 
-/** Unlike `EventSource`, this tells why a stream was refused, and notices silence. */
+/**
+ * Reads server-sent events. Unlike `EventSource`, it reports why a stream was refused, and detects an idle connection.
+ */
 async function* readEvents(path: string, signal: AbortSignal): AsyncGenerator<Parts> {
   const reading = new AbortController()
   const abort = (): void => reading.abort()
