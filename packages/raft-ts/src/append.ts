@@ -63,7 +63,7 @@ export function onAppendResponse(machine: Machine, message: MsgAppResp, progress
   } else if (message.from !== machine.id && progress.canBumpCommit(machine.log.committed)) {
     sendAppend(machine, message.from, true)
   }
-  // The window may have opened for several messages at once.
+  // The response may have freed room for several messages in the in-flight window.
   if (message.from !== machine.id) while (sendAppend(machine, message.from, false));
   if (message.from === machine.transferee && progress.match === machine.log.lastIndex()) {
     sendTimeoutNow(machine, message.from)

@@ -2,7 +2,7 @@ import { err, ok, type Result } from '@waiter/base'
 import type { ConfChange, ConfChangeSingle, ConfState, NodeId } from './types.ts'
 
 /**
- * The configuration after a change (rules C2–C6). Pure: a new configuration, or why there is none.
+ * Computes the configuration after a change (rules C2–C6), or returns why the change is invalid.
  *
  * @example applyConfChange(conf, { changes: [{ kind: 'addVoter', id: 4 }], transition: 'auto', context: NO_DATA })
  */
@@ -51,7 +51,10 @@ export function changeSimple(conf: ConfState, changes: readonly ConfChangeSingle
   return checked(next.value)
 }
 
-/** Starts a joint configuration: the present voters become the outgoing half, the changed ones the incoming (rule C3). */
+/**
+ * Enters a joint configuration. The current voters become the outgoing set, and the changed voters the incoming set
+ * (rule C3).
+ */
 export function enterJoint(
   conf: ConfState,
   changes: readonly ConfChangeSingle[],
@@ -63,7 +66,7 @@ export function enterJoint(
   return next.ok ? checked({ ...next.value, autoLeave }) : next
 }
 
-/** Ends a joint configuration: the outgoing half is dropped, waiting learners become learners (rule C4). */
+/** Leaves a joint configuration. The outgoing voters are dropped, and `learnersNext` become learners (rule C4). */
 export function leaveJoint(conf: ConfState): Result<ConfState, string> {
   if (!isJoint(conf)) return err('cannot leave a configuration that is not joint')
   return checked({
@@ -75,12 +78,12 @@ export function leaveJoint(conf: ConfState): Result<ConfState, string> {
   })
 }
 
-/** True while two majorities are needed. */
+/** Whether the configuration is joint, so that decisions need a majority of both the old and the new voters. */
 export function isJoint(conf: ConfState): boolean {
   return conf.votersOutgoing.length > 0
 }
 
-/** True for voters of either half and learners. */
+/** Whether the node is an incoming voter, an outgoing voter or a learner. */
 export function isMember({ voters, votersOutgoing, learners }: ConfState, id: NodeId): boolean {
   return voters.includes(id) || votersOutgoing.includes(id) || learners.includes(id)
 }
@@ -98,7 +101,7 @@ export function confStateFault(conf: ConfState): string | undefined {
   return undefined
 }
 
-/** True for equal members and equal flags. */
+/** Whether two configurations have the same members and flags. */
 export function isSameConf(a: ConfState, b: ConfState): boolean {
   return (
     a.autoLeave === b.autoLeave &&
@@ -122,7 +125,7 @@ function applySingles(conf: ConfState, changes: readonly ConfChangeSingle[]): Re
     learnersNext.delete(id)
     if (kind === 'addVoter') voters.add(id)
     else if (kind === 'addLearner') {
-      // A voter of the outgoing half still counts there: it becomes a learner only when that half is dropped.
+      // An outgoing voter keeps its vote, and becomes a learner only when the joint configuration is left.
       if (outgoing.has(id) && !wasLearner) learnersNext.add(id)
       else learners.add(id)
     }

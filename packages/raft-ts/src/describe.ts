@@ -15,7 +15,7 @@ import {
   type SoftState,
 } from './types.ts'
 
-/** Turns a payload into text; the default quotes ASCII. */
+/** Formats an entry's payload as text. The default prints it as a quoted ASCII string. */
 export type DataFormatter = (data: Uint8Array) => string
 
 const ROLE_NAMES: Readonly<Record<Role, string>> = {
@@ -29,7 +29,7 @@ const PROGRESS_NAMES = { probe: 'StateProbe', replicate: 'StateReplicate', snaps
 const NOTHING_TO_STORE = { hardState: undefined, snapshot: undefined }
 const CHANGE_LETTERS = { addVoter: 'v', addLearner: 'l', remove: 'r', update: 'u' } as const
 
-/** Payload bytes as a quoted ASCII string, other bytes as `\xNN`. */
+/** Formats a payload as a quoted ASCII string, with non-printable bytes as `\xNN`. */
 export function describeData(data: Uint8Array): string {
   let text = ''
   for (const byte of data) {
@@ -50,7 +50,7 @@ export function describeEntry(entry: Entry, format: DataFormatter = describeData
   return `${entry.term}/${entry.index} ${describeProposed(entry, format)}`
 }
 
-/** One entry per line. */
+/** Formats entries, one per line. */
 export function describeEntries(entries: readonly Entry[], format: DataFormatter = describeData): string {
   return entries.map(entry => `${describeEntry(entry, format)}\n`).join('')
 }
@@ -89,7 +89,7 @@ export function describeSnapshot(snapshot: Snapshot): string {
   return `Index:${snapshot.index} Term:${snapshot.term} ConfState:${describeConfState(snapshot.conf)}`
 }
 
-/** One message on one line: `1->2 MsgApp Term:1 Log:1/3 Commit:3 Entries:[1/4 EntryNormal "foo"]`. */
+/** Formats a message as `1->2 MsgApp Term:1 Log:1/3 Commit:3 Entries:[1/4 EntryNormal "foo"]`. */
 export function describeMessage(message: Message, format: DataFormatter = describeData): string {
   const head = `${nameOf(message.from)}->${nameOf(message.to)} ${message.type} Term:${message.term} Log:${logOf(message)}`
   return head + rejectOf(message) + commitOf(message) + extrasOf(message, format)
@@ -126,7 +126,7 @@ export function describeReady(ready: Ready, format: DataFormatter = describeData
   return `Ready MustSync=${ready.mustSync}:\n${lines.join('\n')}\n`
 }
 
-/** A status on a few lines: the node, its configuration, and on a leader each member's progress. */
+/** Formats a status: the node, its configuration and, on a leader, the progress of each member. */
 export function describeStatus(status: Status): string {
   const head =
     `${status.id} ${ROLE_NAMES[status.role]} ${describeHardState(status.hardState)} Lead:${status.leader} ` +

@@ -44,7 +44,7 @@ export function onVoteRequest(machine: Machine, message: MsgVote): void {
   machine.send({ type, to: message.from, term: machine.term, reject: true, ...knownCommit })
 }
 
-/** The commit position that a vote response also carries (rule E9). */
+/** Returns the last committed entry id, to be included in a vote response (rule E9). */
 export function tellCommit({ log, settings }: Machine): { readonly knownCommit?: EntryId } {
   return settings.votesTellCommit ? { knownCommit: log.committedId() } : {}
 }
@@ -63,21 +63,21 @@ export function onVoteResponse(machine: Machine, message: MsgVoteResp): void {
 
 /**
  * Learns the commit index from a vote response of any term (rule E9), but only if that commits a membership change.
- * Changes take effect when they are applied. Without this rule a candidate could need a majority of a removed half,
- * while the nodes that know of the removal lack the log to lead.
+ * Changes take effect when they are applied. Without this rule a candidate could wait for a majority of voters that
+ * were already removed, while the nodes that know of the removal have logs too short to win an election.
  */
 export function learnCommit(machine: Machine, { knownCommit }: MsgVoteResp): void {
   const { log, role } = machine
   if (!machine.settings.votesTellCommit) return
   if (knownCommit === undefined || role === 'leader' || knownCommit.index <= log.committed) return
-  // A commit is permanent and holds on every node, so it is enough that this log has the entry.
+  // A committed entry is committed on every node, so it is enough that this log contains the entry.
   if (!log.matches(knownCommit) || !hasConfChange(machine, log.committed, knownCommit.index)) return
   log.commitTo(knownCommit.index)
-  // It may campaign again once it has applied the change (rule E3).
+  // Step down. This node may campaign again once it has applied the change (rule E3).
   if (role !== 'follower') machine.becomeFollower(machine.term, NONE)
 }
 
-/** A leader checks whether it still reaches a quorum; if not, it steps down (rule E5). */
+/** Makes the leader step down if it has not heard from a quorum since the last check (rule E5). */
 export function onCheckQuorum(machine: Machine): void {
   const { tracker } = machine
   if (machine.rules.voteResult(tracker.conf, tracker.activeVoters()) !== 'won') {
@@ -94,8 +94,8 @@ export function onCheckQuorum(machine: Machine): void {
  */
 export function onGone(machine: Machine, { from }: MsgGone): void {
   const { settings, tracker, term, id, rules, unansweredPreVote: asked } = machine
-  // Without pre-vote or check-quorum, a false report could depose the leader. A leader that answers reads by a lease
-  // must not be replaced before the lease ends.
+  // Without pre-vote or check-quorum, a false report could depose the leader. With lease-based reads, the leader must
+  // not be replaced before its lease ends.
   const isSafe = settings.preVote && settings.checkQuorum && settings.readOnly === 'safe'
   if (from !== machine.leader || !isSafe) return
   machine.trace({ kind: 'leaderGone', leader: from, term })
@@ -150,17 +150,14 @@ function lead(machine: Machine): void {
   broadcastAppend(machine)
 }
 
-/**
- * Returns the state of the election. It is won if won in every relevant configuration, and lost if lost in any (rule
- * E11).
- */
+/** Returns the result of the election. The candidate must win in every configuration of `electorates` (rule E11). */
 function electionResult({ electorates, rules, tracker }: Machine): VoteResult {
   const results = electorates.map(conf => rules.voteResult(conf, tracker.votes))
   if (results.includes('lost')) return 'lost'
   return results.includes('pending') ? 'pending' : 'won'
 }
 
-/** Membership changes in the log that are not known to be committed; a candidate has no others (rule E3). */
+/** Returns the membership changes after the commit index. A candidate has applied all earlier ones (rule E3). */
 function unappliedChanges({ log, settings }: Machine): readonly ConfChange[] {
   const changes: ConfChange[] = []
   for (let from = log.committed + 1; from <= log.lastIndex(); ) {

@@ -2,8 +2,8 @@ import { applyConfChange } from './config-change.ts'
 import type { ConfChange, ConfState } from './types.ts'
 
 /**
- * The configurations in which a candidate must win (rule E11): the applied one, and each later one in its log. Its
- * commit index may be behind, and a better informed node uses one of these configurations or a following one.
+ * Returns the configurations in which a candidate must win (rule E11): the applied one, and each later one in its log.
+ * The candidate's commit index may be stale, so other nodes may already use one of the later configurations.
  */
 export function computeElectorates(conf: ConfState, changes: readonly ConfChange[]): readonly ConfState[] {
   const confs = [conf]

@@ -4,7 +4,7 @@ import type { Entry, ProposedEntry } from './types.ts'
 const CHANGE_BYTES = 6
 const CHANGES_FRAME_BYTES = 2
 
-/** The size of the user's payload. Flow control and the uncommitted budget count it. */
+/** Returns the size of an entry's payload, which counts toward flow control and `maxUncommittedBytes`. */
 export function payloadBytes(entry: Entry | ProposedEntry): number {
   if (entry.kind === 'normal') return entry.data.length
   const { changes, context, isV1 } = entry.change
@@ -20,7 +20,7 @@ export function payloadsBytes(entries: readonly (Entry | ProposedEntry)[]): numb
   return sum
 }
 
-/** Bytes of an entry in etcd's protobuf encoding: type, term, index and payload. Size limits count these. */
+/** Returns the size of an entry in etcd's protobuf encoding (type, term, index and payload). Size limits use it. */
 export function entryBytes(entry: Entry): number {
   const payload = payloadBytes(entry)
   const framing = 2 + 1 + varintBytes(entry.term) + 1 + varintBytes(entry.index)
@@ -34,12 +34,18 @@ export function entriesBytes(entries: readonly Entry[]): number {
   return sum
 }
 
-/** The longest prefix within `maxBytes`, but always the first entry: progress must not depend on sizes. */
+/**
+ * Returns the longest prefix that fits in `maxBytes`. It always includes the first entry, so a large entry cannot block
+ * progress.
+ */
 export function limitEntries(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
   return sliceLimited(entries, { from: 0, to: entries.length, maxBytes })
 }
 
-/** `entries.slice(from, to)` within `maxBytes`, but at least one. The cost depends only on the result's size. */
+/**
+ * Like `entries.slice(from, to)`, but limited to `maxBytes` and with at least one entry. The cost is linear in the
+ * result.
+ */
 export function sliceLimited(
   entries: readonly Entry[],
   range: { readonly from: number; readonly to: number; readonly maxBytes: number },

@@ -1,15 +1,15 @@
 /**
  * # raft-ts
  *
- * Raft as a deterministic, synchronous machine, and a replicated key-value map on top of it. No sockets, files, clocks
- * or randomness: ticks, messages and completions go in, a `Ready` comes out and says what to persist, send and apply,
- * in which order. That is what makes it testable: the same code runs in production and, thousands of runs per minute,
- * in the simulator that ships beside it.
+ * Raft as a deterministic, synchronous machine, and a replicated key-value map on top of it. It uses no sockets, files,
+ * clocks or randomness of its own. Its inputs are ticks, messages and completions. Its output is a `Ready`, which lists
+ * what to persist, send and apply, and in which order. So the same code runs in production and in the bundled
+ * simulator, at thousands of runs per minute.
  *
  * ## The contract with the caller
  * 1. Call `tick()` at regular intervals, `step()` for every message from the network, and the request methods.
- * 2. While `hasReady()`: take `ready()`, carry it out in the order written at `Ready`, then call `advance()`. Input may
- *    be fed between the two; at most one Ready is pending.
+ * 2. While `hasReady()`: take `ready()`, process it in the order that `Ready` documents, then call `advance()`. Input
+ *    may be fed between the two; at most one Ready is pending.
  * 3. The state and entries of a Ready must be durable before its `messagesAfterAppend` are sent. A disk failure stops
  *    the node, because it can no longer honor its votes and acknowledgements.
  * 4. A `MsgSnap` must be answered by `reportSnapshot`; lost messages may be reported by `reportUnreachable`.

@@ -2,8 +2,8 @@ import { assert } from '@waiter/base'
 import type { LogIndex } from './types.ts'
 
 /**
- * The append messages sent to one follower and not yet answered: a ring bounded by count and by bytes (rule P4). Only
- * the last index of each message is kept, in increasing order.
+ * Tracks the unacknowledged append messages to one follower, in a ring buffer limited by count and bytes (rule P4).
+ * Only the last index of each message is kept, in increasing order.
  */
 export class Inflights {
   readonly maxMessages: number

@@ -10,11 +10,13 @@ export interface LogReader {
   initialState(): { readonly hardState: HardState; readonly conf: ConfState }
   /** Index of the first entry that can still be read: one after the last compacted. */
   firstIndex(): LogIndex
-  /** Index of the last entry; `firstIndex() - 1` when there is none. */
+  /** The index of the last entry, or `firstIndex() - 1` if the log is empty. */
   lastIndex(): LogIndex
-  /** The term at an index in `[firstIndex - 1, lastIndex]`; undefined outside. */
+  /** Returns the term at an index in `[firstIndex - 1, lastIndex]`, or undefined for other indexes. */
   term(index: LogIndex): Term | undefined
-  /** Entries in `[from, to)`, at most `maxBytes` but at least one; undefined when `from` is compacted. */
+  /**
+   * Returns the entries in `[from, to)`, up to `maxBytes` but at least one. Returns undefined if `from` is compacted.
+   */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | undefined
   /** Returns the newest snapshot, or undefined if none is available yet. The leader retries later. */
   snapshot(): Snapshot | undefined

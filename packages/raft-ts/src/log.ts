@@ -17,7 +17,7 @@ export class RaftLog {
   readonly #appliesUnstable: boolean
   /** The commit index that is on disk. Membership changes are not applied beyond it (rule D6). */
   #durableCommit: LogIndex = Number.POSITIVE_INFINITY
-  /** A membership change whose commit index is being written to disk. */
+  /** The index of a membership change that is held back until its commit index is on disk. */
   #heldChange: LogIndex = Number.POSITIVE_INFINITY
   #applyingBytes = 0
   #isApplyPaused = false
@@ -48,7 +48,7 @@ export class RaftLog {
     return { index, term }
   }
 
-  /** The term at an index; undefined when it is compacted or not there. */
+  /** Returns the term at an index, or undefined if the entry is compacted or does not exist. */
   term(index: LogIndex): Term | undefined {
     const unstable = this.unstable.term(index)
     if (unstable !== undefined) return unstable
@@ -73,8 +73,8 @@ export class RaftLog {
   }
 
   /**
-   * Appends what follows `previous`, if that entry matches. Entries that are here already stay; the first that differs
-   * and all after it are replaced.
+   * Appends `entries` if the log contains `previous`. Matching entries are kept. The first conflicting entry and all
+   * later ones are replaced.
    *
    * @returns the last index known to agree with the sender; undefined when `previous` does not match
    */
@@ -101,7 +101,7 @@ export class RaftLog {
     return this.lastIndex()
   }
 
-  /** Index of the first entry that is not here with the same term; 0 when all are. */
+  /** Returns the index of the first entry that is missing from this log or has a different term, or 0 if all match. */
   findConflict(entries: readonly Entry[]): LogIndex {
     for (const entry of entries) if (!this.matches(entry)) return entry.index
     return 0
@@ -176,7 +176,7 @@ export class RaftLog {
     if (this.#heldChange <= commit) this.#heldChange = Number.POSITIVE_INFINITY
   }
 
-  /** Committed entries to apply next, bounded by the apply batch. A pending snapshot is applied first. */
+  /** Returns the next committed entries to apply, up to `maxApplyBytes`. A pending snapshot must be applied first. */
   nextCommitted(): readonly Entry[] {
     if (!this.hasNextCommitted()) return []
     const room = this.#maxApplyBytes - this.#applyingBytes
@@ -185,12 +185,14 @@ export class RaftLog {
     return entries
   }
 
-  /** Entries from `from` on; undefined when they are compacted. */
+  /** Returns the entries starting at `from`, or undefined if they are compacted. */
   entriesFrom(from: LogIndex, maxBytes: number): readonly Entry[] | undefined {
     return from > this.lastIndex() ? [] : this.slice(from, this.lastIndex() + 1, maxBytes)
   }
 
-  /** Entries in `[from, to)`, at most `maxBytes` but at least one; undefined when compacted. */
+  /**
+   * Returns the entries in `[from, to)`, up to `maxBytes` but at least one. Returns undefined if they are compacted.
+   */
   slice(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | undefined {
     if (from < this.firstIndex()) return undefined
     assert(to <= this.lastIndex() + 1, `slice to ${to} beyond the last entry ${this.lastIndex()}`)

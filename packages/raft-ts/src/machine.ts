@@ -9,14 +9,14 @@ import type { TraceEvent } from './trace.ts'
 import { Tracker } from './tracker.ts'
 import { type ConfState, type HardState, type LogIndex, NONE, type NodeId, type Role, type SoftState } from './types.ts'
 
-/** A read whose index is known: serve it once `index` is applied. */
+/** A confirmed linearizable read. It may be served once `index` is applied. */
 export interface ReadState {
   readonly readId: string
   readonly index: LogIndex
 }
 
 /**
- * The state of one node and the few changes every handler shares. The protocol itself is in the handlers
+ * The state of one node and the state transitions that all handlers share. The protocol itself is in the handlers
  * (`election.ts`, `append.ts`, `proposal.ts`, …), which take a machine as their first parameter.
  */
 export class Machine {
@@ -37,13 +37,13 @@ export class Machine {
   /** The ticks until an early campaign after the leader's process has exited, or 0. A new leader cancels it. */
   hastenedTicks = 0
   /**
-   * A request that came while the leader seemed alive. It is answered if the leader turns out to be gone (rule E10).
+   * A pre-vote request that was ignored while the leader seemed alive. It is answered if the leader exits (rule E10).
    */
   unansweredPreVote: MsgVote | undefined
 
   /**
-   * Set if a snapshot arrived while entries were being applied. It tracks the configuration as of those entries, up to
-   * `through`. The snapshot's configuration is already in effect (rule S3).
+   * Set if a snapshot arrived while earlier entries were still being applied. The snapshot's configuration is already
+   * in effect, so this field tracks the configuration of those entries, up to index `through` (rule S3).
    */
   outrunConf: { readonly conf: ConfState; readonly through: LogIndex } | undefined
 
@@ -56,14 +56,14 @@ export class Machine {
   transferee: NodeId = NONE
   /** No membership change may be proposed until this index is applied. */
   pendingConfIndex: LogIndex = 0
-  /** Payload bytes proposed and not yet applied; only a leader counts. */
+  /** The payload bytes that have been proposed but not yet applied. Only the leader tracks them. */
   uncommittedBytes = 0
   reads: ReadQueue = new ReadQueue()
 
   messages: Message[] = []
   messagesAfterAppend: Message[] = []
   readStates: ReadState[] = []
-  /** Reads of this node that will never be answered. */
+  /** The ids of this node's ReadIndex requests that were dropped. */
   droppedReads: string[] = []
   readonly trace: (event: TraceEvent) => void
 
@@ -86,18 +86,18 @@ export class Machine {
     return { leader: this.leader, role: this.role }
   }
 
-  /** True when this node may become leader: a voter whose state is not about to be replaced. */
+  /** Whether this node may become leader: it is a voter and has no snapshot waiting to be installed. */
   get isPromotable(): boolean {
     const progress = this.tracker.progressById.get(this.id)
     return progress !== undefined && !progress.isLearner && this.log.unstable.snapshot === undefined
   }
 
-  /** True when the present leader has sent a message within the shortest election time-out (rule E6). */
+  /** Whether this node has heard from the current leader within the minimum election timeout (rule E6). */
   get isInLease(): boolean {
     return this.settings.checkQuorum && this.leader !== NONE && this.electionElapsed < this.settings.electionTicks
   }
 
-  /** Queues a message. Votes and acknowledgements go to the queue that waits for the disk. */
+  /** Queues a message. Votes and acknowledgements are held back until the state that they confirm is on disk. */
   send(outgoing: OutgoingMessage): void {
     const isTermless = outgoing.type === 'MsgProp' || outgoing.type === 'MsgReadIndex'
     const from = outgoing.from ?? this.id
@@ -119,7 +119,7 @@ export class Machine {
     this.#setRole('candidate')
   }
 
-  /** Changes neither term nor vote (rule E4). */
+  /** Switches to the pre-candidate role, without changing term or vote (rule E4). */
   becomePreCandidate(): void {
     assert(this.role !== 'leader', 'a leader became a pre-candidate')
     this.tracker.votes.clear()
@@ -137,7 +137,7 @@ export class Machine {
     assert(own !== undefined, 'a leader is a member')
     own.becomeReplicate()
     own.isRecentlyActive = true
-    // The log may hold an unapplied change. The last index is a safe upper bound for its position.
+    // The log may contain an unapplied membership change. The last index is a safe upper bound for its position.
     this.pendingConfIndex = this.log.lastIndex()
     this.#setRole('leader')
   }

@@ -5,15 +5,15 @@ import { answerConfirmedReads, startEarlyReads } from './reads.ts'
 import { broadcastAppend, sendAppend } from './replication.ts'
 import { type ConfState, NONE } from './types.ts'
 
-/** A new configuration takes effect (rules C1, C7, C8). */
+/** Switches to a new configuration (rules C1, C7, C8). */
 export function switchToConf(machine: Machine, conf: ConfState): void {
   const { tracker } = machine
   tracker.switchTo(conf, machine.log.lastIndex())
   machine.trace({ kind: 'confChanged', conf })
   const own = tracker.progressById.get(machine.id)
   if ((own === undefined || own.isLearner) && machine.role === 'leader') {
-    // The leader's removal was committed without counting its own vote. With etcd's behaviour it keeps leading until
-    // another node takes over.
+    // This leader is no longer a voter. Without `stepDownOnRemoval` it keeps leading until another node takes over, as
+    // in etcd.
     if (machine.settings.stepDownOnRemoval) machine.becomeFollower(machine.term, NONE)
     return
   }

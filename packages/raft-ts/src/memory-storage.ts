@@ -16,12 +16,12 @@ import {
 export interface InitialLog {
   readonly hardState?: HardState
   readonly conf?: ConfState
-  /** Contiguous, starting right after `snapshot` (or at 1). */
+  /** Contiguous entries that start right after `snapshot`, or at index 1. */
   readonly entries?: readonly Entry[]
   readonly snapshot?: Snapshot
 }
 
-/** The log in memory: the whole storage in tests, and the readable mirror of the write-ahead log in production. */
+/** An in-memory log. Tests use it as their storage, and production uses it as a cache of the write-ahead log. */
 export class MemoryStorage implements LogReader {
   #hardState: HardState
   #conf: ConfState
@@ -72,7 +72,7 @@ export class MemoryStorage implements LogReader {
     this.#hardState = hardState
   }
 
-  /** Writing entry i discards the entries from i on (rule D3). */
+  /** Appends entries. Existing entries at or after the first new index are discarded (rule D3). */
   append(entries: readonly Entry[]): void {
     const first = entries[0]
     if (first === undefined) return
@@ -83,7 +83,7 @@ export class MemoryStorage implements LogReader {
     for (const entry of readable) this.#entries.push(entry)
   }
 
-  /** Takes a snapshot from the leader: it replaces the log entirely (rule D4). */
+  /** Replaces the whole log with a snapshot from the leader (rule D4). */
   restore(snapshot: Snapshot): void {
     if (snapshot.index <= this.#snapshot.index) return
     this.#snapshot = snapshot

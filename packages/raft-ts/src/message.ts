@@ -8,15 +8,15 @@ interface Envelope {
   readonly term: Term
 }
 
-/** Local: start an election now. */
+/** A local message that starts an election. */
 export interface MsgHup extends Envelope {
   readonly type: 'MsgHup'
 }
-/** Local: a leader sends heartbeats now. */
+/** A local message that makes the leader send heartbeats. */
 export interface MsgBeat extends Envelope {
   readonly type: 'MsgBeat'
 }
-/** Local: a leader checks whether it still reaches a quorum. */
+/** A local message that makes the leader check whether it still reaches a quorum. */
 export interface MsgCheckQuorum extends Envelope {
   readonly type: 'MsgCheckQuorum'
 }
@@ -25,7 +25,7 @@ export interface MsgProp extends Envelope {
   readonly type: 'MsgProp'
   readonly entries: readonly ProposedEntry[]
 }
-/** Leader to follower: entries after `(index, logTerm)`, and how far the log is committed. */
+/** AppendEntries, from leader to follower: the entries after `(index, logTerm)`, and the leader's commit index. */
 export interface MsgApp extends Envelope {
   readonly type: 'MsgApp'
   readonly index: LogIndex
@@ -45,8 +45,8 @@ export interface MsgAppResp extends Envelope {
   readonly logTerm: Term
 }
 /**
- * Candidate to voters: the candidate's log ends at `(index, logTerm)`. `isTransfer` overrides the refusal of voters
- * that have a leader.
+ * RequestVote or its pre-vote. The candidate's log ends at `(index, logTerm)`. With `isTransfer`, voters respond even
+ * if they have a leader.
  */
 export interface MsgVote extends Envelope {
   readonly type: 'MsgVote' | 'MsgPreVote'
@@ -54,11 +54,13 @@ export interface MsgVote extends Envelope {
   readonly logTerm: Term
   readonly isTransfer: boolean
 }
-/** The answer to a vote or pre-vote. */
+/** The response to a vote or pre-vote request. */
 export interface MsgVoteResp extends Envelope {
   readonly type: 'MsgVoteResp' | 'MsgPreVoteResp'
   readonly reject: boolean
-  /** The last entry the voter knows to be committed: a candidate may still use an outdated configuration (rule E9). */
+  /**
+   * The last entry that the voter knows to be committed. It lets a candidate update a stale configuration (rule E9).
+   */
   readonly knownCommit?: EntryId
 }
 /** Leader to follower: a snapshot, sent when the entries that the follower needs are compacted. */
@@ -85,20 +87,20 @@ export interface MsgUnreachable extends Envelope {
 export interface MsgGone extends Envelope {
   readonly type: 'MsgGone'
 }
-/** Local: the snapshot for `from` arrived (or not, with `reject`). */
+/** A local report that the snapshot for `from` was delivered or, with `reject`, that the transfer failed. */
 export interface MsgSnapStatus extends Envelope {
   readonly type: 'MsgSnapStatus'
   readonly reject: boolean
 }
-/** To the leader: hand leadership to `from`. */
+/** Asks the leader to transfer leadership to `from`. */
 export interface MsgTransferLeader extends Envelope {
   readonly type: 'MsgTransferLeader'
 }
-/** Leader to the chosen successor: campaign at once. */
+/** Tells the target of a leadership transfer to start an election immediately. */
 export interface MsgTimeoutNow extends Envelope {
   readonly type: 'MsgTimeoutNow'
 }
-/** Local: a follower forgets its leader, so that it may vote for another at once. */
+/** A local message that makes a follower forget its leader, so that it may vote for another node immediately. */
 export interface MsgForgetLeader extends Envelope {
   readonly type: 'MsgForgetLeader'
 }
@@ -107,7 +109,7 @@ export interface MsgReadIndex extends Envelope {
   readonly type: 'MsgReadIndex'
   readonly readId: string
 }
-/** From the leader: serve the read once `index` is applied. */
+/** The leader's response to `MsgReadIndex`. The read may be served once `index` is applied. */
 export interface MsgReadIndexResp extends Envelope {
   readonly type: 'MsgReadIndexResp'
   readonly readId: string
@@ -124,13 +126,16 @@ export interface MsgStorageAppend extends Envelope {
   readonly snapshot: Snapshot | undefined
   readonly responses: readonly Message[]
 }
-/** To `APPLY_THREAD`, with asynchronous storage only: apply these, then deliver `responses` to this node. */
+/** Sent to `APPLY_THREAD`, only with asynchronous storage. Apply `entries`, then deliver `responses` to this node. */
 export interface MsgStorageApply extends Envelope {
   readonly type: 'MsgStorageApply'
   readonly entries: readonly Entry[]
   readonly responses: readonly Message[]
 }
-/** Local: a write is durable. `upTo` names the last entry written, `snapshot` the index of a saved snapshot; 0: none. */
+/**
+ * A local report that a write is durable. `upTo` is the last entry written, and `snapshot` is the index of a saved
+ * snapshot, or 0.
+ */
 export interface MsgStorageAppendResp extends Envelope {
   readonly type: 'MsgStorageAppendResp'
   readonly upTo: EntryId
@@ -142,13 +147,13 @@ export interface MsgStorageAppendResp extends Envelope {
 export interface MsgStorageApplyResp extends Envelope {
   readonly type: 'MsgStorageApplyResp'
   readonly index: LogIndex
-  /** Bytes of the applied batch, as counted when it was handed out. */
+  /** The size of the applied batch, as counted when it was handed out. */
   readonly batchBytes: number
-  /** Payload bytes that leave the leader's uncommitted budget. */
+  /** The payload bytes to subtract from the leader's `uncommittedBytes`. */
   readonly payloadBytes: number
 }
 
-/** Everything that can be stepped into a node; the names are etcd's. */
+/** Any message that can be passed to `step`. The names follow etcd. */
 export type Message =
   | MsgHup
   | MsgBeat

@@ -17,8 +17,8 @@ export interface ProgressOptions {
 }
 
 /**
- * What the leader believes about one follower. `match` is known to agree; `next` is what to send next; always
- * `match < next` (rule P1).
+ * The leader's view of one follower's log. `match` is the highest index known to be replicated, and `next` is the next
+ * index to send. `match < next` always holds (rule P1).
  *
  * ```
  *            ack                    log compacted

@@ -7,13 +7,16 @@ import type { MsgProp } from './message.ts'
 import { broadcastAppend } from './replication.ts'
 import { type Entry, type LogIndex, NO_DATA, NONE, type NodeId, type ProposedEntry } from './types.ts'
 
-/** The outcome of a proposal. Only `appended` gives its position, which holds if this node stays the leader. */
+/** The outcome of a proposal. Only `appended` includes a log position, which is valid as long as this node leads. */
 export type ProposeOutcome =
-  /** In the leader's log at `index` (the last of them) in `term`; committed when an entry of that term is applied there. */
+  /**
+   * The leader appended the entries, ending at `index`. They are committed if the entry applied at `index` has this
+   * `term`.
+   */
   | { readonly kind: 'appended'; readonly index: LogIndex; readonly term: Term }
-  /** Sent to the leader; whether it arrives is unknown. */
+  /** The proposal was forwarded to the leader. It may be lost on the way. */
   | { readonly kind: 'forwarded'; readonly to: NodeId }
-  /** A membership change that must wait or is impossible. An empty entry replaces it. */
+  /** The membership change is invalid or must wait for another. An empty entry was appended instead. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isImpossible?: true }
   /** The proposal was dropped and will never be committed. */
   | { readonly kind: 'dropped'; readonly reason: DropReason; readonly leader: NodeId }
@@ -61,7 +64,7 @@ export function candidateOnPropose(machine: Machine): ProposeOutcome {
  * Appends to the leader's own log. Its own acknowledgement counts only once the entries are durable, like a follower's
  * (rule D1).
  *
- * @returns false when the uncommitted budget is spent
+ * @returns false if the entries would exceed `maxUncommittedBytes`
  */
 export function appendEntries(machine: Machine, proposed: readonly ProposedEntry[]): boolean {
   if (!takeUncommittedBudget(machine, payloadsBytes(proposed))) return false
@@ -76,7 +79,7 @@ export function appendEntries(machine: Machine, proposed: readonly ProposedEntry
   return true
 }
 
-/** Entries have been applied: their bytes no longer count as uncommitted. */
+/** Subtracts the size of applied entries from `uncommittedBytes`. */
 export function reduceUncommitted(machine: Machine, bytes: number): void {
   machine.uncommittedBytes = Math.max(0, machine.uncommittedBytes - bytes)
 }
@@ -85,8 +88,9 @@ function ownAppendResponse(machine: Machine, index: LogIndex) {
   return { type: 'MsgAppResp', to: machine.id, index, reject: false, rejectHint: 0, logTerm: 0 } as const
 }
 
-// Empty entries always pass (a new leader's no-op, the end of a joint configuration), and so does the first proposal
-// of any size: otherwise a large one could never be made.
+// Checks `maxUncommittedBytes` and adds the bytes to the count. Empty entries always pass (a new leader's no-op, or
+// leaving a joint configuration). So does a proposal of any size if nothing is uncommitted, or a large one could never
+// succeed.
 function takeUncommittedBudget(machine: Machine, bytes: number): boolean {
   const total = machine.uncommittedBytes + bytes
   if (machine.uncommittedBytes > 0 && bytes > 0 && total > machine.settings.maxUncommittedBytes) return false

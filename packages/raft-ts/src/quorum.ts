@@ -3,17 +3,17 @@ import type { ConfState, LogIndex, NodeId } from './types.ts'
 /** The outcome of an election so far. */
 export type VoteResult = 'won' | 'lost' | 'pending'
 
-/** The index that an empty half of a configuration acknowledges. It never limits the commit index. */
+/** The index that an empty set of voters acknowledges, so that it never limits the commit index. */
 export const ALL_INDEXES: LogIndex = Number.MAX_SAFE_INTEGER
 
-/** Members whose agreement makes a decision: more than half. */
+/** Returns the size of a majority. */
 export function quorumSize(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1
 }
 
 /**
- * The highest index a majority of `voters` has acknowledged (rule Q1). No voters: everything, so that an empty half
- * of a joint configuration never holds back the other.
+ * Returns the highest index that a majority of `voters` has acknowledged (rule Q1). An empty set acknowledges
+ * everything, so that it never holds back the other set of a joint configuration.
  */
 export function majorityCommitted(voters: readonly NodeId[], acked: (id: NodeId) => LogIndex | undefined): LogIndex {
   if (voters.length === 0) return ALL_INDEXES
@@ -37,7 +37,9 @@ export function majorityVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeI
   return yes + missing >= needed ? 'pending' : 'lost'
 }
 
-/** The highest index acknowledged by a majority of *each* half (rule Q3). */
+/**
+ * Returns the highest index that a majority of both the incoming and the outgoing voters has acknowledged (rule Q3).
+ */
 export function jointCommitted(
   conf: Pick<ConfState, 'voters' | 'votersOutgoing'>,
   acked: (id: NodeId) => LogIndex | undefined,
@@ -45,7 +47,9 @@ export function jointCommitted(
   return Math.min(majorityCommitted(conf.voters, acked), majorityCommitted(conf.votersOutgoing, acked))
 }
 
-/** An election is won when both halves are won, lost when either is lost (rule Q4). */
+/**
+ * Returns the result of a joint election, which must be won among both the incoming and the outgoing voters (rule Q4).
+ */
 export function jointVote(
   conf: Pick<ConfState, 'voters' | 'votersOutgoing'>,
   votes: ReadonlyMap<NodeId, boolean>,
@@ -56,7 +60,7 @@ export function jointVote(
   return incoming === 'lost' || outgoing === 'lost' ? 'lost' : 'pending'
 }
 
-/** All voters of both halves, sorted. */
+/** Returns the incoming and outgoing voters, sorted. */
 export function voterIds(conf: Pick<ConfState, 'voters' | 'votersOutgoing'>): readonly NodeId[] {
   if (conf.votersOutgoing.length === 0) return conf.voters
   return [...new Set([...conf.voters, ...conf.votersOutgoing])].sort((a, b) => a - b)

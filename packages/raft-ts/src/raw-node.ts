@@ -23,7 +23,7 @@ import {
 /** The outcome of a message from the network. */
 export type StepOutcome =
   | { readonly kind: 'stepped' }
-  /** Not a message for this node; nothing happened. */
+  /** The message was ignored, because it is local-only or comes from an unknown peer. */
   | { readonly kind: 'ignored'; readonly reason: 'localMessage' | 'unknownPeer' }
   | ProposeOutcome
 
@@ -60,7 +60,7 @@ export class RawNode {
     return this.#machine.id
   }
 
-  /** One tick of the abstract clock. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     tick(this.#machine)
   }
@@ -70,19 +70,19 @@ export class RawNode {
     step(this.#machine, this.#local('MsgHup'))
   }
 
-  /** A leader sends heartbeats now. */
+  /** Makes the leader send heartbeats immediately. */
   beat(): void {
     step(this.#machine, this.#local('MsgBeat'))
   }
 
-  /** Asks to append `data`. See `ProposeOutcome` for what is known afterwards. */
+  /** Proposes to append `data` to the log. See `ProposeOutcome` for the possible results. */
   propose(data: Uint8Array): ProposeOutcome {
     return this.#propose({ ...this.#local('MsgProp'), entries: [{ kind: 'normal', data }] })
   }
 
   /**
-   * Asks to append several entries at once: they travel in one message per follower, or all are dropped. In an
-   * `appended` outcome `index` is that of the last; the others stand right before it.
+   * Proposes several entries at once. They are sent in one message per follower, or are all dropped. They get
+   * consecutive indexes, and an `appended` outcome has the last one.
    */
   proposeAll(datas: readonly Uint8Array[]): ProposeOutcome {
     assert(datas.length > 0, 'a proposal of no entries')
@@ -90,14 +90,14 @@ export class RawNode {
     return this.#propose({ ...this.#local('MsgProp'), entries })
   }
 
-  /** Asks for a membership change. It takes effect when it is applied. */
+  /** Proposes a membership change. It takes effect when it is applied. */
   proposeConfChange(change: ConfChange): ProposeOutcome {
     return this.#propose({ ...this.#local('MsgProp'), entries: [{ kind: 'confChange', change }] })
   }
 
   /**
    * Asks for the index that makes a read linearizable. `readId` is returned in `Ready.reads`, or in
-   * `Ready.droppedReads` when this node knows that no answer will come; messages may also be lost, so have a time-out.
+   * `Ready.droppedReads` if the request was dropped. Messages may also be lost silently, so the caller needs a timeout.
    *
    * @param readId must never be reused, not even for a retry
    */
@@ -112,12 +112,12 @@ export class RawNode {
     step(this.#machine, { type: 'MsgTransferLeader', from: to, to: this.#machine.id, term: 0 })
   }
 
-  /** A follower forgets its leader, so that it may vote at once. */
+  /** Makes a follower forget its leader, so that it may vote immediately. */
   forgetLeader(): void {
     step(this.#machine, this.#local('MsgForgetLeader'))
   }
 
-  /** The transport could not reach a member. */
+  /** Reports that the transport could not reach a member. */
   reportUnreachable(peer: NodeId): void {
     step(this.#machine, { type: 'MsgUnreachable', from: peer, to: this.#machine.id, term: 0 })
   }
@@ -136,12 +136,12 @@ export class RawNode {
     step(this.#machine, { type: 'MsgSnapStatus', from: peer, to: this.#machine.id, term: 0, reject: !isDelivered })
   }
 
-  /** Feeds a message from the network. */
+  /** Processes a message from the network. */
   step(message: Message): StepOutcome {
     const isFromStorage = message.from === APPEND_THREAD || message.from === APPLY_THREAD
     if (isLocalMessage(message.type) && !isFromStorage) return { kind: 'ignored', reason: 'localMessage' }
     const { tracker, electors } = this.#machine
-    // A candidate also asks the nodes that its log adds as members (rule E11).
+    // A candidate also accepts responses from voters that its uncommitted entries add (rule E11).
     const isKnown = tracker.progressById.has(message.from) || electors.has(message.from)
     if (isResponseMessage(message.type) && !isKnown) {
       return { kind: 'ignored', reason: 'unknownPeer' }
@@ -159,7 +159,7 @@ export class RawNode {
     assert(this.#stepsOnAdvance === undefined, 'ready() before advance()')
     const ready = collectReady(this.#machine, this.#baseline)
     const steps = acceptReady(this.#machine, ready)
-    // With asynchronous storage each Ready is followed up by its own responses.
+    // With asynchronous storage there is no `advance()`. The storage responses report completion instead.
     this.#stepsOnAdvance = this.#machine.settings.asyncStorageWrites ? undefined : steps
     this.#baseline = {
       softState: ready.softState ?? this.#baseline.softState,
@@ -214,7 +214,9 @@ export class RawNode {
     return computeStatus(this.#machine)
   }
 
-  /** The term of an entry; undefined when compacted or not there. For checkers and operators. */
+  /**
+   * Returns the term of an entry, or undefined if it is compacted or does not exist. Meant for checkers and operators.
+   */
   logTerm(index: LogIndex): number | undefined {
     return this.#machine.log.term(index)
   }

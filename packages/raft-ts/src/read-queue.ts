@@ -4,7 +4,7 @@ import type { ConfState, LogIndex, NodeId } from './types.ts'
 /** A read that waits for the leadership to be confirmed. */
 export interface PendingRead {
   readonly readId: string
-  /** The origin: this node, or a follower that gets the answer. */
+  /** The requesting node: this one, or a follower that the response is sent to. */
   readonly from: NodeId
 }
 
@@ -15,8 +15,9 @@ interface RoundRead extends PendingRead {
 }
 
 /**
- * Reads of one leader in one term. Each read belongs to a *round* that only grows; heartbeats carry the newest round,
- * and an answer for a round confirms that round and all before it. Round and term together never repeat (rule R2).
+ * The pending ReadIndex requests of a leader in one term. Each belongs to a round, whose number only increases.
+ * Heartbeats carry the newest round, and a response confirms that round and all earlier ones. A pair of round and term
+ * is never reused (rule R2).
  */
 export class ReadQueue {
   #round = 0
@@ -39,7 +40,7 @@ export class ReadQueue {
   /**
    * Adds a read to the open round, or opens one.
    *
-   * @returns true when a round was opened: heartbeats must ask for it
+   * @returns true if a new round was opened, in which case the leader must send heartbeats
    */
   add(read: PendingRead, index: LogIndex, rules: Rules): boolean {
     const wasOpen = this.#isRoundOpen
@@ -64,7 +65,7 @@ export class ReadQueue {
     return early
   }
 
-  /** A member confirmed the leadership in `round`. */
+  /** Records that a member has confirmed the leadership in `round`. */
   answered(id: NodeId, round: number): void {
     if (round > (this.#answeredRoundById.get(id) ?? 0)) this.#answeredRoundById.set(id, round)
   }

@@ -4,7 +4,9 @@ import type { PendingRead } from './read-queue.ts'
 import { broadcastHeartbeat } from './replication.ts'
 import { type LogIndex, NONE } from './types.ts'
 
-/** The outcome of a read request. The answer comes in a later Ready, or never. */
+/**
+ * The immediate outcome of a read request. The result of a pending read arrives in a later Ready, unless it is lost.
+ */
 export type ReadOutcome = 'pending' | 'dropped'
 
 /** Handles a ReadIndex request on the leader (rules R1–R4). */
@@ -26,7 +28,7 @@ export function followerOnReadIndex(machine: Machine, message: MsgReadIndex): Re
   return 'pending'
 }
 
-/** The leader's answer to a read this follower passed on. */
+/** Handles the leader's response to a read that this follower forwarded. */
 export function onReadIndexResp(machine: Machine, message: MsgReadIndexResp): void {
   machine.readStates.push({ readId: message.readId, index: message.index })
 }

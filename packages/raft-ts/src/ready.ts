@@ -13,18 +13,18 @@ import {
 
 /**
  * What the caller must do now, in this order (rules D1–D4, D6):
- * 1. send `messages` (they promise nothing that is not durable already);
+ * 1. send `messages` (they depend only on state that is already durable);
  * 2. make `snapshot`, `hardState` and `entries` durable, in one batch or term and vote first, with a sync if `mustSync`;
  * 3. send `messagesAfterAppend`;
  * 4. install `snapshot` and apply `committed` to the state machine, calling `applyConfChange` for membership changes;
  * 5. serve `reads` whose index is applied;
  * 6. call `advance()`.
  *
- * With `asyncStorageWrites` steps 2 and 4 travel in `messages`, addressed to `APPEND_THREAD` and `APPLY_THREAD`; each of
- * the two works in order, at its own pace, and delivers the responses it was given. There is no step 6.
+ * With `asyncStorageWrites` steps 2 and 4 are sent as `messages`, addressed to `APPEND_THREAD` and `APPLY_THREAD`; each
+ * thread works in order, at its own pace, and delivers the responses it was given. There is no step 6.
  */
 export interface Ready {
-  /** Set when leader or role changed; nothing to persist. */
+  /** Set if the leader or the role has changed. It need not be persisted. */
   readonly softState: SoftState | undefined
   /** Set when term, vote or commit changed, and when a membership change waits for the commit index to be durable. */
   readonly hardState: HardState | undefined
@@ -49,7 +49,7 @@ export interface ReadyBaseline {
   readonly hardState: HardState
 }
 
-/** True when there is anything to do. Cheap: nothing is copied. */
+/** Whether there is any pending work. The check is cheap, because it copies nothing. */
 export function hasReady(machine: Machine, baseline: ReadyBaseline): boolean {
   const { log } = machine
   return (
@@ -93,7 +93,7 @@ export function collectReady(machine: Machine, baseline: ReadyBaseline): Ready {
 /**
  * Marks a Ready as handed out.
  *
- * @returns the messages this node sends itself once the caller is done; none when they travel with the Ready
+ * @returns the messages that this node sends itself on `advance()`; empty with asynchronous storage
  */
 export function acceptReady(machine: Machine, ready: Ready): readonly Message[] {
   const { log } = machine
@@ -121,7 +121,7 @@ function collectAsync(machine: Machine, baseline: ReadyBaseline): Ready {
   const entries = log.unstable.nextEntries()
   const snapshot = log.unstable.nextSnapshot()
   const decided = log.nextCommitted()
-  // The change and later entries are handed out once the response confirms that its commit index is durable.
+  // Hold back a membership change and all later entries until storage confirms that its commit index is durable.
   const waiting = log.findWaitingChange(decided)
   const committed = waiting < 0 ? decided : decided.slice(0, waiting)
   const hardState = isHardStateChanged(machine, baseline.hardState) || waiting >= 0 ? machine.hardState : undefined

@@ -25,7 +25,7 @@ export function broadcastHeartbeat(machine: Machine): void {
 /**
  * Sends the next entries to a member, or the snapshot when they are compacted.
  *
- * @param sendsEmpty also without entries, to carry the commit index or to probe
+ * @param sendsEmpty whether to send an append without entries, to carry the commit index or to probe
  * @returns false when nothing was sent
  */
 export function sendAppend(machine: Machine, to: NodeId, sendsEmpty: boolean): boolean {
@@ -49,8 +49,7 @@ function sendSnapshot(machine: Machine, to: NodeId, progress: Progress): boolean
   if (!progress.isRecentlyActive) return false
   const snapshot = machine.log.snapshot()
   if (snapshot === undefined || snapshot.index === 0) return false
-  // The snapshot would be ignored and requested again at once. A new member waits for one that includes it (rules S4,
-  // S6).
+  // Wait for a snapshot that includes the new member, which would ignore this one and request it again (rules S4, S6).
   if (machine.settings.snapshotsToMembersOnly && !isMember(snapshot.conf, to)) return false
   progress.becomeSnapshot(snapshot.index)
   machine.send({ type: 'MsgSnap', to, snapshot })

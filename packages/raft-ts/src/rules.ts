@@ -22,7 +22,7 @@ export interface Rules {
   electorates(conf: ConfState, changesInLog: readonly ConfChange[]): readonly ConfState[]
   /** R1: a read is confirmed by a quorum that answered in its round or later. */
   isReadConfirmed(result: VoteResult): boolean
-  /** R2: rounds only grow, so that a late answer never confirms a newer read. */
+  /** R2: read rounds only increase, so that a late heartbeat response never confirms a newer read. */
   nextReadRound(previous: number): number
   /** E4: whether a node adopts the term of a pre-vote. It must not. */
   adoptsPreVoteTerm(type: 'MsgPreVote' | 'MsgPreVoteResp'): boolean
@@ -32,9 +32,9 @@ export interface Rules {
   asksBeforeHastenedElection(): boolean
   /** L3: the first index at which the log conflicts with the leader's entries, or 0. */
   firstConflict(log: RaftLog, entries: readonly Entry[]): LogIndex
-  /** D5: a write is acknowledged only for the entry that is still there. */
+  /** D5: a storage acknowledgement counts only if its entry has not been replaced in the meantime. */
   isStableAckCurrent(log: RaftLog, id: EntryId): boolean
-  /** C5: why a membership change must wait. */
+  /** C5: returns why a membership change must wait, or undefined if it may be proposed. */
   confChangeRefusal(state: ConfChangeState): string | undefined
   /** D1: a leader counts its own entries only when its own disk has them. */
   countsOwnEntriesAtOnce(): boolean

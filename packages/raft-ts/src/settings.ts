@@ -3,12 +3,15 @@ import type { Rules } from './rules.ts'
 import type { TraceEvent } from './trace.ts'
 import type { LogIndex, NodeId } from './types.ts'
 
-/** How a node behaves. Everything but `id` and `random` has a default. */
+/** The options of a Raft node. All except `id` and `random` have a default. */
 export interface RaftOptions {
   readonly id: NodeId
   /** Source of election jitter; seeded in tests. */
   readonly random: Prng
-  /** Ticks without a leader before an election; each node adds up to as many at random. Must exceed `heartbeatTicks`. */
+  /**
+   * The minimum election timeout in ticks. Each node randomizes it up to twice this value. It must exceed
+   * `heartbeatTicks`.
+   */
   readonly electionTicks?: number
   /** Ticks between heartbeats. */
   readonly heartbeatTicks?: number
@@ -16,26 +19,28 @@ export interface RaftOptions {
   readonly preVote?: boolean
   /** A leader that does not reach a quorum steps down; nodes that have a leader refuse votes (rules E5, E6). */
   readonly checkQuorum?: boolean
-  /** Bytes of entries in one append message. */
+  /** The maximum size of the entries in one append message. */
   readonly maxMessageBytes?: number
-  /** Bytes of committed entries in one Ready: keeps the event loop alive while a long log is replayed. */
+  /**
+   * The maximum size of the committed entries in one Ready. It keeps the event loop responsive during a long replay.
+   */
   readonly maxApplyBytes?: number
-  /** Payload bytes a leader takes before they are committed; further proposals are dropped (rule F2). */
+  /** The maximum uncommitted payload bytes on the leader. Further proposals are dropped (rule F2). */
   readonly maxUncommittedBytes?: number
   /** The maximum number of append messages in flight to one follower. */
   readonly maxInflightMessages?: number
   /** The maximum payload bytes in flight to one follower. */
   readonly maxInflightBytes?: number
-  /** Reads that wait for a confirmed leadership; further ones are dropped. */
+  /** The maximum number of reads that wait for the leadership to be confirmed. Further ones are dropped. */
   readonly maxPendingReads?: number
   /**
    * Lets a follower forward proposals to the leader. Off by default, so the proposer knows that its proposal was
    * dropped.
    */
   readonly forwardProposals?: boolean
-  /** A leader that is no longer a voter steps down once that is applied (rule C8). */
+  /** Makes the leader step down when it applies its own removal or demotion (rule C8). */
   readonly stepDownOnRemoval?: boolean
-  /** Refuse changes that must wait for another (rule C5). Off only for conformance scripts. */
+  /** Rejects a membership change while another is pending (rule C5). It is disabled only for conformance scripts. */
   readonly validateConfChanges?: boolean
   /**
    * The driver writes and applies asynchronously: a Ready carries `MsgStorageAppend` and `MsgStorageApply` messages
@@ -43,8 +48,8 @@ export interface RaftOptions {
    */
   readonly asyncStorageWrites?: boolean
   /**
-   * How reads are made linearizable: `safe` asks a quorum for every round of reads; `leaseBased` trusts that clocks run
-   * alike and answers at once as long as check-quorum has not failed. The second is for conformance scripts.
+   * How reads are made linearizable. `safe` confirms each round of reads with a quorum. `leaseBased` assumes bounded
+   * clock drift, and responds immediately unless check-quorum has failed. It is meant only for conformance scripts.
    */
   readonly readOnly?: 'safe' | 'leaseBased'
   /** Lets reads share a round until its heartbeats are sent (rule R2). */
@@ -59,7 +64,7 @@ export interface RaftOptions {
   readonly applied?: LogIndex
   /** Gets internal events, for logs, metrics and invariant checkers. Must not throw and must not call the node. */
   readonly trace?: (event: TraceEvent) => void
-  /** The protocol's decisions, replaceable one by one to prove that tests notice. Never set this outside of tests. */
+  /** Replaces individual safety rules, to prove that tests detect the resulting bugs. Never set this outside tests. */
   readonly rules?: Rules
 }
 
@@ -110,7 +115,7 @@ export const ETCD_OPTIONS: Partial<RaftOptions> = {
 /**
  * Fills in the defaults.
  *
- * @throws {WaiterError} `RAFT_BAD_OPTIONS` naming the option that cannot work
+ * @throws {WaiterError} `RAFT_BAD_OPTIONS` with the name of the invalid option
  */
 export function resolveSettings(options: RaftOptions): Settings {
   const { rules: _rules, trace: _trace, applied: _applied, ...given } = options

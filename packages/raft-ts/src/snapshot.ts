@@ -30,7 +30,7 @@ function restore(machine: Machine, snapshot: Snapshot): boolean {
     machine.becomeFollower(machine.term + 1, NONE)
     return false
   }
-  // Reject a snapshot that excludes this node, or it would lose a configuration that relies on it.
+  // Ignore a snapshot whose configuration does not include this node, because installing it would remove the node.
   if (!isMember(snapshot.conf, machine.id)) return false
   if (log.matches(snapshot)) {
     // The log already has all these entries, so only the commit index advances.

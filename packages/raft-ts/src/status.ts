@@ -16,7 +16,7 @@ export interface ProgressStatus {
   readonly isInflightFull: boolean
 }
 
-/** A node as seen from outside. */
+/** The observable state of a node. */
 export interface Status {
   readonly id: NodeId
   readonly role: Role
@@ -32,7 +32,7 @@ export interface Status {
   /** The current randomized election timeout, in ticks. */
   readonly randomizedElectionTicks: number
   readonly uncommittedBytes: number
-  /** By member, sorted; empty unless this node leads. */
+  /** The progress of each member, sorted by id. Empty unless this node is the leader. */
   readonly progress: readonly ProgressStatus[]
 }
 

@@ -27,7 +27,7 @@ import { onSnapshot, onSnapshotStatus } from './snapshot.ts'
 import { followerOnTransfer, leaderOnTransfer } from './transfer.ts'
 import { NO_DATA, NONE } from './types.ts'
 
-/** The immediate answer of a step. Undefined for messages that are not requests. */
+/** The immediate result of a step. Undefined for messages that are not requests. */
 export type StepAnswer = ProposeOutcome | ReadOutcome | undefined
 
 /** Processes one message: first its term, then its content. */
@@ -55,7 +55,7 @@ export function step(machine: Machine, message: Message): StepAnswer {
   }
 }
 
-/** One tick of the clock. */
+/** Advances the node's logical clock by one tick. */
 export function tick(machine: Machine): void {
   if (machine.role === 'leader') tickLeader(machine)
   else tickElection(machine, () => step(machine, { type: 'MsgHup', from: machine.id, to: machine.id, term: 0 }))
@@ -78,7 +78,7 @@ function tickLeader(machine: Machine): void {
   broadcastHeartbeat(machine)
 }
 
-// Adopts a newer term, answers or drops an older one. True when the message is to be handled in the present term.
+// Adopts a newer term, or handles a message from an older term. Returns true if the message needs further processing.
 function isTermSettled(machine: Machine, message: Message): boolean {
   if (message.term > machine.term) return isNewerTermSettled(machine, message)
   if (message.term < machine.term) {
@@ -114,8 +114,8 @@ function onOlderTerm(machine: Machine, message: Message): void {
   } else if (message.type === 'MsgPreVote') {
     machine.send({ type: 'MsgPreVoteResp', to: message.from, reject: true, ...tellCommit(machine) })
   } else if (message.type === 'MsgStorageAppendResp') {
-    // This response is from an earlier term. Its entries may since have been replaced and then restored with the same
-    // ids. The rest of it is still valid.
+    // This storage response is from an earlier term. Its entries may have been overwritten since, so only its snapshot
+    // and commit index are used.
     onStateStored(machine, message)
   }
 }
@@ -189,14 +189,14 @@ function stepFollower(machine: Machine, message: Message): StepAnswer {
       followerOnTransfer(machine, message)
       return undefined
     case 'MsgForgetLeader':
-      // A leader that may answer reads by a lease must not be replaced before the lease ends.
+      // With lease-based reads, the leader must not be replaced before its lease ends.
       if (machine.settings.readOnly === 'safe') machine.leader = NONE
       return undefined
     case 'MsgGone':
       onGone(machine, message)
       return undefined
     case 'MsgTimeoutNow':
-      // No pre-vote: the leader itself wants this election.
+      // Skip the pre-vote, because the leader itself requested this election.
       startElection(machine, 'transfer')
       return undefined
     case 'MsgReadIndexResp':

@@ -19,12 +19,14 @@ export class Tracker {
     this.#limits = limits
   }
 
-  /** All members, sorted: the order of every broadcast. */
+  /** The ids of all members, sorted. Broadcasts use this order. */
   get ids(): readonly NodeId[] {
     return this.#ids
   }
 
-  /** Switches to a new configuration. New members start one entry back, so that the first probe is cheap to answer. */
+  /**
+   * Switches to a new configuration. A new member's `next` starts at the last entry, which keeps the first probe cheap.
+   */
   switchTo(conf: ConfState, lastIndex: LogIndex): void {
     this.conf = conf
     const learners = new Set(conf.learners)
@@ -48,12 +50,12 @@ export class Tracker {
     }
   }
 
-  /** The first vote of a member counts; later ones are ignored. */
+  /** Records a vote. Only the first vote of each member counts. */
   recordVote(id: NodeId, isGranted: boolean): void {
     if (!this.votes.has(id)) this.votes.set(id, isGranted)
   }
 
-  /** The members that were active since the last check; learners do not count. */
+  /** Returns, for each voter, whether it has been active since the last quorum check. */
   activeVoters(): ReadonlyMap<NodeId, boolean> {
     const active = new Map<NodeId, boolean>()
     for (const [id, progress] of this.progressById) {
@@ -62,7 +64,7 @@ export class Tracker {
     return active
   }
 
-  /** True when `self` is the only voter: it decides alone. */
+  /** Whether `self` is the only voter, and so forms a quorum alone. */
   isSingleton(self: NodeId): boolean {
     return this.conf.voters.length === 1 && this.conf.votersOutgoing.length === 0 && this.conf.voters[0] === self
   }

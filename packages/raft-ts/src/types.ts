@@ -5,7 +5,7 @@ import type { Brand, Term } from '@waiter/base'
  * node.
  */
 export type NodeId = Brand<number, 'NodeId'>
-/** Position in the log, from 1. A safe integer; 0 stands before the first entry. */
+/** A position in the log, as a safe integer. The first entry has index 1, and 0 means "before the first entry". */
 export type LogIndex = Brand<number, 'LogIndex'>
 
 /** The target of `MsgStorageAppend` when storage is asynchronous. No member has this id. */
@@ -28,7 +28,7 @@ export interface NormalEntry extends EntryId {
   readonly data: Uint8Array
 }
 
-/** An entry that changes who is a member, once it is applied (rule C1). */
+/** A membership change entry. It takes effect when it is applied (rule C1). */
 export interface ConfChangeEntry extends EntryId {
   readonly kind: 'confChange'
   readonly change: ConfChange
@@ -37,7 +37,7 @@ export interface ConfChangeEntry extends EntryId {
 /** One record of the replicated log. Immutable. */
 export type Entry = NormalEntry | ConfChangeEntry
 
-/** An entry before the leader gave it a place in the log. */
+/** A proposed entry, which has no index or term yet. */
 export type ProposedEntry =
   | { readonly kind: 'normal'; readonly data: Uint8Array }
   | { readonly kind: 'confChange'; readonly change: ConfChange }
@@ -48,8 +48,8 @@ export interface HardState {
   /** The candidate that this node voted for in `term`. 0 if none. */
   readonly vote: NodeId
   /**
-   * Durable before a membership change that it covers is applied. Otherwise it may be persisted lazily: it saves replay
-   * (rule D6).
+   * The commit index. It must be durable before a membership change that it covers is applied. Otherwise it may be
+   * persisted lazily, because it only speeds up recovery (rule D6).
    */
   readonly commit: LogIndex
 }
@@ -74,7 +74,7 @@ export interface ConfState {
   readonly learners: readonly NodeId[]
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
   readonly learnersNext: readonly NodeId[]
-  /** The leader leaves the joint configuration by itself once it is applied. */
+  /** Whether the leader leaves the joint configuration automatically once it is applied. */
   readonly autoLeave: boolean
 }
 
@@ -85,14 +85,14 @@ export interface ConfChangeSingle {
 }
 
 /**
- * A membership change. One single change with `auto` is applied at once; more of them, or another transition, pass
- * through a joint configuration. No changes at all leave the joint configuration.
+ * A membership change. A single change with the transition `auto` is applied directly. Several changes, or another
+ * transition, use a joint configuration. An empty list of changes leaves the joint configuration.
  */
 export interface ConfChange {
   readonly changes: readonly ConfChangeSingle[]
   /** `auto`: joint only when needed, left automatically; `implicit`: joint, left automatically; `explicit`: joint, left by request. */
   readonly transition: 'auto' | 'implicit' | 'explicit'
-  /** Opaque to Raft: an address book entry, for example. */
+  /** Application data that Raft does not interpret, such as the address of a new member. */
   readonly context: Uint8Array
   /**
    * The configuration before the change, as the proposing leader knew it. A new member that replays the log from the
@@ -110,7 +110,7 @@ export interface ConfChange {
 /** The state machine as of one index, with the configuration as of that index. */
 export interface Snapshot extends EntryId {
   readonly conf: ConfState
-  /** Opaque to Raft; a driver that streams snapshots may keep only a handle here. */
+  /** The snapshot's content, which Raft does not interpret. A driver that streams snapshots may store only a handle. */
   readonly data: Uint8Array
 }
 
@@ -124,5 +124,5 @@ export const EMPTY_CONF: ConfState = {
 }
 /** The hard state of a node that has never run. */
 export const EMPTY_HARD_STATE: HardState = { term: 0, vote: NONE, commit: 0 }
-/** No bytes. */
+/** An empty byte array. */
 export const NO_DATA: Uint8Array = new Uint8Array(0)

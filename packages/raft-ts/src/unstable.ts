@@ -3,8 +3,8 @@ import { sliceLimited } from './entry-size.ts'
 import type { Entry, EntryId, LogIndex, Snapshot } from './types.ts'
 
 /**
- * The part of the log that is not yet durable: entries from `offset` on, and perhaps a snapshot received. Everything
- * below `offsetInProgress` has been handed to the disk and is being written.
+ * The part of the log that is not yet durable: the entries from `offset` on, and possibly a received snapshot. Entries
+ * below `offsetInProgress` are being written.
  */
 export class Unstable {
   snapshot: Snapshot | undefined
@@ -33,7 +33,7 @@ export class Unstable {
     return this.entries.slice(this.offsetInProgress - this.offset)
   }
 
-  /** The snapshot, unless it is being written already. */
+  /** Returns the snapshot, unless it is already being written. */
   nextSnapshot(): Snapshot | undefined {
     return this.isSnapshotInProgress ? undefined : this.snapshot
   }
@@ -44,7 +44,10 @@ export class Unstable {
     if (this.snapshot !== undefined) this.isSnapshotInProgress = true
   }
 
-  /** Forgets entries up to `id`, which are durable now. `isCurrent` has compared the terms (rule D5). */
+  /**
+   * Drops the entries up to `id`, which are now durable. Does nothing unless `isCurrent`, which means that the terms
+   * match (rule D5).
+   */
   stableTo(id: EntryId, isCurrent: boolean): void {
     if (!isCurrent) return
     this.entries = this.entries.slice(id.index + 1 - this.offset)

@@ -8,7 +8,7 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 const INITIAL_BYTES = 128
 
-/** Text as UTF-8. */
+/** Encodes text as UTF-8. */
 export function encodeText(text: string): Uint8Array {
   return encoder.encode(text)
 }
@@ -66,14 +66,14 @@ export class ByteWriter {
   #reserve(bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#buffer.length) return
-    // A long value is often the last one. It then fits exactly, and `finish` needs no copy.
+    // Grow to at least the exact size. A long value is often the last one, and then `finish` needs no copy.
     const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2))
     larger.set(this.#buffer.subarray(0, this.#length))
     this.#buffer = larger
   }
 }
 
-/** The error for bytes that cannot be decoded. Its message names the place. */
+/** The error for bytes that cannot be decoded. Its message includes the offset. */
 export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes'
 }
@@ -81,7 +81,7 @@ export class MalformedBytes extends Error {
 /** The error for truncated input, which more bytes may complete. */
 export class BytesCutOff extends MalformedBytes {}
 
-/** Reads what a `ByteWriter` wrote; never past the end. */
+/** Reads the output of a `ByteWriter`, with bounds checks. */
 export class ByteReader {
   readonly #bytes: Uint8Array
   #at = 0
@@ -99,7 +99,7 @@ export class ByteReader {
     return this.#at
   }
 
-  /** @throws {MalformedBytes} when the number is cut off or beyond the safe integers */
+  /** @throws {MalformedBytes} if the number is truncated or is not a safe integer */
   varint(): number {
     let value = 0
     let unit = 1
@@ -113,7 +113,7 @@ export class ByteReader {
     }
   }
 
-  /** @throws {MalformedBytes} when fewer bytes are left than announced */
+  /** @throws {MalformedBytes} if fewer bytes remain than the length prefix declares */
   bytes(): Uint8Array {
     const length = this.varint()
     const end = this.#at + length
@@ -123,7 +123,7 @@ export class ByteReader {
     return bytes
   }
 
-  /** @throws {MalformedBytes} when it is not UTF-8 */
+  /** @throws {MalformedBytes} if the text is not valid UTF-8 */
   text(): string {
     const bytes = this.bytes()
     try {

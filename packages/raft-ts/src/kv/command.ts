@@ -1,14 +1,14 @@
 import type { LogIndex } from '../types.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts'
 
-/** Names a client session: the log index of the command that opened it, so it never repeats. 0: no session. */
+/** The id of a client session: the log index of the command that opened it, so it is unique. 0 means no session. */
 export type SessionId = LogIndex
 
 /** The commands of the replicated map. */
 export type KeyValueCommand =
-  /** Opens a session. May be retried; a session opened twice and used once is evicted like any unused one. */
+  /** Opens a session. It is safe to retry, because a duplicate session is eventually evicted as unused. */
   | { readonly kind: 'openSession' }
-  /** Ends a session and forgets its results. */
+  /** Closes a session and discards its cached results. */
   | { readonly kind: 'closeSession'; readonly session: SessionId }
   | WriteCommand
   | WriteAllCommand
@@ -18,10 +18,10 @@ export interface WriteCommand extends SessionCommand, KeyWrite {
   readonly kind: 'write'
 }
 
-/** Writes or deletes several keys: all, or none when any has another version than expected (rule K10). */
+/** Writes or deletes several keys atomically. Nothing changes if any key has an unexpected version (rule K10). */
 export interface WriteAllCommand extends SessionCommand {
   readonly kind: 'writeAll'
-  /** At least one; each key once. */
+  /** One or more writes, each to a different key. */
   readonly writes: readonly KeyWrite[]
 }
 
@@ -29,9 +29,9 @@ export interface WriteAllCommand extends SessionCommand {
 interface SessionCommand {
   /** The session, or 0 for none. A command without a session could be applied twice, so it must not be retried. */
   readonly session: SessionId
-  /** Unique in its session. A retry repeats it. */
+  /** The command's sequence number, unique within its session. A retry uses the same number. */
   readonly sequence: number
-  /** No command of this session below this sequence will be retried: its results may be forgotten. */
+  /** The lowest sequence number that the client may still retry. Results of earlier commands can be discarded. */
   readonly firstPending: number
 }
 
@@ -51,7 +51,7 @@ const WRITE_ALL = 4
 const HAS_EXPECTED = 1
 const HAS_VALUE = 2
 
-/** A command as log entry data. */
+/** Encodes a command as the data of a log entry. */
 export function encodeCommand(command: KeyValueCommand): Uint8Array {
   const writer = new ByteWriter()
   if (command.kind === 'openSession') return writer.varint(OPEN).finish()
@@ -82,9 +82,9 @@ function decodeWrite(reader: ByteReader): KeyWrite {
 }
 
 /**
- * Reads what `encodeCommand` wrote.
+ * Decodes the output of `encodeCommand`.
  *
- * @throws {MalformedBytes} for anything else
+ * @throws {MalformedBytes} if the data is not a valid command
  */
 export function decodeCommand(data: Uint8Array): KeyValueCommand {
   const reader = new ByteReader(data)

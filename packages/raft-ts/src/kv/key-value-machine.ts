@@ -6,7 +6,7 @@ import { type ChangesSince, type KeyValueChange, RecentChanges } from './recent-
 import { type RememberedResult, type SessionFault, SessionTable } from './session-table.ts'
 import { type DecodedState, encodeEntries, SNAPSHOT_FORMAT, SnapshotDecoder } from './state-codec.ts'
 
-/** A value with the version of the write that made it. */
+/** A key and its value, with the version of the last write. */
 export interface KeyValueEntry {
   readonly key: string
   readonly value: string
@@ -18,13 +18,13 @@ export type KeyValueResult =
   | { readonly kind: 'opened'; readonly session: SessionId }
   | { readonly kind: 'closed' }
   | { readonly kind: 'written'; readonly version: number }
-  /** The key had another version; nothing was changed. */
+  /** The key's version differed from the expected one, so nothing was changed. */
   | { readonly kind: 'conflict'; readonly current: KeyValueEntry | undefined }
   | { readonly kind: 'refused'; readonly reason: SessionFault }
-  /** The empty entry of a new leader. */
+  /** The result of a new leader's no-op entry. */
   | { readonly kind: 'nothing' }
 
-/** A result with the change it made, if any. */
+/** The result of a command, and the change that it made, if any. */
 export interface Applied {
   readonly result: KeyValueResult
   readonly change: KeyValueChange | undefined
@@ -36,7 +36,7 @@ export interface Applied {
 export interface KeyValueLimits {
   readonly maxSessions: number
   readonly maxResultsPerSession: number
-  /** Changes kept for watchers that are behind. */
+  /** The number of recent changes kept for lagging watchers. */
   readonly maxRecentChanges: number
 }
 
@@ -54,9 +54,9 @@ export interface KeyValueOptions {
 }
 
 /**
- * The replicated map: keys to texts, each with the version of its last write (rules K1–K9). Deterministic: nodes that
- * apply the same entries hold the same state. The applied index is part of the state, so that one atomic write (or one
- * snapshot) stores both; an entry that is applied already is skipped.
+ * The replicated key-value map. Each key has a string value and the version of its last write (rules K1–K9). Nodes that
+ * apply the same entries reach the same state. The applied index is part of the state, so one atomic write or snapshot
+ * stores both. Entries that are already applied are skipped.
  */
 export class KeyValueMachine {
   readonly #limits: KeyValueLimits
@@ -77,12 +77,12 @@ export class KeyValueMachine {
     this.#changes = new RecentChanges(this.#limits.maxRecentChanges, 0)
   }
 
-  /** The last log index this state contains. */
+  /** The index of the last applied log entry. */
   get applied(): LogIndex {
     return this.#applied
   }
 
-  /** Grows by one with every write; never reused. */
+  /** The version of the map. It increases by one with every write. */
   get version(): number {
     return this.#version
   }
@@ -117,12 +117,12 @@ export class KeyValueMachine {
     return found
   }
 
-  /** Returns at most `limit` changes below a prefix after `version`, for a watcher. */
+  /** Returns at most `limit` changes after `version` to keys that start with `prefix`. */
   changesSince(version: number, options: { readonly prefix: string; readonly limit: number }): ChangesSince {
     return this.#changes.since(version, { ...options, now: this.#version })
   }
 
-  /** Applies the entry at `index`; undefined when this state contains it already. Entries come without gaps. */
+  /** Applies the entry at `index`, or returns undefined if it is already applied. Entries must be consecutive. */
   apply(index: LogIndex, data: Uint8Array): Applied | undefined {
     if (index <= this.#applied) return undefined
     assert(index === this.#applied + 1, `entry ${index} applied after ${this.#applied}`)
@@ -152,7 +152,7 @@ export class KeyValueMachine {
     this.#changes = new RecentChanges(this.#limits.maxRecentChanges, version)
   }
 
-  /** The whole state as bytes (rule K8). */
+  /** Encodes the whole state (rule K8). */
   encode(): Uint8Array {
     const writer = new ByteWriter(4096)
     for (const piece of this.capture()) writer.raw(piece)

@@ -29,7 +29,7 @@ export class RecentChanges {
     this.#changes = this.#changes.slice(-this.#maxChanges)
   }
 
-  /** Changes after `version` below a prefix, oldest first, at most `limit`. */
+  /** Returns at most `limit` changes after `version` to keys that start with `prefix`, oldest first. */
   since(
     version: number,
     options: { readonly prefix: string; readonly limit: number; readonly now: number },

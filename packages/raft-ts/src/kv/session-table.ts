@@ -14,7 +14,7 @@ interface Session {
   readonly results: Map<number, RememberedResult>
 }
 
-/** A session's decision on a command: apply it, repeat the earlier result, or report that the result is forgotten. */
+/** The result of deduplicating a command: apply it, return the cached result, or refuse it. */
 export type Admission =
   | { readonly kind: 'apply' }
   | RememberedResult
@@ -30,8 +30,9 @@ export type SessionFault =
   | 'tooManyPending'
 
 /**
- * Remembers the results of recent writes per client, so that a retry is answered instead of applied again (rules K3–K5).
- * Part of the replicated state: bounded by counts that must be equal on all nodes, evicting the least recently used.
+ * Caches the results of each client's recent writes, so that a retry is not applied twice (rules K3–K5). The table is
+ * part of the replicated state, so its limits must be equal on all nodes. The least recently used session is evicted
+ * first.
  */
 export class SessionTable {
   readonly #maxSessions: number

@@ -10,7 +10,7 @@ export interface SnapshotChunk {
   readonly totalBytes: number
 }
 
-/** Cuts an encoded state into pieces of at most `maxChunkBytes`; at least one, so that an empty state arrives too. */
+/** Splits an encoded state into chunks of at most `maxChunkBytes`. An empty state yields one empty chunk. */
 export function* cutSnapshot(bytes: Uint8Array, maxChunkBytes: number): Generator<SnapshotChunk> {
   let offset = 0
   do {

@@ -5,7 +5,7 @@ import type { KeyValueEntry } from './key-value-machine.ts'
 import type { SessionTable } from './session-table.ts'
 
 /*
- * The replicated map as bytes: format, applied index, version, digest, number of entries, the entries, the sessions.
+ * The encoding of the replicated map: format number, applied index, version, digest, entry count, entries, sessions.
  */
 
 /** The format number at the start of an encoded state. */
@@ -73,7 +73,7 @@ export class SnapshotDecoder {
     this.#rest = bytes.subarray(understood)
   }
 
-  /** @throws {MalformedBytes} when something is missing */
+  /** @throws {MalformedBytes} if the input is incomplete */
   finish(): DecodedState {
     const reader = new ByteReader(this.#rest)
     if (this.#head === undefined || this.#entriesLeft > 0) {

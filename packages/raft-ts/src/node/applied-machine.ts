@@ -18,7 +18,6 @@ import type { LogStorage } from './log-storage.ts'
 import type { RaftNodeLimits } from './raft-node-options.ts'
 import type { StateMachine } from './state-machine.ts'
 
-/** The options of an applied machine. */
 export interface AppliedMachineOptions<R> {
   readonly storage: LogStorage
   readonly machine: StateMachine<R>
@@ -74,7 +73,8 @@ export class AppliedMachine<R> {
   }
 
   /**
-   * Gives all initial members the same state at index 1. A later member learns the initial members from that snapshot.
+   * Bootstraps a new group with an identical snapshot at index 1 on each initial member. Members that join later learn
+   * the initial configuration from that snapshot.
    */
   async bootstrap(members: readonly NodeId[] | undefined, term: number): Promise<void> {
     const { storage, machine } = this.#options
@@ -99,7 +99,7 @@ export class AppliedMachine<R> {
     } else if (snapshot !== undefined) await this.#restore(snapshot)
   }
 
-  /** Replaces everything by a snapshot that has been received. */
+  /** Replaces the state machine's state with a received snapshot. */
   async install(snapshot: Snapshot): Promise<void> {
     await this.#restore(snapshot)
     this.#sinceSnapshot = { entries: 0, bytes: 0 }
@@ -165,8 +165,9 @@ export class AppliedMachine<R> {
   }
 
   /**
-   * Entries kept before a snapshot let a slightly lagging follower catch up without it. They cost memory, so their
-   * bytes are limited too: to the log between two snapshots of a small state, or to a share of a large state.
+   * Returns the last index to compact. Entries kept before the snapshot let a slightly lagging follower catch up
+   * without it. They cost memory, so their size is limited to `snapshotEveryBytes` or a share of the snapshot's size,
+   * whichever is larger.
    */
   #lastToForget(snapshotIndex: LogIndex): LogIndex {
     const { storage, limits } = this.#options

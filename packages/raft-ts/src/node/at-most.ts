@@ -4,7 +4,7 @@
  */
 export async function atMost(work: Promise<unknown>, timeoutMs: number): Promise<void> {
   const { promise: passed, resolve } = Promise.withResolvers<void>()
-  // A disk that hangs must not keep a process from ending.
+  // The timeout keeps a hung disk from blocking the process's exit.
   const timer = setTimeout(resolve, timeoutMs)
   const done = work.then(
     () => undefined,

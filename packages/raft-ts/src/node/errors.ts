@@ -11,9 +11,7 @@ export type RaftNodeErrorCode =
   | 'RAFT_LOG_FAILED'
   /** This node is not the leader. The request had no effect. */
   | 'RAFT_NOT_LEADER'
-  /**
-   * The request had no effect: a limit is reached, leadership is being handed over, or a membership change must wait.
-   */
+  /** The request had no effect, because of a limit, a leadership transfer or a pending membership change. */
   | 'RAFT_DROPPED'
   /** Another leader's entry replaced the proposal, so it was not committed. */
   | 'RAFT_OVERWRITTEN'
@@ -27,7 +25,7 @@ export type RaftNodeErrorCode =
   | 'RAFT_BAD_OPTIONS'
   /** The proposal is too large, is unknown to the state machine, or is an impossible membership change. */
   | 'RAFT_BAD_PROPOSAL'
-  /** The peer sent something that is not this protocol. */
+  /** The peer violated the protocol. */
   | 'RAFT_BAD_PEER'
   /** A snapshot could not be sent, received or restored. */
   | 'RAFT_SNAPSHOT_FAILED'
@@ -60,7 +58,7 @@ export class RaftNodeError extends WaiterError {
   }
 }
 
-/** The error for corrupt durable data. It names the place and the operator's options. */
+/** Creates the error for a corrupt log. It names the file and offset, and explains how to recover. */
 export function logCorrupt(where: { readonly file: string; readonly offset: number }, what: string): RaftNodeError {
   return new RaftNodeError(
     `${where.file} is damaged at byte ${where.offset}: ${what} This node has stopped, since it could break promises ` +
@@ -70,7 +68,7 @@ export function logCorrupt(where: { readonly file: string; readonly offset: numb
   )
 }
 
-/** The log is intact, but only a later release can read it. Its code is that of every unreadable log. */
+/** Creates the error for a log that a newer release wrote. It has the same code as other unreadable logs. */
 export function logTooNew(file: string, format: number): RaftNodeError {
   return new RaftNodeError(`${file} has format ${format}: a newer release wrote it. Run that release.`, {
     code: 'RAFT_LOG_CORRUPT',
@@ -78,7 +76,7 @@ export function logTooNew(file: string, format: number): RaftNodeError {
   })
 }
 
-/** The error for a directory that is in use. Two processes with one directory could vote twice. */
+/** Creates the error for a log directory that is locked. Two processes that share a directory could vote twice. */
 export function logInUse(directory: string, by: string | undefined): RaftNodeError {
   return new RaftNodeError(
     `The raft log in ${directory} is in use by ${by ?? 'another process'}. Two nodes on one directory would break each ` +
@@ -94,7 +92,7 @@ export function tooManyRequests(count: number): RaftNodeError {
   return new RaftNodeError(message, { code: 'RAFT_DROPPED' })
 }
 
-/** The error for a proposal that is never valid. */
+/** Creates the error for an invalid proposal, which must not be retried. */
 export function badProposal(what: string): RaftNodeError {
   return new RaftNodeError(`The proposal was refused: ${what}`, { code: 'RAFT_BAD_PROPOSAL' })
 }

@@ -23,7 +23,7 @@ export type RaftNodeEvent =
   | { readonly kind: 'failed'; readonly error: RaftNodeError }
   | { readonly kind: 'stopped' }
 
-/** Counters since the node started; they only grow. Times are in ticks or milliseconds as named. */
+/** Monotonic counters since the node started. */
 export interface RaftNodeMetrics {
   ticks: number
   proposals: number
@@ -39,7 +39,7 @@ export interface RaftNodeMetrics {
   messagesSent: number
   messagesReceived: number
   peersUnreachable: number
-  /** How often a peer was reported as ended. */
+  /** How often a peer's process was reported to have exited. */
   peersGone: number
   campaigns: number
   leaderChanges: number
@@ -50,7 +50,7 @@ export interface RaftNodeMetrics {
   snapshotsFailed: number
 }
 
-/** All counters at zero. */
+/** Creates the metrics with all counters at zero. */
 export function createMetrics(): RaftNodeMetrics {
   return {
     ticks: 0,

@@ -1,8 +1,8 @@
 /**
  * # raft-ts/node
  *
- * Runs the core of raft-ts on Node: a loop that carries out every `Ready` in order, a write-ahead log, a transport over
- * TCP, snapshots that are streamed, requests as promises.
+ * Runs the raft-ts core on Node. It provides the `Ready` loop, a write-ahead log, a TCP transport, streamed snapshots
+ * and a promise-based API.
  *
  * ```
  *   propose, read ─▶ queue ─┐                      ┌─▶ Transport ─▶ peers
@@ -10,19 +10,19 @@
  *   Ticker ─────────────────┘                      └─▶ StateMachine ─▶ results
  * ```
  *
- * ## What it promises
+ * ## Guarantees
  * - A proposal resolves when it is durable on a quorum and applied here. If it fails, the error says whether it may
  *   still be committed (`RaftNodeError.outcome`).
  * - Votes and acknowledgements are sent only after their state is synced. A failed sync stops the node, and is never
  *   retried on the same file (rule D8).
- * - A torn last write is cut off at the next start, with a line in the log. Damage in what was durable stops the node
- *   with a message that names file and byte and says how to fix it.
- * - Every queue is bounded, every promise settles: by its result, its deadline, its signal or the node's end.
+ * - A torn last write is truncated at the next start, with a warning. Corruption of durable data stops the node with an
+ *   error that names the file and offset and says how to fix it.
+ * - Every queue is bounded. Every promise settles: with its result, at its deadline, on abort, or when the node stops.
  *
- * ## What it requires
+ * ## Requirements
  * - A directory that belongs to one node alone, on a disk whose fsync is reliable.
- * - A state machine that is deterministic and answers at once. One that keeps its own files stores its applied index in
- *   the same atomic write as its data (rule D6).
+ * - A state machine that is deterministic and synchronous. One that keeps its own files stores its applied index in the
+ *   same atomic write as its data (rule D6).
  * - A responsive event loop: a process that is busy for an election time-out loses leadership. Keep raft in a process
  *   (or worker) of its own, apart from heavy work.
  *

@@ -2,7 +2,7 @@ import type { ConfState, Entry, EntryId, HardState, LogIndex, LogReader } from '
 
 /** Identifies a snapshot, without its content. */
 export interface SnapshotId extends EntryId {
-  /** The members as of that entry. */
+  /** The configuration as of the snapshot's last entry. */
   readonly conf: ConfState
 }
 
@@ -11,12 +11,12 @@ export interface LogBatch {
   readonly hardState: HardState | undefined
   /** A completely received snapshot that replaces the log (rule D4). Its content is already stored. */
   readonly snapshot: SnapshotId | undefined
-  /** Writing entry i discards what was at i and after (rule D3). */
+  /** The entries to append. Existing entries at or after the first index are discarded (rule D3). */
   readonly entries: readonly Entry[]
 }
 
 /**
- * The durable storage of a node: hard state, entries and snapshots. One owner at a time.
+ * The durable storage of a node: hard state, entries and snapshots. It must not be shared.
  *
  * After any rejected call the storage is in an unknown state: every later call is rejected with the same error, nothing
  * is retried, and the node must end (rule D8). `createLogStorageContract` in the tests says what each implementation
@@ -27,7 +27,7 @@ export interface LogStorage {
   readonly reader: LogReader
   /** The newest snapshot; undefined when there has never been one. */
   readonly snapshot: SnapshotId | undefined
-  /** Resolves when all of it is durable. Calls may overlap: they are written in call order and may share one sync. */
+  /** Writes a batch and resolves when it is durable. Overlapping calls are written in order and may share one sync. */
   write(batch: LogBatch): Promise<void>
   /**
    * Records a commit index without a sync, so a crash may lose it. The next batch includes it again. A failure is
@@ -46,7 +46,7 @@ export interface LogStorage {
   close(): Promise<void>
 }
 
-/** Takes a snapshot's bytes in order. */
+/** Receives a snapshot's bytes in order. */
 export interface SnapshotSink {
   write(bytes: Uint8Array): Promise<void>
   /** Resolves when everything written is durable. */
@@ -55,11 +55,11 @@ export interface SnapshotSink {
   abort(): Promise<void>
 }
 
-/** Gives a snapshot's bytes in order. */
+/** Reads a snapshot's bytes in order. */
 export interface SnapshotSource {
   readonly id: SnapshotId
   readonly totalBytes: number
-  /** @throws {RaftNodeError} `RAFT_LOG_CORRUPT` when a piece is not what was written */
+  /** @throws {RaftNodeError} `RAFT_LOG_CORRUPT` if a chunk is corrupt */
   chunks(): AsyncIterable<Uint8Array>
   close(): Promise<void>
 }

@@ -2,7 +2,6 @@ import type { HardState, Ready } from '../index.ts'
 import type { RaftNodeEvent, RaftNodeMetrics } from './events.ts'
 import type { LogStorage } from './log-storage.ts'
 
-/** The options of a log writer. */
 export interface LogWriterOptions {
   readonly storage: LogStorage
   readonly metrics: RaftNodeMetrics

@@ -82,7 +82,7 @@ export class MemoryDisk {
   }
 }
 
-/** The storage port over a `MemoryDisk`: durable as soon as the present turn of the event loop has ended. */
+/** A `LogStorage` backed by a `MemoryDisk`. Writes become durable at the end of the current event loop turn. */
 export class MemoryLogStorage implements LogStorage {
   readonly #disk: MemoryDisk
   readonly #mirror: LogMirror

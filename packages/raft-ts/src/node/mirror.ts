@@ -47,7 +47,7 @@ export class LogMirror {
     return this.#log.lastIndex()
   }
 
-  /** A batch has become durable. */
+  /** Applies a batch that has become durable. */
   apply({ hardState, snapshot, entries }: LogBatch): void {
     if (snapshot !== undefined) {
       this.#log.restore(withoutData(snapshot))
@@ -62,10 +62,10 @@ export class LogMirror {
     this.#log.setHardState(hardState)
   }
 
-  /** A snapshot of this node's own state has become durable. */
+  /** Records that a snapshot of this node's own state has become durable. */
   saved(id: SnapshotId): void {
     if (this.#snapshot !== undefined && id.index <= this.#snapshot.index) return
-    // The first snapshot of a group comes before any entry.
+    // The bootstrap snapshot of a new group precedes all entries.
     if (this.lastIndex === 0) this.#log.restore(withoutData(id))
     else this.#log.saveSnapshot(id.index, id.conf, NO_DATA)
     this.#snapshot = id

@@ -21,10 +21,10 @@ interface Queued<R> {
 
 /** Limits on the pending proposals of one node. */
 export interface ProposalLimits {
-  /** Proposals not yet handed to the protocol; more are dropped. */
+  /** The maximum number of proposals that wait to be passed to the Raft core. Further ones are dropped. */
   readonly maxQueuedProposals: number
   readonly maxQueuedBytes: number
-  /** Data bytes that go into the log together. */
+  /** The maximum data bytes that are appended as one batch. */
   readonly maxBatchBytes: number
 }
 
@@ -43,7 +43,7 @@ export class ProposalQueue<R> {
     this.#limits = limits
   }
 
-  /** Takes a proposal, or rejects its request at once. */
+  /** Queues a proposal, or rejects it immediately if the queue is full. */
   add(entry: ProposedEntry, request: Request<Committed<R>>): void {
     const bytes = dataBytes(entry)
     const { maxQueuedProposals, maxQueuedBytes } = this.#limits
@@ -57,7 +57,7 @@ export class ProposalQueue<R> {
     this.#queuedBytes += bytes
   }
 
-  /** Hands everything queued to the protocol. */
+  /** Passes all queued proposals to the Raft core. */
   flush(raw: RawNode): void {
     while (this.#queue.length > 0) {
       const batch = this.#takeBatch()
@@ -65,7 +65,7 @@ export class ProposalQueue<R> {
     }
   }
 
-  /** An entry has been applied. `result` is computed only if a caller waits. */
+  /** Settles the proposals that wait for this entry's index. Those from another term were overwritten. */
   onApplied(entry: Entry, result: R): void {
     const waiting = this.#waiting.get(entry.index)
     if (waiting === undefined) return
@@ -76,7 +76,7 @@ export class ProposalQueue<R> {
     }
   }
 
-  /** A snapshot skipped these indexes, so their entries are unknown here. */
+  /** Rejects the proposals whose indexes a snapshot has covered, because their outcome is unknown. */
   onSnapshot(through: LogIndex): void {
     for (const [index, waiting] of this.#waiting) {
       if (index > through) continue
@@ -85,7 +85,7 @@ export class ProposalQueue<R> {
     }
   }
 
-  // Consecutive entries up to the byte limit, at least one; a membership change stands alone.
+  // Dequeues entries up to the byte limit, but at least one. A membership change is always in its own batch.
   #takeBatch(): Queued<R>[] {
     const batch: Queued<R>[] = []
     let bytes = 0

@@ -25,7 +25,7 @@ export interface RaftNodeOptions<R> {
    * tokens for a system that has seen the terms of an earlier group.
    */
   readonly bootstrapTerm?: number
-  /** How the protocol behaves; see `RaftOptions`. */
+  /** The options of the Raft core. See `RaftOptions`. */
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'applied' | 'trace' | 'rules'>>
   readonly ticker?: Ticker
   /** Identifies this start of the node, and must never be reused. Default: a random value. */
@@ -37,11 +37,11 @@ export interface RaftNodeOptions<R> {
 
 /** The limits of a node. */
 export interface RaftNodeLimits {
-  /** How many callers may wait. Further ones are refused and may retry. */
+  /** The maximum number of pending requests. Further ones are rejected and may be retried. */
   readonly maxOpenRequests: number
   readonly maxQueuedProposals: number
   readonly maxQueuedBytes: number
-  /** A larger proposal is refused: it would have to travel in one frame, and be written by one call. */
+  /** Larger proposals are rejected, because each must fit in one network frame and one disk write. */
   readonly maxProposalBytes: number
   /** The maximum data bytes that are appended as one batch. */
   readonly maxBatchBytes: number
@@ -83,9 +83,9 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   snapshotEveryEntries: 200_000,
   trailingEntries: 10_000,
   maxSnapshotBytes: 4096 * MEBIBYTE,
-  // 4 GiB at 10 MB/s take seven minutes.
+  // Transferring 4 GiB at 10 MB/s takes seven minutes.
   snapshotTimeoutMs: 600_000,
-  // A piece has 256 KiB; a disk that syncs a large snapshot at the end may take a while.
+  // A chunk is only 256 KiB, but the final sync of a large snapshot can be slow.
   snapshotStallTimeoutMs: 30_000,
   // A disk that has not responded by then is assumed to be stuck.
   stopTimeoutMs: 5000,

@@ -31,7 +31,7 @@ import { SnapshotTransfers } from './snapshot-transfers.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Transport } from './transport.ts'
 
-/** Most groups have three members. */
+/** The number of distinct offsets that stagger the members' snapshots. Most groups have three members. */
 const SPREAD_STEPS = 3
 
 /**
@@ -92,8 +92,8 @@ export class RaftNode<R> implements AsyncDisposable {
   }
 
   /**
-   * Restores the state machine, replays the log and joins the group. Resolves when the node takes part; leadership and
-   * catching up come later.
+   * Restores the state machine, replays the log and joins the group. Resolves once the node is running, without waiting
+   * for an election or for catching up.
    *
    * @throws {RaftNodeError} `RAFT_LOG_CORRUPT` or `RAFT_LOG_FAILED`
    */
@@ -142,7 +142,7 @@ export class RaftNode<R> implements AsyncDisposable {
   }
 
   /**
-   * Puts data into the replicated log. Resolves with the state machine's result once it is durable on a quorum and
+   * Appends data to the replicated log. Resolves with the state machine's result once it is durable on a quorum and
    * applied here.
    *
    * @throws {RaftNodeError} whose `outcome` says whether the proposal may still be committed
@@ -155,7 +155,10 @@ export class RaftNode<R> implements AsyncDisposable {
     return committed as Committed<R>
   }
 
-  /** Changes the members. Resolves with the new configuration once it is in force here; a joint one may still follow. */
+  /**
+   * Proposes a membership change. Resolves with the new configuration once it is applied here. That configuration may
+   * still be joint.
+   */
   async changeMembers(change: ConfChange, options: RequestOptions = {}): Promise<Committed<ConfState>> {
     const committed = await this.#propose({ kind: 'confChange', change }, options)
     return committed as Committed<ConfState>
@@ -314,7 +317,7 @@ export class RaftNode<R> implements AsyncDisposable {
   async #onSnapshot(message: MsgSnap, chunks: AsyncIterable<SnapshotChunk>): Promise<void> {
     this.#checkRunning()
     const { index } = message.snapshot
-    // The snapshot is stale, so its content is not needed. The core responds with this node's position.
+    // The snapshot is stale, so skip its content. The core responds with this node's commit index.
     if (index <= this.#raw.status().hardState.commit) {
       this.#guard(() => this.#raw.step(message))
       return
@@ -405,7 +408,7 @@ export class RaftNode<R> implements AsyncDisposable {
     if (this.#isStopping) return
     try {
       run()
-      // Most ticks and some messages leave nothing to do.
+      // Wake the loop only if there is work. Most ticks and some messages produce none.
       if (this.#raw.hasReady()) this.#wakeUp()
     } catch (error) {
       this.#fail(error)
@@ -436,7 +439,7 @@ export class RaftNode<R> implements AsyncDisposable {
     })
     this.#snapshots.abortAll()
     await this.#transport.stop().catch(() => undefined)
-    // A failing task ends in `#fail`, which has nothing left to do.
+    // Wait for the background tasks. Their failures are ignored, because the node is already stopping.
     await atMost(Promise.all(this.#tasks), this.#options.limits.stopTimeoutMs)
     if (error === undefined) this.#writer.note()
     await atMost(this.#storage.close(), this.#options.limits.stopTimeoutMs)

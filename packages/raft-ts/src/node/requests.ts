@@ -2,12 +2,12 @@ import { RaftNodeError } from './errors.ts'
 
 /** The timeout and the cancellation of a request. */
 export interface RequestOptions {
-  /** Measured in whole ticks, rounded up. */
+  /** The timeout, rounded up to whole ticks. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
 
-/** One promise that a caller waits for. Settled once; later settling is ignored. */
+/** A pending request and its promise. Only the first `resolve` or `reject` has an effect. */
 export class Request<T> {
   readonly promise: Promise<T>
   readonly deadlineTick: number
@@ -47,7 +47,7 @@ export class Request<T> {
   }
 }
 
-/** The part of any request that is needed to end it. */
+/** The part of a request that is needed to expire or reject it. */
 export type OpenRequest = Pick<Request<never>, 'deadlineTick' | 'isUnderWay' | 'reject'>
 
 /** The pending requests of a node. Each one settles with its result, at its deadline, or when the node stops. */
@@ -86,7 +86,7 @@ export class Requests {
     }
   }
 
-  /** The node ends, so all requests fail. */
+  /** Rejects all pending requests when the node stops. */
   rejectAll(reasonOf: (request: OpenRequest) => RaftNodeError): void {
     for (const request of this.#open) request.reject(reasonOf(request))
   }

@@ -11,7 +11,7 @@ export class SharedReads {
   #queue: Request<LogIndex>[] = []
   /** The reads that wait for confirmation, by the id of their round. */
   readonly #asked = new Map<string, Request<LogIndex>[]>()
-  /** Confirmed, waiting for an index to be applied. */
+  /** The confirmed reads that wait for their index to be applied. */
   #confirmed: { readonly index: LogIndex; readonly requests: readonly Request<LogIndex>[] }[] = []
   rounds = 0
 

@@ -47,7 +47,7 @@ export class SnapshotTransfers {
     for (const { abort } of this.#moving) abort.abort(failed('This node is stopping.'))
   }
 
-  /** Sends the snapshot a message names. Rejects when it did not arrive. */
+  /** Sends the snapshot that `message` refers to. Rejects if the transfer fails. */
   async send(message: MsgSnap): Promise<void> {
     const { storage, transport } = this.#context
     const source = await storage.openSnapshot(message.snapshot)
@@ -122,7 +122,7 @@ export class SnapshotTransfers {
       }
     } finally {
       signal.removeEventListener('abort', onAbort)
-      // Not awaited, because a stuck iterator would block here too.
+      // Do not await this call, because a stuck iterator would block it too.
       iterator.return?.().catch(() => undefined)
     }
   }

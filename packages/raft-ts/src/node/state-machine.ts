@@ -11,12 +11,13 @@ import {
 
 /**
  * The state that a group replicates. It must be deterministic: equal entries give equal states and results on every
- * node. It must be synchronous: the data is in memory, or in a store that answers at once.
+ * node. It must also be synchronous, so its data has to be in memory or in a synchronous store.
  */
 export interface StateMachine<R> {
   /**
-   * The applied index and its configuration that survived a restart. They must be stored atomically with the data (rule
-   * D6). If undefined, the machine starts empty and is restored from the newest snapshot.
+   * The applied index and configuration that the state machine restored from its own storage. They must be stored
+   * atomically with the data (rule D6). If undefined, the machine starts empty and is restored from the newest
+   * snapshot.
    */
   readonly recovered: { readonly applied: LogIndex; readonly conf: ConfState } | undefined
   /**
@@ -24,17 +25,17 @@ export interface StateMachine<R> {
    * so unreadable data would stop all nodes.
    */
   faultOf?(data: Uint8Array): string | undefined
-  /** Applies an entry. Entries come in order and without gaps; empty data is a new leader's entry and changes nothing. */
+  /** Applies an entry. Entries arrive in order and without gaps. Empty data is a new leader's no-op. */
   apply(index: LogIndex, data: Uint8Array): R
-  /** An entry that only changes the members. */
+  /** Applies a membership change entry. */
   applyConf(index: LogIndex, conf: ConfState): void
   /** Captures the current state as bytes. The result may be consumed later, and later entries must not affect it. */
   capture(): Iterable<Uint8Array>
-  /** Replaces the whole state by a captured one. After a rejection the machine is not used any more. */
+  /** Replaces the whole state with a snapshot from `capture`. If it rejects, the state machine is not used again. */
   restore(content: AsyncIterable<Uint8Array>): Promise<void>
 }
 
-/** The replicated map as a state machine of a node. */
+/** Adapts the replicated key-value map to the `StateMachine` interface. */
 export class KeyValueStateMachine implements StateMachine<KeyValueResult> {
   readonly recovered: undefined = undefined
   readonly map: KeyValueMachine

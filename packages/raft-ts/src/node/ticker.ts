@@ -1,4 +1,4 @@
-/** The source of ticks. Tests tick by hand. */
+/** The source of ticks. Tests trigger them manually. */
 export interface Ticker {
   readonly tickMs: number
   /** Calls back once per tick until the returned function is called. */
@@ -6,8 +6,8 @@ export interface Ticker {
 }
 
 /**
- * Ticks by the clock of this process. Missed ticks (a paused process, a busy event loop) are not made up, so a pause
- * does not count towards an election timeout.
+ * Creates a ticker that uses `setInterval`. Ticks missed during a pause or a blocked event loop are skipped, so the
+ * pause does not count toward an election timeout.
  */
 export function createIntervalTicker(tickMs: number): Ticker {
   return {

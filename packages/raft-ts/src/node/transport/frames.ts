@@ -28,7 +28,7 @@ export interface Frame {
   readonly payload: Buffer
 }
 
-/** The head that goes before a payload. */
+/** Encodes the header of a frame. */
 export function frameHead(type: number, payloadBytes: number): Buffer {
   const head = Buffer.allocUnsafe(HEAD_BYTES)
   head.writeUInt32LE(payloadBytes, 0)
@@ -36,7 +36,7 @@ export function frameHead(type: number, payloadBytes: number): Buffer {
   return head
 }
 
-/** Cuts a stream of bytes into frames. */
+/** Splits a byte stream into frames. */
 export class FrameReader {
   #maxBytes: number
   #parts: Buffer[] = []

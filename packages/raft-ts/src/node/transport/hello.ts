@@ -12,7 +12,7 @@ export interface Hello {
 const MAGIC = 'raft-ts'
 const VERSION = 1
 
-/** A hello as bytes. */
+/** Encodes a hello frame's payload. */
 export function encodeHello({ group, from, to, carries }: Hello): Uint8Array {
   const writer = new ByteWriter().text(MAGIC).varint(VERSION).text(group)
   return writer

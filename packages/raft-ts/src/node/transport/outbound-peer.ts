@@ -10,7 +10,10 @@ export interface OutboundPeerOptions {
   readonly hello: Hello
   readonly security: TransportSecurity
   readonly limits: TcpTransportLimits
-  /** Messages in flight are lost. `wasConnected` is true if the peer was connected until now. */
+  /**
+   * Called when the connection fails and its messages in flight are lost. `wasConnected` is true if it had been
+   * established.
+   */
   readonly onLost: (wasConnected: boolean) => void
   /** Reports why the connection was lost, unless the peer simply closed it. */
   readonly onError: (error: Error) => void

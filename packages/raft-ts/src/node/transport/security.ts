@@ -12,7 +12,7 @@ import { RaftNodeError } from '../errors.ts'
 import type { PeerAddress } from './tcp-options.ts'
 
 /**
- * How peers are authenticated and traffic is protected. There is no default: any member of a Raft group can make it
+ * How peers are authenticated and traffic is protected. There is no default: a malicious member can make a Raft group
  * lose data, so an unauthenticated port must be requested explicitly.
  */
 export type TransportSecurity =
@@ -29,11 +29,12 @@ export type TransportSecurity =
   /** TLS with a key that all members share. Proves that the peer belongs to the group, not which member it is. */
   | { readonly kind: 'sharedKey'; readonly key: Uint8Array }
   /**
-   * No encryption and no authentication: any process that reaches the port is a member. For tests and sealed networks.
+   * No encryption and no authentication: any process that reaches the port is a member. For tests and isolated
+   * networks.
    */
   | { readonly kind: 'trustedNetwork' }
 
-/** Bytes of a shared key. Shorter ones can be guessed. */
+/** The minimum length of a shared key. Shorter keys can be guessed. */
 const KEY_BYTES_MIN = 32
 /** ECDHE gives forward secrecy: a key that leaks later cannot decrypt recorded traffic. */
 const PSK_CIPHERS = 'ECDHE-PSK-CHACHA20-POLY1305'
@@ -83,14 +84,14 @@ export function connectSecurely({ address, group, to }: ConnectTarget, security:
           maxVersion: 'TLSv1.2',
           minVersion: 'TLSv1.2',
           pskCallback: () => ({ psk: pskOf(security.key, group), identity: IDENTITY }),
-          // The key itself is the proof; there are no certificates.
+          // The pre-shared key authenticates the server, so there is no certificate to check.
           checkServerIdentity: () => undefined,
         })
   socket.setNoDelay(true)
   return socket
 }
 
-/** The event after which a socket of `connectSecurely` is ready. */
+/** Returns the event that signals that a socket from `connectSecurely` is ready. */
 export function readyEvent(security: TransportSecurity): 'connect' | 'secureConnect' {
   return security.kind === 'trustedNetwork' ? 'connect' : 'secureConnect'
 }
@@ -137,13 +138,13 @@ export class SecureServer {
     this.raw.maxConnections = options.maxConnections
   }
 
-  /** Marks a connection as a member's after its hello was accepted. */
+  /** Removes a connection from the pending ones after its hello was accepted. */
   settle(socket: Socket): void {
     this.#pending.delete(nameOf(socket))
   }
 
   /**
-   * Whether the peer's certificate names this member. Without certificates there is nothing to compare.
+   * Checks that the peer's certificate matches the node id that it claims. Does nothing without certificates.
    *
    * @throws {RaftNodeError} `RAFT_BAD_PEER`
    */
@@ -188,7 +189,7 @@ function pskOf(key: Uint8Array, group: string): Buffer {
   return Buffer.from(hkdfSync('sha256', key, 'raft-ts transport', group, KEY_BYTES_MIN))
 }
 
-/** Where a connection comes from. A TLS socket and the one beneath it have the same peer. */
+/** Returns the remote address and port. They are the same for a TLS socket and its underlying TCP socket. */
 export function nameOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }

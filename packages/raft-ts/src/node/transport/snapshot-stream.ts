@@ -12,7 +12,7 @@ import type { PeerAddress, TcpTransportLimits } from './tcp-options.ts'
 /** The size limit of the receiver's response, which accepts the snapshot or gives a reason. */
 const ANSWER_BYTES_MAX = 64 * 1024
 
-/** A live sender reads the verdict within this time. */
+/** How long the receiver waits for the sender to read its response and close the connection. */
 const VERDICT_MS_MAX = 5000
 
 /** The options for sending a snapshot. */
@@ -26,7 +26,7 @@ export interface SnapshotToSend {
   readonly security: TransportSecurity
 }
 
-/** Sends one snapshot over a connection of its own. Resolves when the receiver has taken it. */
+/** Sends one snapshot over a dedicated connection. Resolves when the receiver has accepted it. */
 export async function sendSnapshot(options: SnapshotToSend): Promise<void> {
   const { address, hello, message, chunks, signal, limits, security } = options
   signal.throwIfAborted()
@@ -98,13 +98,13 @@ async function drained(socket: Socket): Promise<void> {
   socket.off('close', resolve)
 }
 
-// Waits for the receiver's final answer, or for the connection to break.
+// Waits until the receiver accepts or rejects the snapshot, or the connection fails.
 function awaitVerdict(socket: Socket, ready: string, limits: TcpTransportLimits): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const reader = new FrameReader(ANSWER_BYTES_MAX)
   const fail = (why: string, cause?: unknown): void =>
     reject(new RaftNodeError(`The snapshot was not taken: ${why}`, { code: 'RAFT_SNAPSHOT_FAILED', cause }))
-  // A host that is up answers at once.
+  // Fail quickly if the connection is not established, because a reachable host accepts it immediately.
   const timer = setTimeout(() => socket.destroy(new Error('no connection in time')), limits.connectTimeoutMs)
   socket.on(ready, () => clearTimeout(timer))
   socket.on('error', error => fail(error.message, error))

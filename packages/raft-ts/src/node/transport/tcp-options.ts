@@ -11,11 +11,11 @@ export interface PeerAddress {
 /** The options of a TCP transport. */
 export interface TcpTransportOptions {
   readonly id: NodeId
-  /** The same on all members; connections of other groups are refused. */
+  /** The name of the Raft group, which must be equal on all members. Connections from other groups are refused. */
   readonly group: string
   /** How peers are authenticated. There is no default. */
   readonly security: TransportSecurity
-  /** Reports peers that are refused or cannot be reached, and why; at most once a second. */
+  /** The logger for rejected and unreachable peers. It gets at most one warning per second. */
   readonly log?: Logger
   /** The address to listen on. Port 0 selects a free port; see `TcpTransport.port`. */
   readonly listen: PeerAddress
@@ -47,12 +47,12 @@ export const DEFAULT_TCP_LIMITS: TcpTransportLimits = {
   maxQueuedBytes: 32 * MEBIBYTE,
   maxFrameBytes: 64 * MEBIBYTE,
   maxConnections: 1024,
-  // A group has a handful of members, each with two connections.
+  // This is ample, because a group has few members and each opens at most two connections.
   maxPendingConnections: 64,
-  // A host that is up answers at once.
+  // A reachable host accepts a connection well within this time.
   connectTimeoutMs: 2000,
-  // Shorter than any sensible election time-out, long enough not to spin.
+  // The delay is shorter than any sensible election timeout, but long enough to avoid a busy loop.
   reconnectMs: 100,
-  // TCP itself would try for minutes after a partition has healed.
+  // Without this timeout, TCP's retransmission backoff could stall a connection for minutes after a partition heals.
   silentMsMax: 3000,
 }

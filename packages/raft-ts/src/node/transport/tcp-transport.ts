@@ -16,7 +16,7 @@ import {
   type TcpTransportOptions,
 } from './tcp-options.ts'
 
-/** A hello names a group and two nodes. A peer may send nothing larger before it. */
+/** The frame size limit until the hello is accepted. A hello contains only a group name and two node ids. */
 const HELLO_BYTES_MAX = 4096
 /** Messages that a node may send on behalf of another: forwarded requests, and requests for a leadership transfer. */
 const PASSED_ON: ReadonlySet<Message['type']> = new Set(['MsgProp', 'MsgReadIndex', 'MsgTransferLeader'])
@@ -28,8 +28,8 @@ const COMPLAIN_EVERY_MS = 1000
 const ALIVE_SIGNS = 4
 
 /**
- * Messages over TCP: one connection to each peer for messages, one for each snapshot, protected as `security` says. A
- * peer may send only under its own id, and has one connection of each kind: a newer one replaces the older.
+ * The TCP transport. It uses one connection per peer for messages and one per snapshot, secured according to
+ * `security`. A peer may send only under its own id. A new connection replaces that peer's older one of the same kind.
  */
 export class TcpTransport implements Transport {
   readonly #options: TcpTransportOptions
@@ -37,7 +37,7 @@ export class TcpTransport implements Transport {
   readonly #addresses: Map<NodeId, PeerAddress>
   readonly #peers = new Map<NodeId, OutboundPeer>()
   readonly #inbound = new Set<Socket>()
-  /** Keyed by peer and kind of traffic. */
+  /** The current inbound connections, keyed by peer and kind of traffic. */
   readonly #current = new Map<string, Socket>()
   readonly #server: SecureServer
   readonly #gone: GoneWatch
@@ -68,7 +68,7 @@ export class TcpTransport implements Transport {
       {
         onConnection: socket => this.#onConnection(socket),
         onStranger: (error, socket) => {
-          // A probe that only checks whether this node listens disconnects again (`GoneWatch`).
+          // Do not log resets, because the liveness probes of `GoneWatch` connect and then disconnect immediately.
           if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET')
             this.#complain('a connection was refused', error, nameOf(socket))
         },
@@ -76,7 +76,7 @@ export class TcpTransport implements Transport {
     )
   }
 
-  /** Where it listens; known once `listen` or `start` has resolved. */
+  /** The listening port. It is known once `listen` or `start` has resolved. */
   get port(): number {
     const address = this.#server.raw.address()
     return typeof address === 'object' && address !== null ? address.port : 0
@@ -89,7 +89,7 @@ export class TcpTransport implements Transport {
     this.#peers.delete(id)
   }
 
-  /** Binds the port before anything is handled, so that it can be announced to peers. Called by `start` otherwise. */
+  /** Binds the port early, so that it can be announced to peers before `start`. Otherwise `start` binds it. */
   async listen(): Promise<void> {
     if (this.#server.raw.listening) return
     const { host, port } = this.#options.listen
@@ -98,7 +98,7 @@ export class TcpTransport implements Transport {
     this.#server.raw.listen({ host, port }, resolve)
     await promise
     this.#server.raw.off('error', reject)
-    // A listening socket that fails later takes no more connections; the peers find out.
+    // Ignore later errors of the listening socket. Peers notice when their connection attempts fail.
     this.#server.raw.on('error', () => undefined)
   }
 
@@ -155,7 +155,7 @@ export class TcpTransport implements Transport {
     let take: ((frame: Frame) => void) | undefined
     socket.on('error', () => socket.destroy())
     socket.on('close', () => this.#inbound.delete(socket))
-    // A silent connection is closed.
+    // Close the connection if no hello arrives in time.
     socket.setTimeout(this.#limits.connectTimeoutMs, () => take === undefined && socket.destroy())
     socket.on('data', chunk => {
       try {
@@ -200,7 +200,7 @@ export class TcpTransport implements Transport {
     this.#options.log?.warn({ peer, reason }, `raft transport: ${what}`)
   }
 
-  // Unread data on the old connection is older than any data on the new one.
+  // Replaces the peer's previous connection, so that its unread older messages cannot arrive after newer ones.
   #replace(socket: Socket, hello: Hello): void {
     const name = nameOfInbound(hello)
     this.#current.get(name)?.destroy()
@@ -234,7 +234,7 @@ function nameOfInbound({ from, carries }: Pick<Hello, 'from' | 'carries'>): stri
   return `${from} ${carries}`
 }
 
-/** Messages by receiver, in order for each. */
+/** Groups messages by recipient, and keeps their order. */
 export function groupByReceiver(messages: readonly Message[]): Map<NodeId, Message[]> {
   const groups = new Map<NodeId, Message[]>()
   for (const message of messages) {

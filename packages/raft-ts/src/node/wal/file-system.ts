@@ -1,12 +1,12 @@
 /**
  * The file system calls of the write-ahead log. The interface is narrow, so that tests can fail any call and lose
- * whatever was not synced. Nothing is durable before the named sync: neither bytes (`AppendFile.sync`) nor names
- * (`syncDirectory`).
+ * whatever was not synced. File content is durable only after `AppendFile.sync`, and file names only after
+ * `syncDirectory`.
  */
 export interface FileSystem {
   /** Creates the directory and its parents durably. It succeeds if the directory exists. */
   makeDirectory(path: string): Promise<void>
-  /** The names in a directory. */
+  /** Lists the file names in a directory. */
   list(directory: string): Promise<readonly string[]>
   /** Opens a file for appending. The mode `create` truncates or creates it. */
   open(path: string, mode: 'append' | 'create'): Promise<AppendFile>
@@ -34,7 +34,7 @@ export type LockOutcome =
 export interface AppendFile {
   /** Appends all bytes or fails. */
   append(bytes: Uint8Array): Promise<void>
-  /** Cuts the file to a length. */
+  /** Truncates the file to `bytes`. */
   truncate(bytes: number): Promise<void>
   /** Resolves when content and length are durable. */
   sync(): Promise<void>
@@ -44,7 +44,7 @@ export interface AppendFile {
 /** A file open for reading. */
 export interface ReadFile {
   readonly bytes: number
-  /** Exactly `length` bytes from `offset`, fewer only at the end. */
+  /** Reads `length` bytes at `offset`. Returns fewer only at the end of the file. */
   read(offset: number, length: number): Promise<Buffer>
   close(): Promise<void>
 }

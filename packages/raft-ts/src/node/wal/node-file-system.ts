@@ -36,7 +36,7 @@ export async function openForAppending(path: string, mode: keyof typeof FLAGS): 
       for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten
     },
     truncate: bytes => handle.truncate(bytes),
-    // A change of length is needed to read the data back, so fdatasync writes it too.
+    // fdatasync is enough, because it also flushes the file length.
     sync: () => handle.datasync(),
     close: () => handle.close(),
   }
@@ -70,8 +70,8 @@ async function openRead(path: string): Promise<ReadFile | undefined> {
 const SQLITE_BUSY = 5
 
 /*
- * Node has no call for file locks. SQLite takes the kernel's own (fcntl) for an exclusive transaction: they cannot be
- * left behind by a killed process, and two takers at the same instant get one lock. Nothing is ever written to the file.
+ * Locks a file through SQLite, because Node has no file locking API. An exclusive transaction takes an fcntl lock,
+ * which is atomic and is released when the process is killed. Nothing is ever written to the file.
  */
 async function lock(path: string): Promise<LockOutcome> {
   const owner = `${path}.owner`
@@ -83,7 +83,8 @@ async function lock(path: string): Promise<LockOutcome> {
     if ((error as { errcode?: number }).errcode !== SQLITE_BUSY) throw error
     return { kind: 'held', by: await readFile(owner, 'utf8').catch(() => undefined) }
   }
-  // This is only for the error message. The lock holds even if the write fails, for example on a full disk.
+  // The owner file is used only for error messages. The lock holds even if this write fails, for example on a full
+  // disk.
   await writeFile(owner, `process ${process.pid} on ${hostname()}`, { mode: FILE_MODE }).catch(() => undefined)
   return { kind: 'locked', release: () => database.close() }
 }

@@ -11,12 +11,12 @@ import { readEntry, writeEntry } from '../wire/entry-codec.ts'
  * random for each file: a client cannot craft a value that looks like a record.
  *
  * One batch is a `state` record followed by its other records, written by one call and made durable by one sync. The
- * state comes first, so that a torn batch keeps term and vote if it keeps any entry (rule D2). Its commit index is
- * at most the last entry before it, so that no prefix of a batch claims more than is there; a further `state` record
- * after the entries, and before a membership change, says how far these are committed (rule D6).
+ * state comes first, so that a torn batch keeps term and vote if it keeps any entry (rule D2). Its commit index never
+ * exceeds the preceding entry, so no prefix of a batch marks a missing entry as committed. Further `state` records,
+ * before a membership change and after the entries, advance the commit index (rule D6).
  */
 
-/** Bytes before a payload. */
+/** The size of a record's header. */
 export const RECORD_HEAD_BYTES = 9
 /** A longer payload means corruption, because a payload is only one entry or one piece of a snapshot. */
 export const PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024
@@ -42,7 +42,7 @@ export interface RawRecord {
   readonly type: RecordType
   /** A view into the file's bytes. */
   readonly payload: Uint8Array
-  /** Where the next record begins. */
+  /** The offset of the next record. */
   readonly end: number
 }
 
@@ -62,7 +62,7 @@ export interface SegmentHead extends HardState {
 /** The format version. It increases with every incompatible change, and older formats stay readable. */
 export const LOG_FORMAT = 1
 
-/** Puts records one after another into one buffer. */
+/** Appends records to one buffer. */
 export class RecordWriter {
   readonly #salt: number
   #parts: Uint8Array[] = []
@@ -104,32 +104,32 @@ export function readRecord(file: Buffer, at: number, salt: number): RawRecord | 
   return { type: type as RecordType, payload, end }
 }
 
-/** The head of a new segment. */
+/** Encodes the header of a new segment. */
 export function encodeSegmentHead(head: SegmentHead): Uint8Array {
   const writer = new ByteWriter().varint(head.format).varint(head.sequence).varint(head.salt)
   return writer.varint(head.term).varint(head.vote).varint(head.commit).finish()
 }
 
-/** Reads a segment's head. */
+/** Decodes the header of a segment. */
 export function decodeSegmentHead(payload: Uint8Array): SegmentHead {
   const reader = new ByteReader(payload)
   const [format, sequence, salt] = [reader.varint(), reader.varint(), reader.varint()]
   return { format, sequence, salt, term: reader.varint(), vote: reader.varint(), commit: reader.varint() }
 }
 
-/** The checkpoint of a batch. */
+/** Encodes the state record of a batch. */
 export function encodeState(state: StateRecord): Uint8Array {
   const writer = new ByteWriter().varint(state.durableBytes)
   return writer.varint(state.term).varint(state.vote).varint(state.commit).finish()
 }
 
-/** Reads a checkpoint. */
+/** Decodes a state record. */
 export function decodeState(payload: Uint8Array): StateRecord {
   const reader = new ByteReader(payload)
   return { durableBytes: reader.varint(), term: reader.varint(), vote: reader.varint(), commit: reader.varint() }
 }
 
-/** An entry as a payload. */
+/** Encodes an entry as a record's payload. */
 export function encodeEntry(entry: Entry): Uint8Array {
   const dataBytes = entry.kind === 'normal' ? entry.data.length : 64
   const writer = new ByteWriter(dataBytes + ENTRY_HEAD_BYTES_MAX)
@@ -137,12 +137,12 @@ export function encodeEntry(entry: Entry): Uint8Array {
   return writer.finish()
 }
 
-/** Reads an entry; its data is a view. */
+/** Decodes an entry. Its data is a view into `payload`. */
 export function decodeEntry(payload: Uint8Array): Entry {
   return readEntry(new ByteReader(payload))
 }
 
-// Kind, index, term and length as varints, and the space that the writer reserves.
+// The space for an entry's kind, index, term and length as varints, plus the writer's reserve.
 const ENTRY_HEAD_BYTES_MAX = 48
 
 function recordChecksum(head: Uint8Array, payload: Uint8Array, salt: number): number {

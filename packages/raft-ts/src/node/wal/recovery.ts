@@ -30,7 +30,7 @@ const SEGMENT_NAME = /^([0-9]{16})\.wal$/
 /** A state record holds only a few varints, so a search for one can skip longer payloads. */
 const STATE_BYTES_MAX = 64
 
-/** The name of a segment; sorts by sequence. */
+/** Returns the file name of a segment. The names sort by sequence number. */
 export function segmentName(sequence: number): string {
   return `${String(sequence).padStart(16, '0')}.wal`
 }
@@ -60,7 +60,9 @@ export interface Recovered {
    * from the page cache after a failed sync, in which case the kernel never writes it again.
    */
   readonly isDoubtful: boolean
-  /** The log does not continue from the snapshot. This must be recorded in the log before the next append. */
+  /**
+   * Set if the log does not continue from the snapshot. A `snapshotInstalled` record must then precede the next append.
+   */
   readonly needsInstallRecord: boolean
   /** Obsolete files: temporary ones and older snapshots. */
   readonly leftovers: readonly string[]
@@ -139,7 +141,7 @@ class Replay {
   #hardState: HardState = { term: 0, vote: NONE, commit: 0 }
   /** The contiguous entries from the start of the oldest segment. */
   #entries: Entry[] = []
-  /** The newest snapshot the log says was installed. */
+  /** The newest snapshot that the log records as installed. */
   #installed: EntryId = { index: 0, term: 0 }
   /**
    * Offsets in the last file: the end of the part that it records as durable, and the start of the last record that
@@ -201,8 +203,9 @@ class Replay {
     return { hardState, snapshot, entries, segments: this.#segments, ...last, needsInstallRecord }
   }
 
-  // Entries after a snapshot count only if the log holds the very entry the snapshot ends with (rules S2, S3, D4).
-  // Otherwise a received snapshot became durable just before a crash, and the record that names it did not.
+  // Whether the log continues from the snapshot. Later entries are valid only if the log contains the snapshot's last
+  // entry (rules S2, S3, D4). If it does not, the node crashed after storing a received snapshot and before recording
+  // its installation.
   #goesOnFrom(base: EntryId): boolean {
     const first = this.#entries[0]?.index
     if (first === undefined || base.index < first) return true
@@ -236,7 +239,7 @@ class Replay {
     }
   }
 
-  // Whether a hard state must survive a crash. A commit index must if it covers a membership change (rule D6).
+  // Whether a hard state must survive a crash: it changes term or vote, or commits a membership change (rule D6).
   #isPromise({ term, vote, commit }: HardState): boolean {
     const before = this.#hardState
     if (term !== before.term || vote !== before.vote) return true

@@ -12,7 +12,7 @@ const COPY_BYTES: number = 4 * 1024 * 1024
 export interface SegmentsOptions {
   readonly directory: string
   readonly fileSystem: FileSystem
-  /** A new random number for each file; see `records.ts`. */
+  /** Returns a new random checksum salt for each file. See `records.ts`. */
   readonly newSalt: () => number
 }
 

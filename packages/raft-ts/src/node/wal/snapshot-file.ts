@@ -17,13 +17,15 @@ const PIECE_BYTES_MAX: number = 256 * 1024
  * The limit on unsynced bytes. One sync of a whole large snapshot would delay the log's syncs, which requests wait for.
  */
 const UNSYNCED_BYTES_MAX: number = 4 * 1024 * 1024
-/** The end record holds the total as 8 fixed bytes, so that it is found from the file's end. */
+/**
+ * The size of the end record. It stores the total in a fixed 8 bytes, so that it can be read from the end of the file.
+ */
 const END_BYTES: number = RECORD_HEAD_BYTES + 8
 const SALT = 0
 
 const NAME = /^([0-9]{16})-([0-9]{16})\.snapshot$/
 
-/** The final name; sorts by index. */
+/** Returns the final file name of a snapshot. The names sort by index. */
 export function snapshotName({ index, term }: EntryId): string {
   return `${String(index).padStart(16, '0')}-${String(term).padStart(16, '0')}.snapshot`
 }
@@ -79,7 +81,7 @@ export class SnapshotWriter {
 }
 
 /**
- * Opens a snapshot with a final name; undefined when it is gone.
+ * Opens a completed snapshot. Returns undefined if its file does not exist.
  *
  * @throws {RaftNodeError} `RAFT_LOG_CORRUPT`
  */

@@ -18,13 +18,13 @@ export interface WalOptions {
   readonly directory: string
   readonly fileSystem?: FileSystem
   readonly log?: Logger
-  /** A longer file is closed and a new one begun. One batch may exceed it. */
+  /** The size at which a new segment file is started. The last batch of a segment may exceed it. */
   readonly segmentBytesMax?: number
-  /** A new random 32-bit number; see `records.ts`. */
+  /** Returns a new random 32-bit checksum salt. See `records.ts`. */
   readonly newSalt?: () => number
 }
 
-/** Long enough that a new file is rare, short enough that compaction gives space back soon. */
+/** The default segment size: large enough that rotation is rare, and small enough that compaction frees space soon. */
 const SEGMENT_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** The process that has locked this file owns the directory. */
@@ -43,10 +43,10 @@ export interface WalMetrics {
 }
 
 /**
- * Opens the write-ahead log of one node: reads it, cuts off an unfinished last write, makes durable what was read.
+ * Opens the write-ahead log of one node: reads it, truncates an unfinished last write, and syncs the rest.
  *
- * @throws {RaftNodeError} `RAFT_LOG_IN_USE` when another process has the directory; `RAFT_LOG_CORRUPT` when something is
- *   missing that was durable once
+ * @throws {RaftNodeError} `RAFT_LOG_IN_USE` when another process has locked the directory; `RAFT_LOG_CORRUPT` when
+ * durable data is missing
  */
 export async function openWal(options: WalOptions): Promise<WalLogStorage> {
   const { directory, fileSystem = nodeFileSystem } = options
@@ -83,12 +83,12 @@ interface Job {
   reject(error: unknown): void
 }
 
-/** The write-ahead log of one node. Made by `openWal`. */
+/** The write-ahead log of one node. Use `openWal` to create it. */
 export class WalLogStorage implements LogStorage {
   readonly #options: WalParts
   readonly #segments: Segments
   readonly #mirror: LogMirror
-  /** As of the last batch that was handed to the disk. */
+  /** The hard state of the last batch that was passed to the disk. */
   #writtenState: HardState
   #queue: Job[] = []
   #running: Promise<void> | undefined
@@ -135,7 +135,7 @@ export class WalLogStorage implements LogStorage {
       await this.#nameSnapshot(id)
       const previous = this.#mirror.snapshot
       this.#mirror.saved(id)
-      // One of the two is superseded: the leader may have sent a newer one meanwhile.
+      // Remove the older of the two snapshots. It may be this one, if the leader has sent a newer one meanwhile.
       await this.#removeIfSuperseded(previous)
       await this.#removeIfSuperseded(id)
     })
@@ -191,7 +191,7 @@ export class WalLogStorage implements LogStorage {
     return promise
   }
 
-  // Takes whatever has queued up while the disk was busy, and makes it durable with one sync.
+  // Writes all jobs that were queued while the disk was busy, with a single sync (group commit).
   async #run(): Promise<void> {
     // Lets all writes of this event loop turn share the first sync.
     await undefined
@@ -213,7 +213,7 @@ export class WalLogStorage implements LogStorage {
     const batches = jobs.flatMap(({ batch }) => batch ?? [])
     for (const { snapshot } of batches) if (snapshot !== undefined) await this.#nameSnapshot(snapshot)
     if (this.#segments.bytes >= this.#options.segmentBytesMax) await this.#segments.rotate(this.#writtenState)
-    // A separate commit index is written only if there is no batch to include it.
+    // Write the commit index on its own only if there is no batch to carry it.
     if (batches.length === 0)
       await this.#append({ hardState: this.#mirror.hardState, snapshot: undefined, entries: [] })
     for (const batch of batches) await this.#append(batch)

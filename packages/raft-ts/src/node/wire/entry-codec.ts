@@ -11,8 +11,8 @@ import {
 } from '../../index.ts'
 
 /*
- * Numbers are varints, texts and byte strings carry their length. An entry is: kind, index, term, and the data or the
- * membership change. The same bytes are used on disk and on the wire.
+ * The encoding of entries, on disk and on the wire: kind, index, term, and then the data or the membership change.
+ * Numbers are varints. Strings and byte arrays have a length prefix.
  */
 
 const NORMAL = 0
@@ -37,13 +37,13 @@ export function readEntry(reader: ByteReader): Entry {
   return { ...readPayload(reader, kind), index, term }
 }
 
-/** Writes an entry that has no place in a log yet. */
+/** Writes a proposed entry, which has no index or term yet. */
 export function writeProposed(writer: ByteWriter, entry: ProposedEntry): void {
   writer.varint(entry.kind === 'normal' ? NORMAL : CONF_CHANGE)
   writePayload(writer, entry)
 }
 
-/** Reads an entry that has no place in a log yet. */
+/** Reads a proposed entry, which has no index or term yet. */
 export function readProposed(reader: ByteReader): ProposedEntry {
   return readPayload(reader, reader.varint())
 }

@@ -39,7 +39,7 @@ export function isWireMessage(message: Message): message is WireMessage {
   return message.type in TAGS
 }
 
-/** Messages one after another as bytes, in order. */
+/** Encodes a batch of messages in order. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
   const writer = new ByteWriter(1024)
   for (const message of messages) {
@@ -51,9 +51,9 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 }
 
 /**
- * Reads what `encodeMessages` wrote. Entry data are views into `bytes`.
+ * Decodes the output of `encodeMessages`. Entry data are views into `bytes`.
  *
- * @throws {MalformedBytes} for anything else
+ * @throws {MalformedBytes} if the bytes are not valid messages
  */
 export function decodeMessages(bytes: Uint8Array): Message[] {
   const reader = new ByteReader(bytes)
@@ -96,7 +96,7 @@ function writeBody(writer: ByteWriter, message: WireMessage): void {
         .varint(message.knownCommit?.term ?? 0)
       return
     case 'MsgSnap':
-      // The content travels on its own stream.
+      // The snapshot's content is sent on a separate stream.
       writer.varint(message.snapshot.index).varint(message.snapshot.term)
       writeConf(writer, message.snapshot.conf)
       return
