@@ -2,9 +2,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** With a user id behind it, the compile cache of backends. Instances may run as another user than the test. */
+/**
+ * The path prefix of the backends' compile cache. A user id is appended, as instances may run as another user than the
+ * test.
+ */
 export const CACHE_PREFIX: string = join(tmpdir(), 'waiter-backend-cache-')
-/** For `node --require`: writes the compile cache soon after the start. */
+/** A module for `node --require` that writes the compile cache soon after startup. */
 export const FLUSH_CACHE: string = fileURLToPath(new URL('flush-compile-cache.cjs', import.meta.url))
 
 /** A Bash command line that runs a TypeScript file with a compile cache, so that its types are stripped only once. */
@@ -13,7 +16,7 @@ export function backendCommand(file: string): string {
   return `exec ${environment} ${quote(process.execPath)} -r ${quote(FLUSH_CACHE)} ${quote(file)}`
 }
 
-/** One word for the shell. */
+/** Quotes a string as a single shell word. */
 export function quote(word: string): string {
   return `'${word.replaceAll("'", "'\\''")}'`
 }

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
-/** PEM texts of a certificate that is its own authority. */
+/** A self-signed certificate and its key, in PEM format. */
 export interface TestCertificate {
   readonly cert: string
   readonly key: string
@@ -9,15 +9,15 @@ export interface TestCertificate {
 
 /** The content of a certificate to create. */
 export interface CertificateWish {
-  /** DNS names, or addresses. */
+  /** The DNS names or IP addresses that the certificate covers. */
   readonly names: readonly string[]
-  /** Days from now until it ends; 2 by default, negative for one that has ended. */
+  /** The days until the certificate expires. The default is 2; a negative value creates an expired certificate. */
   readonly days?: number
 }
 
 const run = promisify(execFile)
 
-/** A self-signed certificate and its key, from the `openssl` command. */
+/** Creates a self-signed certificate and its key with the `openssl` command. */
 export async function makeCertificate({ names, days = 2 }: CertificateWish): Promise<TestCertificate> {
   const alternatives = names.map(name => (/^[\d.:]+$/.test(name) ? `IP:${name}` : `DNS:${name}`)).join(',')
   const { stdout } = await run('openssl', [

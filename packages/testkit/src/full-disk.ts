@@ -1,6 +1,6 @@
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
 
-/** The size at which every write of {@link runOnFullDisk} stops short. */
+/** The file size at which writes are cut short under {@link runOnFullDisk}. */
 export const FREE_BYTES = 4096
 
 /**

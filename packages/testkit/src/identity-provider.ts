@@ -2,12 +2,12 @@ import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } fr
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/** The defects that a token can be given, apart from its claims. */
+/** Overrides for a test JWT: its claims, header and signing key. */
 export interface TokenWish {
   readonly claims?: Readonly<Record<string, unknown>>
-  /** Over the usual header. */
+  /** Fields that override the default JWT header. */
   readonly header?: Readonly<Record<string, unknown>>
-  /** Signed with this; default: the provider's newest. */
+  /** The key to sign with. The default is the provider's newest key. */
   readonly key?: SigningKey
 }
 
@@ -18,7 +18,7 @@ export interface SigningKey {
   readonly publicKey: KeyObject
 }
 
-/** A login that the provider was asked for. */
+/** A pending authorization request. */
 interface Grant {
   readonly clientId: string
   readonly redirectUri: string
@@ -29,13 +29,14 @@ interface Grant {
 const FORM_BYTES_MAX = 16 * 1024
 
 /**
- * A small identity provider: keys at `/keys`, a login page that lets everybody in as `user` at `/authorize`, tokens at
- * `/token`, more about users at `/userinfo`, and a discovery document under each issuer of its own. Signs with `node:crypto`, not with the library that is tested.
+ * A minimal OpenID provider. It serves keys at `/keys`, tokens at `/token`, user details at `/userinfo`, and a
+ * discovery document under each of its issuers. `/authorize` logs everybody in as `user`. It signs with `node:crypto`,
+ * not with the library under test.
  */
 export class TestIdentityProvider implements AsyncDisposable {
   issuer = 'https://login.example.com'
   user = 'alice@example.com'
-  /** While it is set, every request is answered with this status. */
+  /** If set, every request fails with this status. */
   failure: number | undefined
   /** Additional claims for the tokens of `/token`. */
   extraClaims: Readonly<Record<string, unknown>> = {}
@@ -43,7 +44,7 @@ export class TestIdentityProvider implements AsyncDisposable {
   extraHeader: Readonly<Record<string, unknown>> = {}
   /** The response of `/userinfo`. */
   userInfo: Readonly<Record<string, unknown>> = {}
-  /** Changes of the discovery document. */
+  /** Fields that override those of the discovery document. */
   document: Readonly<Record<string, unknown>> = {}
   clientSecret: string | undefined
   keys: SigningKey[] = [createSigningKey('RS256')]
@@ -66,7 +67,7 @@ export class TestIdentityProvider implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
   }
 
-  /** A token for one hour. */
+  /** Creates a JWT that is valid for one hour. */
   token(audience: string, wish: TokenWish = {}): string {
     const key = wish.key ?? (this.keys.at(-1) as SigningKey)
     const nowSecs = Math.floor(Date.now() / 1_000)
@@ -154,7 +155,7 @@ export class TestIdentityProvider implements AsyncDisposable {
     this.tokenRequests.push(form)
     const code = form.get('code') ?? ''
     const grant = this.#grants.get(code)
-    // A code is good for one token.
+    // An authorization code can be used only once.
     this.#grants.delete(code)
     const verifier = createHash('sha256')
       .update(form.get('code_verifier') ?? '')
@@ -175,7 +176,10 @@ export class TestIdentityProvider implements AsyncDisposable {
     return this.token(clientId, { claims: { nonce, ...this.extraClaims }, header: this.extraHeader })
   }
 
-  /** A client names itself once: in Basic credentials if it has a secret, otherwise in the form. */
+  /**
+   * Checks that the client identifies itself in one way only: by Basic credentials if it has a secret, otherwise in the
+   * form.
+   */
   #isClient({ headers }: IncomingMessage, form: URLSearchParams, clientId: string): boolean {
     if (this.clientSecret === undefined)
       return headers.authorization === undefined && form.get('client_id') === clientId

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { rawRequest } from './raw-client.ts'
 import { freePort } from './waiter/free-port.ts'
 
-/** How long a command needed from being spawned to its first `200`, over several runs. */
+/** The time from spawning a command to its first `200` response, over several runs. */
 export interface StartTimes {
   readonly medianMs: number
   readonly minMs: number
@@ -12,8 +12,7 @@ export interface StartTimes {
 const START_MS_MAX = 20_000
 
 /**
- * Starts `command` (which listens on `$PORT0`) `runs` times through `sh -c` and asks it, without pause, until it
- * answers 200.
+ * Runs `command`, which listens on `$PORT0`, `runs` times through `sh -c`, and polls it each time until it returns 200.
  */
 export async function measureStart(command: string, runs: number): Promise<StartTimes> {
   const times: number[] = []
@@ -40,7 +39,8 @@ async function measureOnce(command: string): Promise<number> {
       if (hasEnded) throw new Error(`the command ended before it answered: ${command}`)
       if (performance.now() - startedMs > START_MS_MAX) throw new Error(`no answer in time from: ${command}`)
       if (await answers(port)) return performance.now() - startedMs
-      // Loopback refuses within microseconds: the loop must let the rest of the machine work.
+      // Pause briefly, because loopback refuses connections within microseconds and a busy loop would starve the
+      // command.
       await new Promise(resolve => setTimeout(resolve, 1))
     }
   } finally {

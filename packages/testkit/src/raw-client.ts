@@ -3,35 +3,36 @@ import { connect as connectTls } from 'node:tls'
 import { parseRawResponse, type RawResponse } from './raw-response.ts'
 import { type WaitOptions, within } from './wait.ts'
 
-/** Where to connect. */
+/** The server that a raw client connects to. */
 export interface RawTarget {
   readonly port: number
   /** `127.0.0.1` by default. */
   readonly host?: string
-  /** TLS without checking the certificate. */
+  /** If true, connects over TLS without verifying the certificate. */
   readonly tls?: boolean
 }
 
 /** A connection on which a test writes the bytes itself. */
 export interface RawConnection {
-  /** For half-closing, pausing, resetting: `end()`, `pause()`, `resetAndDestroy()`. */
+  /** The underlying socket, for half-closing, pausing or resetting: `end()`, `pause()`, `resetAndDestroy()`. */
   readonly socket: Socket
   /** Resolves when the bytes are handed to the system. Text is sent as Latin-1. */
   write(bytes: string | Uint8Array): Promise<void>
   /**
-   * The next response, 1xx ones included. Rejects when the connection ends without one, or the bytes are not HTTP/1.
+   * Reads the next response, including 1xx responses. Rejects if the connection ends first, or the bytes are not
+   * HTTP/1.
    *
-   * @param options `isHead` when it answers a HEAD
+   * @param options set `isHead` if the request was a HEAD
    */
   nextResponse(options?: WaitOptions & { readonly isHead?: boolean }): Promise<RawResponse>
-  /** Received, but not part of any response that was taken. */
+  /** Returns the received bytes that are not part of any response read so far. */
   rest(): Buffer
-  /** How the other side closed: `end` (FIN), or an error's code such as `ECONNRESET`. */
+  /** Resolves with how the peer closed the connection: `end` (FIN), or an error code such as `ECONNRESET`. */
   readonly closed: Promise<string>
   destroy(): void
 }
 
-/** Connects; text and bytes then go out exactly as written. */
+/** Opens a connection that sends text and bytes exactly as written. */
 export async function connectRaw(target: RawTarget): Promise<RawConnection> {
   const socket = await open(target)
   let held = Buffer.alloc(0)
@@ -80,15 +81,14 @@ export async function connectRaw(target: RawTarget): Promise<RawConnection> {
 /** The result of `rawRequest`. */
 export interface RawExchange {
   readonly responses: readonly RawResponse[]
-  /** Bytes after the last response that was asked for. */
+  /** The bytes received after the last requested response. */
   readonly rest: Buffer
 }
 
 /**
- * Sends `bytes` and reads `responses` responses (1 by default; 1xx count), then drops the connection.
+ * Sends `bytes` and reads `responses` responses (1 by default, counting 1xx), then drops the connection.
  *
- * @example
- * const { responses } = await rawRequest({ port, bytes: 'GET / HTTP/1.1\r\nhost: a\r\n\r\n' })
+ * @example const { responses } = await rawRequest({ port, bytes: 'GET / HTTP/1.1\r\nhost: a\r\n\r\n' })
  */
 export async function rawRequest(
   wanted: RawTarget &
@@ -96,7 +96,7 @@ export async function rawRequest(
 ): Promise<RawExchange> {
   const connection = await connectRaw(wanted)
   try {
-    // Not awaited here: the other side may answer and close before it has read everything.
+    // Do not await the write here, because the peer may respond and close before it has read everything.
     const writing = connection.write(wanted.bytes).catch(() => undefined)
     const responses: RawResponse[] = []
     while (responses.length < (wanted.responses ?? 1)) responses.push(await connection.nextResponse(wanted))

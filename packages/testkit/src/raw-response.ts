@@ -1,43 +1,46 @@
 /** One response as it was on the wire. */
 export interface RawResponse {
-  /** `HTTP/1.1` */
+  /** The protocol version, such as `HTTP/1.1`. */
   readonly version: string
   readonly status: number
   readonly reason: string
-  /** In the order and case received, duplicates included. */
+  /** The headers in their original order and case, including duplicates. */
   readonly headers: readonly (readonly [name: string, value: string])[]
-  /** The values of one header, whatever its case, joined by `, `; undefined when absent. */
+  /** Returns the values of a header joined by `, `, or undefined if it is absent. The name is case-insensitive. */
   header(name: string): string | undefined
   readonly body: Buffer
   /** The body as UTF-8. */
   readonly text: string
-  /** Of a chunked body: the size of each chunk. */
+  /** The size of each chunk of a chunked body. */
   readonly chunkBytes: readonly number[]
   readonly trailers: readonly (readonly [name: string, value: string])[]
-  /** False: the connection ended before the body did. */
+  /** False if the connection ended before the body was complete. */
   readonly isComplete: boolean
 }
 
 /** The context that is needed to parse the bytes. */
 export interface ParseContext {
-  /** The connection has ended: an unframed body is complete, any other that lacks bytes is cut off. */
+  /**
+   * True if the connection has ended. A body without framing is then complete, and any other incomplete body is
+   * truncated.
+   */
   readonly hasEnded: boolean
-  /** The request was a HEAD: no body follows, whatever the headers say. */
+  /** True if the request was a HEAD, so the response has no body regardless of its headers. */
   readonly isHead?: boolean
 }
 
-/** The answer of `parseRawResponse`. */
+/** The result of `parseRawResponse`. */
 export interface ParsedResponse {
   readonly response: RawResponse
-  /** How many bytes it took. */
+  /** The number of bytes that the response occupies. */
   readonly consumedBytes: number
 }
 
 /**
- * Reads the response at the beginning of `bytes`; undefined while more bytes are needed. A second implementation on
- * purpose: strict, simple, slow, and independent of the parsers under test.
+ * Parses the response at the start of `bytes`. Returns undefined if more bytes are needed. This is deliberately a
+ * second parser: strict, simple, slow, and independent of the parsers under test.
  *
- * @throws {Error} saying what is not HTTP/1
+ * @throws {Error} if the bytes are not valid HTTP/1
  */
 export function parseRawResponse(bytes: Buffer, context: ParseContext): ParsedResponse | undefined {
   const headEnd = bytes.indexOf('\r\n\r\n')

@@ -1,10 +1,10 @@
 import type { IncomingHttpHeaders, RequestOptions } from 'node:http'
 import { request as requestHttps } from 'node:https'
 
-// To import `node:http` also loads the WebSocket client of Node, which takes 80 ms.
+// Avoid `import`, because importing `node:http` also loads Node's WebSocket client, which takes 80 ms.
 const { request: requestHttp } = process.getBuiltinModule('node:http')
 
-/** A request as a test writes it. */
+/** An HTTP request that a test sends. */
 export interface TestRequest {
   readonly port: number
   /** `127.0.0.1` by default. */
@@ -13,16 +13,16 @@ export interface TestRequest {
   readonly path?: string
   readonly headers?: Readonly<Record<string, string | readonly string[]>>
   readonly body?: string | Uint8Array
-  /** TLS without checking the certificate. */
+  /** If true, connects over TLS without verifying the certificate. */
   readonly tls?: boolean
   readonly signal?: AbortSignal
 }
 
-/** An answer, read to its end. */
+/** A fully read response. */
 export interface TestResponse {
   readonly status: number
   readonly headers: IncomingHttpHeaders
-  /** Names and values alternating, as received. */
+  /** The header names and values in alternation, as received. */
   readonly rawHeaders: readonly string[]
   readonly body: Buffer
   /** The body as UTF-8. */
@@ -31,9 +31,9 @@ export interface TestResponse {
 }
 
 /**
- * Sends one request on a connection of its own, which is closed afterwards.
+ * Sends one request on a new connection, which is closed afterwards.
  *
- * @throws {Error} when the connection fails or ends before the answer does
+ * @throws {Error} if the connection fails, or ends before the response is complete
  */
 export function request(wanted: TestRequest): Promise<TestResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<TestResponse>()

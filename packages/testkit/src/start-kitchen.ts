@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { backendCommand, CACHE_PREFIX } from './backend-command.ts'
 import { waitForLine } from './wait.ts'
 
-/** A kitchen in a process of its own. */
+/** A kitchen (the test backend) that runs in its own process. */
 export interface StartedKitchen {
   readonly port: number
   readonly pid: number
@@ -19,19 +19,19 @@ export interface StartedKitchen {
 export interface StartKitchenOptions {
   /** Flags for the kitchen; by default it listens on 127.0.0.1 at a port the system chooses. */
   readonly args?: readonly string[]
-  /** Added to this process's environment. */
+  /** Variables to add to the environment that the kitchen inherits. */
   readonly env?: Readonly<Record<string, string>>
 }
 
 const MAIN = fileURLToPath(new URL('kitchen/main.ts', import.meta.url))
 
-/** Longer than any start on a busy machine; only a hung process waits for it. */
+/** The startup timeout. It is long enough for a busy machine, so only a hung process reaches it. */
 const START_MS_MAX = 20_000
 
 /**
  * Starts a kitchen and waits until it listens.
  *
- * @throws {Error} with what the kitchen printed, when it ends instead
+ * @throws {Error} with the kitchen's output, if it exits instead
  */
 export async function startKitchen(options: StartKitchenOptions = {}): Promise<StartedKitchen> {
   const child = spawn(process.execPath, [MAIN, '--port', '0', '--hostname', '127.0.0.1', ...(options.args ?? [])], {
@@ -51,9 +51,9 @@ export async function startKitchen(options: StartKitchenOptions = {}): Promise<S
     throw new Error(`the kitchen ended (${how}) instead of listening: ${complaints}`)
   })
   try {
-    // When the output ends without the line, the exit tells more.
+    // If the output ends without the expected line, report the exit, which is more informative.
     const found = await Promise.race([line.catch(() => died), died])
-    // After the first line the output is of no interest, but must flow, or the kitchen blocks.
+    // Discard the remaining output, because the kitchen would block if nobody read it.
     child.stdout.resume()
     return {
       port: Number(found[2]),
@@ -77,9 +77,9 @@ export async function startKitchen(options: StartKitchenOptions = {}): Promise<S
 const COMPLAINT_CHARS_MAX = 10_000
 
 /**
- * A shell command line for service descriptions: a kitchen that listens on `$PORT0`, on all interfaces.
+ * Returns a shell command for service descriptions that runs a kitchen on `$PORT0`, on all interfaces.
  *
- * @param flags appended as they are; the caller quotes
+ * @param flags appended unchanged, so the caller must quote them
  */
 export function kitchenCommand(flags = ''): string {
   const command = `${backendCommand(MAIN)} --port $PORT0`

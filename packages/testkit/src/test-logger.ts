@@ -1,19 +1,19 @@
 import type { Logger } from '@waiter/base'
 import { createRecorder, type Recorder } from './wait.ts'
 
-/** One call of a logger. */
+/** One recorded log message. */
 export interface LogRecord {
   readonly level: 'debug' | 'info' | 'warn' | 'error'
   readonly fields: Readonly<Record<string, unknown>>
   readonly message: string
 }
 
-/** A logger that remembers, so that tests can look at log lines and wait for them. */
+/** A logger that records its messages, so that tests can inspect them and wait for them. */
 export interface TestLogger extends Logger {
   readonly records: Recorder<LogRecord>
 }
 
-/** Starts with no records. */
+/** Creates a logger with no records. */
 export function createTestLogger(): TestLogger {
   const records = createRecorder<LogRecord>()
   const at =

@@ -28,7 +28,7 @@ export async function within<T>(promise: Promise<T>, what: string, options: Wait
   }
 }
 
-/** The first argument of the next `name` event that satisfies `where`. */
+/** Resolves with the first argument of the next `name` event that satisfies `where`. */
 export async function waitForEvent<T = unknown>(
   emitter: EventEmitter,
   name: string,
@@ -46,7 +46,9 @@ export async function waitForEvent<T = unknown>(
   }
 }
 
-/** The match of the first line that `pattern` matches. Lines before it are dropped; reading goes on after it. */
+/**
+ * Resolves with the first line's match for `pattern`. Earlier lines are discarded, and reading continues afterwards.
+ */
 export async function waitForLine(
   stream: Readable,
   pattern: RegExp,
@@ -76,17 +78,17 @@ export async function waitForLine(
   }
 }
 
-/** Collects what happens, so that a test can wait for it, whether it has happened already or not. */
+/** Records events, so that a test can wait for one whether or not it has already happened. */
 export interface Recorder<T> {
   readonly items: readonly T[]
   push(item: T): void
-  /** The first item, past or future, that satisfies `where`. */
+  /** Resolves with the first item, past or future, that satisfies `where`. */
   waitFor(where: (item: T) => boolean, options?: WaitOptions): Promise<T>
   /** Resolves when at least `count` items have arrived. */
   waitForCount(count: number, options?: WaitOptions): Promise<void>
 }
 
-/** An empty recorder. Pass `recorder.push` as the callback of what is tested. */
+/** Creates an empty recorder. Pass `recorder.push` as a callback to the code under test. */
 export function createRecorder<T>(): Recorder<T> {
   const items: T[] = []
   const watchers = new Set<() => void>()
@@ -122,8 +124,8 @@ export function createRecorder<T>(): Recorder<T> {
 }
 
 /**
- * Asks again and again until the answer is not undefined, and returns it. Only for what lives in other processes and
- * announces nothing: everything else has an event to wait for. Errors of `ask` count as "not yet".
+ * Polls `ask` until it returns something other than undefined. Errors count as "not yet". Use it only for state in
+ * other processes that emits no event; otherwise wait for the event.
  */
 export async function eventually<T>(
   ask: () => Promise<T | undefined> | T | undefined,

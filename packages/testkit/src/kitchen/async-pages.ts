@@ -7,7 +7,7 @@ type AsyncPage = (visit: Visit, kitchen: KitchenContext) => Reply
 const PROCESSING_MS = 20_000
 const STORE_MS = 10_000
 
-/** `/async/request` → 202 → `/async/status` (200, then 303) → `/async/result`. */
+/** The pages of an async request: `/async/request` returns 202, `/async/status` 200 and then 303 to `/async/result`. */
 export const asyncPages: readonly (readonly [string, AsyncPage])[] = [
   ['/async/request', acceptPage],
   ['/async/status', statusPage],
@@ -43,7 +43,10 @@ function statusPage(visit: Visit, kitchen: KitchenContext): Reply {
   }
 }
 
-/** The wishes about cancelling count whether they came with the DELETE or with the request that it cancels. */
+/**
+ * Cancels an async request. The cancellation headers apply whether they came with the DELETE or with the original
+ * request.
+ */
 function cancel(visit: Visit, kitchen: KitchenContext, requestId: string): Reply {
   const order = kitchen.asyncRequests.order(requestId)
   if (order === undefined) return gone(410, requestId)

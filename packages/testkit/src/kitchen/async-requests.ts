@@ -3,29 +3,29 @@ export interface AsyncOrder {
   readonly requestId: string
   /** How long "processing" takes. */
   readonly delayMs: number
-  /** How long the result is kept after that. */
+  /** How long the result is kept after processing ends. */
   readonly storeMs: number
-  /** False: a DELETE is answered 405. */
+  /** If false, a DELETE gets a 405. */
   readonly allowCancel: boolean
-  /** False: a successful DELETE is answered 200 instead of 204. */
+  /** If false, a successful DELETE gets a 200 instead of a 204. */
   readonly answer204OnCancel: boolean
 }
 
 export type AsyncState = 'processing' | 'done' | 'unknown'
 
-/** The asynchronous requests the kitchen pretends to work on. States follow from the clock: there are no timers. */
+/** The asynchronous requests that the kitchen simulates. Their states are derived from the clock, without timers. */
 export interface AsyncRequests {
   start(order: AsyncOrder): void
   state(requestId: string): AsyncState
   order(requestId: string): AsyncOrder | undefined
   cancel(requestId: string): void
-  /** Those that are neither cancelled nor expired. */
+  /** Counts the requests that are neither cancelled nor expired. */
   count(): number
 }
 
 const ASYNC_REQUESTS_MAX = 100_000
 
-/** @param now milliseconds of any steadily growing clock */
+/** @param now returns the time in milliseconds on a monotonic clock */
 export function createAsyncRequests(now: () => number): AsyncRequests {
   const startedById = new Map<string, { readonly order: AsyncOrder; readonly atMs: number }>()
   const find = (requestId: string) => {

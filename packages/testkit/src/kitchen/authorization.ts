@@ -4,8 +4,8 @@ import type { KitchenOptions } from './options.ts'
 const OPEN_PATHS: ReadonlySet<string> = new Set(['/bad-status', '/sleep'])
 
 /**
- * Recognises Waiter by WAITER_USERNAME and WAITER_PASSWORD, when the environment has both: in `x-waiter-authorization`, or in
- * `authorization` when the service does not get the client's own.
+ * Checks for Waiter's credentials, if WAITER_USERNAME and WAITER_PASSWORD are both set. They are in
+ * `x-waiter-authorization`, or in `authorization` if the service does not receive the client's credentials.
  */
 export function isAuthorized(request: IncomingMessage, path: string, options: KitchenOptions): boolean {
   const { WAITER_USERNAME, WAITER_PASSWORD } = process.env

@@ -1,6 +1,6 @@
 import type { KitchenOptions } from './options.ts'
 
-/** PEM texts for a TLS server. */
+/** A TLS server's certificate and key, in PEM format. */
 export interface Certificate {
   readonly cert: string | Buffer
   readonly key: string | Buffer
@@ -8,9 +8,9 @@ export interface Certificate {
 }
 
 /**
- * Loads or makes the certificate that the flags ask for; undefined without TLS.
+ * Loads or creates the certificate that the flags select. Returns undefined if TLS is off.
  *
- * @throws {Error} when CERT_PATH or KEY_PATH is missing or unreadable, or `openssl` does not run
+ * @throws {Error} if CERT_PATH or KEY_PATH is missing or unreadable, or `openssl` fails
  */
 export async function loadCertificate(options: KitchenOptions): Promise<Certificate | undefined> {
   if (options.sslSelfSigned) return makeSelfSignedCertificate()
@@ -26,7 +26,7 @@ const SELF_SIGNED_ARGUMENTS =
   'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=localhost ' +
   '-addext subjectAltName=DNS:localhost,IP:127.0.0.1 -keyout - -out -'
 
-/** A certificate for localhost and 127.0.0.1, good for two days, from the `openssl` command. */
+/** Creates a certificate for localhost and 127.0.0.1 with the `openssl` command. It is valid for two days. */
 export async function makeSelfSignedCertificate(): Promise<Certificate> {
   const { execFile } = process.getBuiltinModule('node:child_process')
   const pem = await new Promise<string>((resolve, reject) => {

@@ -15,10 +15,13 @@ export interface KitchenState {
 export interface KitchenContext {
   readonly options: KitchenOptions
   readonly asyncRequests: AsyncRequests
-  /** @param asker whose own request is left out */
+  /** @param asker the caller's protocol, so that its own request is not counted */
   state(asker: 'http' | 'ws' | 'nobody'): KitchenState
-  /** 200, unless a request changed it for a while (`--enable-status-change`); applies this visit's wish first. */
+  /**
+   * Applies this request's status change, if any (`--enable-status-change`), and returns the default status, normally
+   * 200.
+   */
   defaultStatus(visit: Visit): number
-  /** Ends the process; a kitchen inside a test's process closes all connections instead. */
+  /** Exits the process. An in-process kitchen closes all connections instead. */
   exit(code: number): void
 }

@@ -5,12 +5,12 @@ const SENTENCES =
   'pariatur. Excepteur sint occaecat cupidatat non proident, sunt in culpa qui officia deserunt mollit anim id est ' +
   'laborum. '
 
-/** Length of one round of the text. */
+/** The length of one repetition of the lorem ipsum text. */
 export const LOREM_BYTES: number = SENTENCES.length
 
 const ROUNDS_PER_BLOCK = 128
 
-/** The first `bytes` bytes of an endless lorem ipsum, in pieces that share one block of memory. */
+/** Yields the first `bytes` bytes of an endless lorem ipsum text, in chunks that share one buffer. */
 export function* lorem(bytes: number): Generator<Buffer> {
   const block = Buffer.from(SENTENCES.repeat(Math.min(ROUNDS_PER_BLOCK, Math.ceil(bytes / LOREM_BYTES))), 'latin1')
   for (let left = bytes; left > 0; left -= block.length) yield left < block.length ? block.subarray(0, left) : block

@@ -1,27 +1,27 @@
-/** Everything that can be set on the kitchen's command line (or by the test that makes one in its own process). */
+/** The kitchen's options, set on its command line or by a test that runs it in-process. */
 export interface KitchenOptions {
-  /** 0 lets the system choose. */
+  /** The port to listen on. With 0, the system chooses one. */
   readonly port: number
-  /** Undefined listens on all interfaces, IPv6 and IPv4. */
+  /** The address to listen on. If undefined, the kitchen listens on all IPv4 and IPv6 interfaces. */
   readonly hostname: string | undefined
-  /** `stdout`, `stderr`, or a file's path: one line per request. Undefined: only the line that says where we listen. */
+  /** Where to log one line per request: `stdout`, `stderr` or a file path. If undefined, requests are not logged. */
   readonly logOutput: string | undefined
-  /** TLS with the files named by CERT_PATH and KEY_PATH (and KEY_PASSWORD). */
+  /** Enables TLS with the files named by CERT_PATH and KEY_PATH, and the optional KEY_PASSWORD. */
   readonly ssl: boolean
-  /** TLS with a certificate made on the spot by the `openssl` command. */
+  /** Enables TLS with a certificate that the `openssl` command generates at startup. */
   readonly sslSelfSigned: boolean
-  /** HTTP/2: without TLS by prior knowledge, with TLS by ALPN (HTTP/1.1 stays on offer there). */
+  /** Enables HTTP/2: by prior knowledge without TLS, or by ALPN with TLS, where HTTP/1.1 remains available. */
   readonly http2: boolean
   readonly startUpSleepMs: number
-  /** Lets `x-kitchen-default-status-value` change what later requests are answered. */
+  /** Lets `x-kitchen-default-status-value` change the status of later responses. */
   readonly enableStatusChange: boolean
-  /** Asks for the password on `/status` too. */
+  /** Requires the password on `/status` too. */
   readonly enableHealthCheckAuthentication: boolean
   readonly wsMaxBinaryMessageSize: number
   readonly wsMaxTextMessageSize: number
-  /** Off: one request per connection, as the tests of connection handling expect. */
+  /** If false, each connection serves one request, as the tests of connection handling expect. */
   readonly keepAlive: boolean
-  /** How much `/oom-instability` takes. */
+  /** The number of bytes that `/oom-instability` allocates. */
   readonly oomBytes: number
 }
 

@@ -5,10 +5,10 @@ import type { Bulk, Reply } from './reply.ts'
 import { requestInfo } from './request-info.ts'
 import { sleep, toNumber, type Visit } from './visit.ts'
 
-/** Makes the answer for one path. */
+/** Builds the response for one path. */
 export type Page = (visit: Visit, kitchen: KitchenContext) => Reply | Promise<Reply>
 
-/** No body of ours is larger (an echo may be). */
+/** The size limit of a generated response body. Echoed bodies may be larger. */
 const RESPONSE_BYTES_MAX = 50 * 2 ** 20
 
 const pageByPath: ReadonlyMap<string, Page> = new Map<string, Page>([
@@ -25,7 +25,7 @@ const pageByPath: ReadonlyMap<string, Page> = new Map<string, Page>([
   ['/sleep', sleepPage],
 ])
 
-/** The page for a path; any other path says hello. */
+/** Returns the handler for a path. Unknown paths get the hello page. */
 export function pageFor(path: string): Page {
   return pageByPath.get(path) ?? helloPage
 }
@@ -43,7 +43,7 @@ function loremBody(visit: Visit): Bulk {
   return { bytes, chunks: lorem(bytes) }
 }
 
-/** Streams: the answer begins before the request has ended. */
+/** Echoes the request body as a stream, so the response begins before the request has ended. */
 function echoBody({ request }: Visit): Bulk {
   const length = request.headers['content-length']
   const hasBody = length !== undefined || request.headers['transfer-encoding'] !== undefined
@@ -65,7 +65,7 @@ function diePage(_: Visit, kitchen: KitchenContext): Reply {
   return { status: 500, body: 'this kitchen was asked to die' }
 }
 
-/** Memory taken by `/oom-instability`: kept, so that the collector cannot give it back. */
+/** Retains the memory that `/oom-instability` allocates, so that the garbage collector cannot free it. */
 const hoard: Buffer[] = []
 const OOM_SLEEP_MS = 10_000
 

@@ -1,7 +1,7 @@
 import type { KitchenOptions } from './options.ts'
 import { sleep, type Visit } from './visit.ts'
 
-/** A body made while it is sent. */
+/** A response body that is generated while it is sent. */
 export interface Bulk {
   /** Undefined if the length is not known yet. The body is then sent chunked. */
   readonly bytes: number | undefined
@@ -13,13 +13,13 @@ export interface Reply {
   readonly status: number
   readonly headers?: Readonly<Record<string, string>>
   readonly body: string | Buffer | Bulk
-  /** Chunked although the length is known. */
+  /** Forces chunked encoding even if the length is known. */
   readonly chunked?: boolean
 }
 
 const TRAILER_WISH = 'x-kitchen-trailer-'
 
-/** Sends the reply the way the `x-kitchen-` headers wish. */
+/** Sends the reply as the `x-kitchen-` headers specify. */
 export async function sendReply(visit: Visit, reply: Reply, options: KitchenOptions): Promise<void> {
   const { response } = visit
   const trailers = trailersOf(visit)
@@ -85,7 +85,7 @@ function requestInfoHeaders(visit: Visit): Record<string, string> {
   }
 }
 
-/** @returns false when the body was cut short, by wish or because the visitor left */
+/** @returns false if the body was cut short, on request or because the client disconnected */
 async function sendChunks(visit: Visit, chunks: Bulk['chunks'], failAfterBytes: number): Promise<boolean> {
   const chunkDelayMs = visit.wishNumber('chunk-delay', 0)
   const chunkBytes = visit.wishNumber('chunk-size', 0)
@@ -108,7 +108,7 @@ function* split(whole: Buffer, chunkBytes: number): Generator<Buffer> {
   for (let at = 0; at < whole.length; at += stepBytes) yield whole.subarray(at, at + stepBytes)
 }
 
-/** Writes and waits while the visitor is slower than we are. False once it has left. */
+/** Writes a chunk with backpressure. Returns false once the client has disconnected. */
 function write({ response }: Visit, piece: Buffer): Promise<boolean> | boolean {
   if (response.destroyed) return false
   if (piece.length === 0 || response.write(piece)) return true

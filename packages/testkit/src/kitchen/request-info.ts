@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 
-/** Enough to recognise an authorization header, too little to use it. */
+/** The `authorization` header is truncated to this length, which is enough to recognize it but not to reuse it. */
 const AUTHORIZATION_CHARS_MAX = 15
 
 /** Describes a request, for `/request-info` and the WebSocket message `request-info`. */

@@ -1,6 +1,6 @@
 /**
- * One line per request, to `stdout`, `stderr` or a file's end; nowhere when undefined. The line is only made when it is
- * needed.
+ * Creates a logger that writes one line per request to `stdout`, `stderr` or a file. If `output` is undefined, it does
+ * nothing and does not build the line.
  */
 export function createRequestLog(output: string | undefined): (line: () => string) => void {
   if (output === undefined) return () => undefined

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 
-/** One request being answered, with its `x-kitchen-` wishes at hand. */
+/** One request in progress, with accessors for its `x-kitchen-` headers. */
 export interface Visit {
   readonly request: IncomingMessage
   readonly response: ServerResponse
@@ -8,17 +8,17 @@ export interface Visit {
   readonly query: URLSearchParams
   /** The value of `x-kitchen-<name>`. */
   wish(name: string): string | undefined
-  /** The same as a number that is not negative; `otherwise` when absent or nonsense. */
+  /** Returns `x-kitchen-<name>` as a non-negative number, or `otherwise` if it is missing or invalid. */
   wishNumber(name: string, otherwise: number): number
-  /** True when present and not `false`. */
+  /** Returns true if `x-kitchen-<name>` is present and not `false`. */
   wishFlag(name: string): boolean
-  /** Bytes of body received: complete when the page is made, except for an echo. */
+  /** The number of body bytes received. It is final when the page handler runs, except for an echo. */
   requestBytes: number
 }
 
 const NO_QUERY = new URLSearchParams()
 
-/** Splits the target and wraps the headers. */
+/** Creates a `Visit` by parsing the request target and wrapping the headers. */
 export function createVisit(request: IncomingMessage, response: ServerResponse): Visit {
   const target = request.url ?? '/'
   const questionMark = target.indexOf('?')
@@ -35,14 +35,14 @@ export function createVisit(request: IncomingMessage, response: ServerResponse):
   }
 }
 
-/** Text to a number that is not negative; `otherwise` when absent or nonsense. */
+/** Parses a non-negative number. Returns `otherwise` if the text is missing or invalid. */
 export function toNumber(text: string | null | undefined, otherwise: number): number {
   if (text === null || text === undefined || text.trim() === '') return otherwise
   const value = Number(text)
   return Number.isFinite(value) && value >= 0 ? Math.trunc(value) : otherwise
 }
 
-/** Resolves after `ms`; at once (in this very tick's microtasks) for 0. */
+/** Resolves after `ms`, or in the current tick's microtasks if `ms` is 0. */
 export function sleep(ms: number): Promise<void> {
   return ms <= 0 ? Promise.resolve() : new Promise(resolve => setTimeout(resolve, ms))
 }

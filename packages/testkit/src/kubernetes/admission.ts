@@ -3,7 +3,7 @@ import { apiVersionOf, NAMESPACES, PODS, REPLICA_SETS, type Resource } from './r
 import { selects } from './selectors.ts'
 import { badRequest, type FieldCause, invalid } from './status-error.ts'
 
-/** The object as the server stores it: defaults filled in, refused if it is wrong. */
+/** Applies defaults to an object and validates it. Returns the object to store, or throws if it is invalid. */
 export function admit(resource: Resource, wish: KubeObject): KubeObject {
   const object = withDefaults(resource, wish)
   const causes = [...checkMetadata(resource, object), ...checkSpec(resource, object)]

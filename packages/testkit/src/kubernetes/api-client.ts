@@ -35,17 +35,20 @@ export interface ApiAnswer {
 
 export interface CallOptions {
   readonly contentType?: string
-  /** Over the client's own; empty: none. */
+  /** Overrides the client's bearer token. An empty string sends none. */
   readonly token?: string
 }
 
-/** One line of a watch. */
+/** One event of a watch stream. */
 export interface WatchEvent {
   readonly type: string
   readonly object: { readonly metadata?: Readonly<Record<string, unknown>>; readonly [field: string]: unknown }
 }
 
-/** Calls the API server that a kubeconfig names and shows its answers as they are: for tests, of the double and of real clusters. */
+/**
+ * Calls the API server of a kubeconfig and returns its raw responses. Tests use it with both the fake and real
+ * clusters.
+ */
 export class KubernetesClient implements Disposable {
   readonly #server: string
   readonly #token: string | undefined
@@ -82,7 +85,7 @@ export class KubernetesClient implements Disposable {
     }
   }
 
-  /** The events of a watch until it ends. */
+  /** Yields the events of a watch until it ends. */
   async *watch(path: string): AsyncGenerator<WatchEvent> {
     const response = await this.#send('GET', path, undefined, {})
     try {

@@ -1,4 +1,7 @@
-/** Time as the cluster sees it. Injected, so that tests of back-off and grace periods jump ahead instead of sleeping. */
+/**
+ * The fake cluster's clock and timers. They are injected, so that tests can skip backoff and grace periods instead of
+ * sleeping.
+ */
 export interface ClusterTimers {
   /** Milliseconds since 1970. */
   wallMs(): number

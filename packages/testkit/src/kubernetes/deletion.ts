@@ -9,14 +9,14 @@ export interface DeleteOptions {
   readonly preconditions?: { readonly uid?: string; readonly resourceVersion?: string }
 }
 
-/** The object has to wait for a part of the cluster that cleans up first. */
+/** The finalizers that keep an object until the garbage collector has handled its dependents. */
 export const FOREGROUND = 'foregroundDeletion'
 export const ORPHAN = 'orphan'
 
 /**
- * Begins the end of an object. A pod that runs is only marked: its kubelet stops it and then deletes it for good.
+ * Starts deleting an object. A running pod is only marked; its kubelet stops it and then removes it.
  *
- * @returns the object while it is still there; undefined when it is gone
+ * @returns the object if it still exists, or undefined if it is gone
  */
 export function deleteObject(
   store: ObjectStore,
@@ -43,7 +43,7 @@ export function deleteObject(
       deletionGracePeriodSeconds: graceSecs,
       ...(finalizers.length === 0 ? {} : { finalizers: [...new Set(finalizers)] }),
     },
-    // It goes when it is empty.
+    // A namespace is removed once it is empty.
     ...(resource === NAMESPACES ? { status: { phase: 'Terminating' } } : {}),
   } as KubeObject)
 }
@@ -62,7 +62,7 @@ function checkPreconditions(resource: Resource, { metadata }: KubeObject, { prec
     refuse('ResourceVersion', resourceVersion, metadata.resourceVersion)
 }
 
-/** Nothing of a pod runs that has no node yet, or has ended. */
+/** Chooses a pod's grace period. It is 0 if the pod is unscheduled or has ended, because nothing is running. */
 function chooseGrace({ spec, status }: Pod, { gracePeriodSeconds }: DeleteOptions): number {
   if (spec.nodeName === undefined || status.phase === 'Succeeded' || status.phase === 'Failed') return 0
   return gracePeriodSeconds ?? spec.terminationGracePeriodSeconds ?? 30

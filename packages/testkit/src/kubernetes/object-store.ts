@@ -8,7 +8,7 @@ import { alreadyExists } from './status-error.ts'
 export interface StoreEvent {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'
   readonly resource: Resource
-  /** Of a deleted object: its last state, with the version of the deletion. */
+  /** For a deleted object, this is its last state with the resource version of the deletion. */
   readonly object: KubeObject
   readonly previous: KubeObject | undefined
   readonly version: number
@@ -25,13 +25,13 @@ const HISTORY_EVENTS_MAX = 20_000
 interface Collection {
   readonly objects: Map<string, KubeObject>
   history: StoreEvent[]
-  /** Watches from below this version have missed something. */
+  /** The oldest version from which a watch can resume without missing events. */
   floor: number
 }
 
 /**
- * The objects of the cluster, with one version for all of them. Objects are never changed, only replaced, so readers
- * may keep them.
+ * Stores the cluster's objects under one shared resource version counter. Objects are immutable, so readers may keep
+ * them.
  */
 export class ObjectStore {
   readonly #collections = new Map<Resource, Collection>(
@@ -54,7 +54,7 @@ export class ObjectStore {
     return this.#of(resource).objects.get(keyOf(namespace, name)) as T | undefined
   }
 
-  /** All of a kind, in the order of their creation. */
+  /** Lists all objects of a kind, in creation order. */
   list<T extends KubeObject = KubeObject>(resource: Resource, namespace = ''): T[] {
     const objects = [...this.#of(resource).objects.values()] as T[]
     return namespace === '' ? objects : objects.filter(object => object.metadata.namespace === namespace)
@@ -110,7 +110,7 @@ export class ObjectStore {
     this.#tell({ type: 'DELETED', resource, object: last, previous, version: this.#version })
   }
 
-  /** The listener gets every change at once, in order. */
+  /** Subscribes to all changes, which are delivered synchronously and in order. */
   subscribe(listener: (event: StoreEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -131,7 +131,7 @@ export class ObjectStore {
     }
   }
 
-  /** As after a restore of etcd: versions begin again, so the ones that clients hold are from the future. */
+  /** Simulates a restore of etcd: versions restart, so the versions that clients hold are in the future. */
   rewindVersions(): void {
     this.#version = 1
     for (const collection of this.#collections.values()) {
@@ -155,7 +155,7 @@ export class ObjectStore {
       const dropped = collection.history.splice(0, HISTORY_EVENTS_MAX / 2)
       collection.floor = dropped.at(-1)?.version ?? collection.floor
     }
-    // Listeners write as well. Their changes wait, so that every listener gets events in the order of their versions.
+    // Queue the changes that listeners make, so that every listener gets events in version order.
     if (this.#undelivered.push(event) > 1) return
     try {
       for (const next of this.#undelivered) for (const listener of [...this.#listeners]) listener(next)
@@ -169,12 +169,12 @@ export function keyOf(namespace: string, name: string): string {
   return `${namespace}/${name}`
 }
 
-/** Times in objects have whole seconds. */
+/** Formats a Kubernetes timestamp, which has a resolution of one second. */
 export function timestamp(nowMs: number): string {
   return `${new Date(nowMs).toISOString().slice(0, 19)}Z`
 }
 
-/** The letters that Kubernetes uses, so that no words come out. */
+/** The alphabet of Kubernetes' generated names. It has no vowels, so that no words are formed. */
 const SUFFIX_LETTERS = 'bcdfghjklmnpqrstvwxz2456789'
 
 function randomSuffix(): string {

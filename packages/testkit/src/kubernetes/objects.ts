@@ -1,4 +1,4 @@
-/** The fields of Kubernetes objects that the double reads or writes. Others are kept as they come. */
+/** The fields of Kubernetes objects that the fake cluster uses. Other fields are stored unchanged. */
 export interface KubeObject {
   readonly apiVersion: string
   readonly kind: string

@@ -3,7 +3,7 @@ import { badRequest, StatusError } from './status-error.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** RFC 7386: null removes, objects are merged, everything else replaces. */
+/** Applies a JSON merge patch (RFC 7386): null removes a key, objects are merged, and other values replace. */
 export function applyMergePatch(target: unknown, patch: unknown): unknown {
   if (!isFields(patch)) return patch
   const result: Record<string, unknown> = isFields(target) ? { ...target } : {}
@@ -27,7 +27,7 @@ const MERGE_KEYS: Readonly<Record<string, string>> = {
   imagePullSecrets: 'name',
 }
 
-/** Kubernetes' own merge: like the above, but elements of known lists are merged with those of the same name. */
+/** Applies a strategic merge patch. It works like a JSON merge patch, but merges the elements of known lists by key. */
 export function applyStrategicPatch(target: unknown, patch: unknown, field = ''): unknown {
   const mergeKey = MERGE_KEYS[field]
   if (Array.isArray(patch) && Array.isArray(target) && mergeKey !== undefined)
@@ -65,7 +65,7 @@ interface Operation {
   readonly value?: unknown
 }
 
-/** RFC 6902. If a `test` fails or a path does not exist, the server answers 422 without details. */
+/** Applies a JSON patch (RFC 6902). A failed `test` or a missing path gives a 422 without details. */
 export function applyJsonPatch(target: unknown, patch: unknown): unknown {
   if (!Array.isArray(patch))
     throw badRequest('error decoding patch: json: cannot unmarshal object into jsonpatch.Patch')

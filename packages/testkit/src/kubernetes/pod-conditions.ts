@@ -1,6 +1,9 @@
 import type { Condition, Pod } from './objects.ts'
 
-/** The pod with this condition in the place of the one of its type; the time changes only with the status. */
+/**
+ * Returns the pod with this condition replacing the one of the same type. The transition time changes only if the
+ * status does.
+ */
 export function withCondition(pod: Pod, condition: Condition, now: string): Pod {
   const before = pod.status.conditions ?? []
   const known = before.find(({ type }) => type === condition.type)

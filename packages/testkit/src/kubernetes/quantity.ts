@@ -13,7 +13,7 @@ const FACTORS: Readonly<Record<string, number>> = {
   Ti: 2 ** 40,
 }
 
-/** Kubernetes' amounts: `100m`, `1.5`, `64Mi`. */
+/** Parses a Kubernetes quantity, such as `100m`, `1.5` or `64Mi`. */
 export function parseQuantity(text: string | number): number {
   const found = /^([+-]?[\d.]+(?:[eE][+-]?\d+)?)([a-zA-Z]*)$/.exec(String(text))
   const factor = found === null ? undefined : FACTORS[found[2] as string]

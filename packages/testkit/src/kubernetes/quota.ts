@@ -4,7 +4,7 @@ import { parseQuantity } from './quantity.ts'
 import { PODS, RESOURCE_QUOTAS } from './resources.ts'
 import { forbidden } from './status-error.ts'
 
-/** Refuses a pod that does not fit into the quotas of its namespace, with the words of the real server. */
+/** Rejects a pod that exceeds a quota of its namespace, with the same message as a real API server. */
 export function checkQuota(store: ObjectStore, namespace: string, wish: NewObject): void {
   const quotas = store.list<ResourceQuota>(RESOURCE_QUOTAS, namespace)
   if (quotas.length === 0) return
@@ -25,7 +25,7 @@ function hasEnded(phase: string): boolean {
   return phase === 'Succeeded' || phase === 'Failed'
 }
 
-/** How much of a quota's resource a pod takes; undefined: the resource is not one of pods. */
+/** Returns how much of a quota resource a pod uses, or undefined if the resource does not apply to pods. */
 function measure(name: string, spec: PodSpec): number | undefined {
   if (name === 'pods' || name === 'count/pods') return 1
   const [, part, resource = ''] = /^(?:(requests|limits)\.)?(cpu|memory)$/.exec(name) ?? []

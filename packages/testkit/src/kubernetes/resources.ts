@@ -1,9 +1,9 @@
-/** A kind of objects that the API serves. */
+/** A resource type that the API serves. */
 export interface Resource {
-  /** As in paths: `pods`. */
+  /** The name used in URL paths, such as `pods`. */
   readonly plural: string
   readonly kind: string
-  /** Empty: the core group, below `/api/v1`. */
+  /** The API group. Empty for the core group under `/api/v1`. */
   readonly group: string
   readonly version: string
   readonly isNamespaced: boolean

@@ -3,13 +3,13 @@ import { badRequest } from './status-error.ts'
 
 export type ObjectTest = (object: KubeObject) => boolean
 
-/** A test for the `labelSelector` of a query: `app=a,tier in (x, y),!canary`. */
+/** Parses a `labelSelector`, such as `app=a,tier in (x, y),!canary`, into a predicate. */
 export function parseLabelSelector(text: string): ObjectTest {
   const requirements = splitOutsideBrackets(text).map(parseRequirement)
   return ({ metadata }) => requirements.every(requirement => isMet(requirement, metadata.labels ?? {}))
 }
 
-/** Whether a selector of a ReplicaSet chooses these labels. */
+/** Returns true if a ReplicaSet's selector matches these labels. */
 export function selects(selector: LabelSelector, labels: Labels): boolean {
   const wanted = Object.entries(selector.matchLabels ?? {})
   return (
@@ -18,13 +18,13 @@ export function selects(selector: LabelSelector, labels: Labels): boolean {
   )
 }
 
-/** The selector as the `scale` subresource shows it. */
+/** Formats a selector as the `scale` subresource shows it. */
 export function formatSelector(selector: LabelSelector): string {
   const equal = Object.entries(selector.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`)
   return [...equal, ...(selector.matchExpressions ?? []).map(formatRequirement)].sort().join(',')
 }
 
-/** A test for the `fieldSelector` of a query: `spec.nodeName=a,status.phase!=Running`. */
+/** Parses a `fieldSelector`, such as `spec.nodeName=a,status.phase!=Running`, into a predicate. */
 export function parseFieldSelector(text: string): ObjectTest {
   const tests = text.split(',').map(part => {
     const found = /^([\w.[\]]+?)(!=|==?)(.*)$/.exec(part.trim())

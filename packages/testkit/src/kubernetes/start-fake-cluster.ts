@@ -30,16 +30,16 @@ export interface FakeNode {
   readonly pods?: number
   readonly gpus?: number
   readonly labels?: Labels
-  /** The keys of its `NoSchedule` taints. */
+  /** The keys of the node's `NoSchedule` taints. */
   readonly taints?: readonly string[]
 }
 
 export interface FakeClusterOptions {
   /** The available images by name. Others cannot be pulled. */
   readonly images?: FakeImages
-  /** Default: one large node. */
+  /** The cluster's nodes. The default is one large node. */
   readonly nodes?: readonly FakeNode[]
-  /** Back-off and the periods of probes are multiplied by it; grace periods are not. */
+  /** The factor by which backoff delays and probe periods are multiplied. Grace periods are not scaled. */
   readonly timeScale?: number
   readonly timers?: ClusterTimers
   /** The delay before the controllers see the next change. */
@@ -99,7 +99,7 @@ export class FakeCluster implements AsyncDisposable {
     return cluster
   }
 
-  /** The text of a kubeconfig, for the bearer of this token. */
+  /** Returns a kubeconfig that authenticates with this token. */
   kubeconfig(token: string = this.token): string {
     const authority = Buffer.from(this.#certificate.cert).toString('base64')
     return JSON.stringify({
@@ -112,7 +112,7 @@ export class FakeCluster implements AsyncDisposable {
     })
   }
 
-  /** @returns the token of a user who may do only this */
+  /** Adds a user with the given permissions, and returns the user's token. */
   addUser(name: string, may: Right): string {
     return this.api.users.add(name, may)
   }
@@ -140,7 +140,7 @@ export class FakeCluster implements AsyncDisposable {
     })
   }
 
-  /** All pods, of one namespace or of all. */
+  /** Lists the pods of one namespace, or of all namespaces. */
   pods(namespace = ''): Pod[] {
     return this.store.list<Pod>(PODS, namespace)
   }
@@ -149,7 +149,9 @@ export class FakeCluster implements AsyncDisposable {
     return this.store.list<ReplicaSet>(REPLICA_SETS, namespace)
   }
 
-  /** Resolves with what `look` finds, now or after a change of any object; undefined and false mean not yet. */
+  /**
+   * Calls `look` now and after every object change, and resolves with its first result other than undefined or false.
+   */
   async until<T>(look: () => T | undefined | false, what: string, options?: WaitOptions): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const check = (): void => {
@@ -169,7 +171,7 @@ export class FakeCluster implements AsyncDisposable {
     }
   }
 
-  /** Makes requests fail: all of them, or as the options say. 429 comes as plain text. */
+  /** Makes all requests fail, or those that the options select. A 429 is sent as plain text. */
   refuse(outcome: Outcome, options?: RefusalOptions): void {
     this.api.faults.refuse(outcome, options)
   }
@@ -179,17 +181,17 @@ export class FakeCluster implements AsyncDisposable {
     this.api.faults.inject(options)
   }
 
-  /** Ends what `refuse` and `injectFaults` began. */
+  /** Clears the faults set by `refuse` and `injectFaults`. */
   accept(): void {
     this.api.faults.accept()
   }
 
-  /** As on SIGTERM: no new connection; open watches stay open, and silent. */
+  /** Simulates SIGTERM on the API server: new connections are refused, and open watches stay open but send nothing. */
   stopApi(): void {
     this.api.shutDown()
   }
 
-  /** As on SIGKILL: all connections break. */
+  /** Simulates SIGKILL on the API server, which breaks all connections. */
   async killApi(): Promise<void> {
     await this.api.kill()
   }
@@ -204,7 +206,7 @@ export class FakeCluster implements AsyncDisposable {
     this.api.watches.expireAll()
   }
 
-  /** Ends a container of a pod from outside. With the reason `OOMKilled` it looks as if it had taken too much memory. */
+  /** Kills a pod's container. The reason `OOMKilled` simulates an out-of-memory kill. */
   killContainer(pod: Pod, reason?: 'OOMKilled', name: string = pod.spec.containers[0]?.name ?? ''): void {
     const containers = this.#kubelet.workerOf(pod)?.containers ?? []
     containers.find(({ status }) => status.name === name)?.kill(reason)
@@ -214,7 +216,10 @@ export class FakeCluster implements AsyncDisposable {
     this.#kubelet.workerOf(pod)?.evict(message)
   }
 
-  /** The node's kubelet stops reporting. Its pods become unready, but keep serving. @returns what brings it back */
+  /**
+   * Disconnects a node's kubelet. Its pods become unready, but keep serving.
+   * @returns a function that reconnects it
+   */
   loseNode(name: string): () => void {
     const now = timestamp(this.#timers.wallMs())
     this.#kubelet.lose(name)
@@ -234,10 +239,10 @@ export class FakeCluster implements AsyncDisposable {
   }
 }
 
-/** Below the ports that the system gives to outgoing connections, and those that tests of Waiter claim. */
+/** The API server's port is below both the ephemeral port range and the ports that Waiter's tests claim. */
 const API_PORT = 10_443
 
-/** Starts a cluster of its own for a test: `await using cluster = await startFakeCluster({ images })`. */
+/** Starts a dedicated cluster for a test: `await using cluster = await startFakeCluster({ images })`. */
 export async function startFakeCluster(options: FakeClusterOptions = {}): Promise<FakeCluster> {
   return await FakeCluster.start(options)
 }

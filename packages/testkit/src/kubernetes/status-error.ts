@@ -12,7 +12,7 @@ export interface Status {
   readonly code: number
 }
 
-/** A request that the API server refuses. `status` is the body of its answer. */
+/** An error with which the API server rejects a request. `status` is the response body. */
 export class StatusError extends Error {
   readonly status: Status
 

@@ -1,6 +1,9 @@
 import { Refusal } from '../mesos/http.ts'
 
-/** The fields of an app that the double accepts, with their defaults. It refuses others, so that a misspelt one fails a test. */
+/**
+ * The app fields that the fake Marathon accepts, with their defaults. Others are rejected, so that a misspelt one fails
+ * a test.
+ */
 const DEFAULTS = {
   id: '',
   cmd: undefined as string | undefined,
@@ -21,7 +24,7 @@ const DEFAULTS = {
 
 export type AppDefinition = Readonly<typeof DEFAULTS>
 
-/** An error in Marathon's JSON form. */
+/** Creates an error in Marathon's JSON format. */
 export function refuse(status: number, message: string, more: object = {}): Refusal {
   return new Refusal(status, JSON.stringify({ message, ...more }), { 'content-type': 'application/json' })
 }

@@ -7,15 +7,15 @@ import type { AppDefinition } from './app-definition.ts'
 export const FRAMEWORK_ID = 'marathon-0000'
 /** Marathon reports agents by name. */
 const HOST = 'localhost'
-/** The largest offer. */
+/** The CPUs in the largest offer that the agent can make. */
 const AGENT_CPUS = 16
-/** A deployment begins after its call has returned. */
+/** A deployment begins only after the API call that created it has returned. */
 const DEPLOYMENT_DELAY_MS = 10
 
 export interface FakeAppContext {
   readonly agent: FakeAgent
   readonly timers: ClusterTimers
-  /** Free ports, the longest unused first. */
+  /** The free ports, least recently used first. */
   readonly ports: number[]
   publish(eventType: string, fields: object): void
 }
@@ -28,19 +28,21 @@ export interface FakeTask {
   startedAt?: string
 }
 
-/** An app of the double. It keeps its number of tasks running, as Marathon does. */
+/** An app in the fake Marathon. It keeps the desired number of tasks running. */
 export class FakeApp {
   definition: AppDefinition
-  /** The oldest first. */
+  /** The app's tasks, oldest first. */
   readonly tasks: Map<string, FakeTask> = new Map()
-  /** It locks the app until the number of running tasks is right. */
+  /** The deployment in progress. It locks the app until the desired number of tasks is running. */
   deployment: { readonly id: string; readonly version: string } | undefined
   lastTaskFailure: object | undefined
-  /** The API no longer shows it. Its tasks may still run. */
+  /** True once the app is deleted and hidden from the API. Its tasks may still be running. */
   isDeleted = false
   readonly createdAt: string
   readonly #context: FakeAppContext
-  /** They stay TASK_RUNNING until they end, as they do without Marathon's feature `task_killing`. */
+  /**
+   * The tasks being killed. They stay TASK_RUNNING until they end, as in a Marathon without the feature `task_killing`.
+   */
   readonly #killing = new Set<string>()
   #pendingDeployment: { cancel(): void } | undefined
   #backoff: { cancel(): void } | undefined
@@ -53,13 +55,13 @@ export class FakeApp {
     this.deploy(definition)
   }
 
-  /** Why no offer matches. Undefined: one does. */
+  /** The reason why no offer matches the app, or undefined if one does. */
   get shortage(): string | undefined {
     if (this.definition.cpus > AGENT_CPUS) return 'InsufficientCpus'
     return this.#context.ports.length < this.definition.portDefinitions.length ? 'InsufficientPorts' : undefined
   }
 
-  /** Replaces the current deployment. If that one has not begun, its victims are forgotten. */
+  /** Replaces the current deployment. If that one has not begun, the tasks that it would have killed keep running. */
   deploy(definition: AppDefinition, victims: readonly string[] = []): { deploymentId: string; version: string } {
     this.definition = definition
     this.deployment = { id: randomUUID(), version: this.#now() }
@@ -79,7 +81,7 @@ export class FakeApp {
     if (state !== 'TASK_UNREACHABLE') this.#context.agent.kill(taskId)
   }
 
-  /** Takes a status update from Mesos. */
+  /** Applies a status update from Mesos. */
   update(taskId: string, { state, message = '' }: TaskChange): void {
     const task = this.tasks.get(taskId)
     if (task === undefined) return

@@ -14,25 +14,30 @@ export interface FakeMarathonOptions extends FakeAgentOptions {
   readonly seed?: number
 }
 
-/** `refuse`: the call gets 503 and has no effect. `cut`: it takes effect, and the connection breaks before the answer. */
+/**
+ * `refuse`: the call gets 503 and has no effect. `cut`: it takes effect, and the connection breaks before the response.
+ */
 export type MarathonFault = 'refuse' | 'cut'
 
-/** Two Marathon servers in this process, with one Mesos agent that runs tasks as real processes. The second one leads. */
+/**
+ * Two Marathon servers in this process, with one Mesos agent that runs tasks as real processes. The second server is
+ * the leader.
+ */
 export class FakeMarathon implements AsyncDisposable {
   readonly agent: FakeAgent
   readonly api: RestApi
   /** The probabilities of seeded faults. */
   readonly rates = { failedCall: 0, lostEvent: 0, brokenStream: 0 }
-  /** Can make a call fail. A call looks like `GET /v2/apps`. */
+  /** A hook that can inject a fault into a call. `call` has the form `GET /v2/apps`. */
   beforeCall: (call: string) => MarathonFault | undefined = () => undefined
-  /** Sees each call after its effect and before its response. */
+  /** A hook that runs after each call has taken effect and before its response is sent. */
   afterCall: (call: string) => void = () => undefined
   readonly #options: FakeMarathonOptions
   readonly #prng: Prng
   readonly #timers: TimerGroup
   readonly #claim: ClaimedPorts
   readonly #servers: Endpoint[] = []
-  /** Open event streams, each with the types that it wants. */
+  /** The open event streams, each with the event types that it subscribes to. */
   readonly #streams = new Map<ServerResponse, readonly string[]>()
   #leader = 1
 
@@ -63,7 +68,7 @@ export class FakeMarathon implements AsyncDisposable {
     return marathon
   }
 
-  /** The section `scheduler-config.marathon` for this double. */
+  /** The `scheduler-config.marathon` settings that point to this fake. */
   get settings(): { urls: string[]; 'agent-url': string } & Record<
     'credentials' | 'agent-credentials',
     FakeAgentOptions['credentials']
@@ -78,7 +83,7 @@ export class FakeMarathon implements AsyncDisposable {
     }
   }
 
-  /** The ids of the tasks that really run. */
+  /** Returns the ids of the tasks that are actually running on the agent. */
   running(): string[] {
     return this.agent.running().map(({ info }) => info.task_id.value)
   }
@@ -88,7 +93,7 @@ export class FakeMarathon implements AsyncDisposable {
     for (const server of this.#servers) server.setDown(isDown)
   }
 
-  /** Takes the leader down, and lets the other server lead. */
+  /** Takes the leader down, and makes the other server the leader. */
   failOver(): void {
     this.#leader = 1 - this.#leader
     for (const [index, server] of this.#servers.entries()) server.setDown(index !== this.#leader)
@@ -134,7 +139,7 @@ export class FakeMarathon implements AsyncDisposable {
     return this.#prng.next() < 0.5 ? 'refuse' : 'cut'
   }
 
-  /** A standby passes other calls on, but redirects this one. */
+  /** Opens the event stream. A standby server proxies other calls to the leader, but redirects this one. */
   #openStream(server: number, { headers, url = '' }: IncomingMessage, response: ServerResponse): void {
     if (headers.accept !== 'text/event-stream') throw refuse(405, 'HTTP method GET is not supported by this URL')
     if (server !== this.#leader) {

@@ -4,7 +4,7 @@ import { FakeApp, type FakeAppContext, FRAMEWORK_ID } from './fake-app.ts'
 
 /** The part of Marathon's v2 REST API that Waiter uses, without the transport. */
 export class RestApi {
-  /** Deleted ones stay, because their tasks may still run. */
+  /** All apps, including deleted ones, whose tasks may still be running. */
   readonly apps: FakeApp[] = []
   readonly #context: FakeAppContext
 
@@ -16,7 +16,10 @@ export class RestApi {
     return this.apps.filter(app => !app.isDeleted)
   }
 
-  /** Carries out a call, and returns the body of the response. @throws Refusal */
+  /**
+   * Executes a call and returns the response body.
+   * @throws Refusal if the call is rejected
+   */
   call(method: string, target: string, body: object = {}): object {
     const [path = '', search] = target.split('?')
     const query = new URLSearchParams(search)
@@ -80,7 +83,7 @@ export class RestApi {
     return app.deploy({ ...app.definition, instances: 0 })
   }
 
-  /** Each call with `scale` lowers the count, even if the task is already being killed. */
+  /** Kills a task. Each call with `scale` lowers the instance count, even if the task is already being killed. */
   #kill(app: FakeApp, taskId: string, query: URLSearchParams): object {
     const task = app.tasks.get(taskId)
     if (task === undefined) throw refuse(404, `Task '${taskId}' does not exist`)

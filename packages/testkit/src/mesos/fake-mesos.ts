@@ -14,14 +14,14 @@ export interface AgentSize {
   readonly cpus?: number
   readonly mem?: number
   readonly gpus?: number
-  /** The role that its CPUs are reserved for. */
+  /** The role for which the agent's CPUs are reserved. */
   readonly reservedFor?: string
 }
 
 export interface FakeMesosOptions extends FakeAgentOptions {
-  /** Default: one. The first one leads. */
+  /** The number of masters; the default is one. The first is the leader. */
   readonly masters?: number
-  /** Default: one agent. Each has 150 ports, in ranges of three. */
+  /** The agents; the default is one. Each has 150 ports, in ranges of three. */
   readonly agents?: readonly AgentSize[]
   readonly seed?: number
 }
@@ -60,13 +60,13 @@ export class FakeMesos implements AsyncDisposable {
     return this.#endpoints.map(({ url }) => url)
   }
 
-  /** The master that leads. */
+  /** The leading master. */
   get master(): Master {
     if (this.#leader === undefined) throw new Error('no master leads')
     return this.#leader.master
   }
 
-  /** The tasks that really run, whatever the master believes. */
+  /** Returns the tasks that are actually running, regardless of the master's state. */
   running(): readonly AgentTask[] {
     return this.#machines.flatMap(({ agent }) => agent.running())
   }
@@ -97,7 +97,7 @@ export class FakeMesos implements AsyncDisposable {
     return agent
   }
 
-  /** Kills the leading master. The others answer 503 until one is elected. */
+  /** Kills the leading master. The others return 503 until one is elected. */
   killMaster(): void {
     this.#leader?.master.die()
     this.#endpoints.find(({ port }) => port === this.#leader?.port)?.setDown(true)
@@ -105,9 +105,9 @@ export class FakeMesos implements AsyncDisposable {
   }
 
   /**
-   * Lets a master lead, with an empty memory.
+   * Elects a master, which starts with no in-memory state.
    *
-   * @param agents anything but `connected`: they stay away until `returnAgent`
+   * @param agents unless this is `connected`, agents do not register until `returnAgent` is called
    */
   electMaster(index = 0, agents: 'connected' | 'recovered' | 'unknown' = 'connected'): void {
     const endpoint = this.#endpoints[index]
@@ -128,7 +128,7 @@ export class FakeMesos implements AsyncDisposable {
     this.#leader?.master.disconnect(this.#machineOf(agent))
   }
 
-  /** Skips the 90 s after `loseAgent`. */
+  /** Marks a lost agent unreachable immediately, instead of 90 s after `loseAgent`. */
   markUnreachable(agent: FakeAgent): void {
     this.master.markUnreachable(this.#machineOf(agent))
   }
@@ -139,7 +139,7 @@ export class FakeMesos implements AsyncDisposable {
     this.#leader?.master.connect(this.#machineOf(agent))
   }
 
-  /** @param startsInMs undefined: the maintenance is cancelled */
+  /** @param startsInMs the time until the maintenance starts; undefined cancels it */
   scheduleMaintenance(agent: FakeAgent, startsInMs: number | undefined): void {
     const machine = this.#machineOf(agent)
     machine.unavailability =

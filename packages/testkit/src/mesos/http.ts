@@ -8,7 +8,7 @@ export interface Credentials {
   readonly secret: string
 }
 
-/** A handler throws this to answer with an error. Mesos sends its errors as plain text. */
+/** A handler throws this to send an error response. Mesos sends its errors as plain text. */
 export class Refusal extends Error {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
@@ -23,7 +23,10 @@ export class Refusal extends Error {
 export interface Endpoint {
   readonly port: number
   readonly url: string
-  /** While it is down, it resets all connections. It keeps its port, so that no other test takes it. */
+  /**
+   * Takes the server down or up. While down, it resets all connections but keeps its port, so that no other test takes
+   * it.
+   */
   setDown(isDown: boolean): void
   close(): void
 }

@@ -9,7 +9,7 @@ export interface Resource {
   readonly type: 'SCALAR' | 'RANGES'
   readonly scalar?: { readonly value: number }
   readonly ranges?: { readonly range: readonly { readonly begin: number; readonly end: number }[] }
-  /** The role that it is reserved for, or `*`. */
+  /** The role for which the resource is reserved, or `*`. */
   readonly role?: string
   readonly allocation_info?: { readonly role: string }
 }
@@ -51,7 +51,7 @@ export interface TaskName {
 
 export interface TaskStatus extends TaskName, TaskChange {
   readonly timestamp: number
-  /** Only updates of an agent have one, and only those are acknowledged. */
+  /** Only updates from an agent have a uuid, and only those are acknowledged. */
   readonly uuid?: string
 }
 

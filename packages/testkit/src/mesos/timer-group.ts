@@ -1,6 +1,6 @@
 import type { ClusterTimers } from '../kubernetes/cluster-timers.ts'
 
-/** Timers that end together, as those of a process do when it dies. */
+/** A group of timers that are cancelled together, as when a process dies. */
 export class TimerGroup implements ClusterTimers {
   readonly #timers: ClusterTimers
   readonly #pending = new Set<{ cancel(): void }>()
@@ -19,7 +19,7 @@ export class TimerGroup implements ClusterTimers {
       timer.cancel()
       this.#pending.delete(timer)
     }
-    // Node fires longer timers at once.
+    // Cap the delay, because Node fires timers longer than 2^31 - 1 ms immediately.
     const timer = this.#timers.setTimer(Math.min(delayMs, 2 ** 31 - 1), () => {
       this.#pending.delete(timer)
       run()

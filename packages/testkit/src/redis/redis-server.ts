@@ -10,7 +10,10 @@ import { type Guard, startGuard } from '../waiter/guard.ts'
 
 const REPLY_BYTES_MAX = 256 * 2 ** 20
 
-/** Why tests with Redis are skipped, or false. With `TEST_ALL_PROGRAMS` they fail instead. */
+/**
+ * Returns the reason to skip Redis tests, or false if they can run. With `TEST_ALL_PROGRAMS` they fail instead of being
+ * skipped.
+ */
 export function missingRedis(): string | false {
   const isMissing =
     process.env['TEST_ALL_PROGRAMS'] === undefined && spawnSync('redis-server', ['--version']).status !== 0
@@ -24,7 +27,7 @@ export interface RedisServerOptions {
   readonly isSentinel?: boolean
 }
 
-/** The `redis-server` of the PATH, on a port of 127.0.0.1 and in a directory of its own. */
+/** Runs the `redis-server` on the PATH, on a port of 127.0.0.1 and in its own temporary directory. */
 export class RedisServer {
   readonly address: { readonly host: string; readonly port: number }
   readonly #directory = mkdtempSync(join(tmpdir(), 'waiter-redis-'))
@@ -37,7 +40,7 @@ export class RedisServer {
     this.address = { host: '127.0.0.1', port }
     this.#options = options
     const { config = [], password } = options
-    // The guard finds the process by its command line, so the title must stay.
+    // Redis must not change its process title, because the cleanup guard finds the process by its command line.
     const lines = ['bind 127.0.0.1', `port ${port}`, `dir "${this.#directory}"`, 'save ""', 'set-proc-title no']
     if (password !== undefined) lines.push(`requirepass ${password}`)
     writeFileSync(this.#configFile, [...lines, ...config, ''].join('\n'))
@@ -49,7 +52,7 @@ export class RedisServer {
     return server
   }
 
-  /** Kills it if it runs, and starts it with what it has on disk. */
+  /** Kills the server if it is running, and restarts it from its data on disk. */
   async restart(): Promise<void> {
     await this.kill()
     const mode = this.#options.isSentinel === true ? ['--sentinel'] : []
@@ -78,7 +81,7 @@ export class RedisServer {
     return (await promisify(execFile)('redis-cli', args, { env, maxBuffer: REPLY_BYTES_MAX })).stdout.trim()
   }
 
-  /** Ends it, and removes its files. */
+  /** Stops the server and removes its files. */
   async stop(): Promise<void> {
     await this.kill()
     this.#guard.dismiss()

@@ -2,10 +2,13 @@ import { eventually } from '../wait.ts'
 import { RedisServer } from './redis-server.ts'
 
 const MASTER_NAME = 'tokens'
-/** Each look starts `redis-cli`. A Sentinel that was starved of CPU does nothing for 30 s (TILT). */
+/**
+ * Poll slowly, because each poll starts `redis-cli`. The timeout is long, because a Sentinel that was starved of CPU
+ * pauses for 30 s (TILT mode).
+ */
 const POLLING = { everyMs: 200, timeoutMs: 120_000 }
 
-/** A primary, a replica, and one Sentinel that decides alone. */
+/** A Redis primary, a replica, and a single Sentinel with a quorum of one. */
 export interface SentinelGroup {
   readonly masterName: string
   readonly sentinel: RedisServer

@@ -6,7 +6,7 @@ import {
   type ServiceDescription,
 } from '@waiter/services'
 
-/** A complete service definition for tests, with the documented defaults and `changes` on top. */
+/** Creates a complete service definition for tests, from the documented defaults with `changes` applied. */
 export function createExampleDefinition(
   id: ServiceId,
   cmd: string,

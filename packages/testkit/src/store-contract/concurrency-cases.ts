@@ -6,7 +6,7 @@ import type { CaseBody } from './key-value-store-contract.ts'
 const WRITERS = 8
 const INCREMENTS = 10
 
-/** Many at once. */
+/** The contract cases for concurrent reads and writes. */
 export const concurrencyCases: readonly CaseBody[] = [
   { name: 'of many who write a key at once one wins, and the others see what it wrote', run: oneWinner },
   { name: 'no increment is lost between concurrent writers', run: counter },
@@ -63,7 +63,7 @@ async function distinctVersions(store: KeyValueStore): Promise<undefined> {
   )
 }
 
-/** `b` is always written after `a`: no moment has a newer `b`. */
+/** Checks that a listing is consistent: `b` is always written after `a`, so no listing may show a newer `b`. */
 async function consistentList(store: KeyValueStore): Promise<undefined> {
   let isDone = false
   const write = async (): Promise<void> => {

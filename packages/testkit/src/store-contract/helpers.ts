@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict'
 import type { Change, Key, KeyValueStore, Outcome, Version, Versioned } from '@waiter/store'
 
-/** Writes and insists that it worked. */
+/** Writes a key and asserts that the write succeeded. */
 export async function put(store: KeyValueStore, key: Key, value: string | undefined, expected = 0): Promise<Version> {
   return written(await store.compareAndSet(key, expected, value))
 }
 
-/** The version of a write that must have worked. */
+/** Asserts that a write succeeded, and returns its version. */
 export function written(outcome: Outcome): Version {
   assert.equal(outcome.kind, 'written', `expected a write, got ${JSON.stringify(outcome)}`)
   return (outcome as { readonly version: Version }).version
 }
 
-/** Everything below a prefix. */
+/** Lists all entries under a prefix. */
 export async function listAll(store: KeyValueStore, prefix = ''): Promise<Versioned[]> {
   const entries: Versioned[] = []
   for await (const entry of store.list(prefix)) entries.push(entry)
@@ -21,14 +21,14 @@ export async function listAll(store: KeyValueStore, prefix = ''): Promise<Versio
 
 /** Reads a watch step by step. */
 export interface WatchReader {
-  /** The next element; fails when the watch has ended. */
+  /** Returns the next change. Fails if the watch has ended. */
   next(): Promise<Change>
-  /** Insists that the watch ends without an error. */
+  /** Asserts that the watch ends without an error. */
   ended(): Promise<void>
   abort(): void
 }
 
-/** Begins to watch; the first `next` starts it. */
+/** Creates a watch reader. The watch starts with the first call to `next`. */
 export function readWatch(store: KeyValueStore, prefix = ''): WatchReader {
   const controller = new AbortController()
   const iterator = store.watch(prefix, controller.signal)[Symbol.asyncIterator]()
@@ -45,7 +45,7 @@ export function readWatch(store: KeyValueStore, prefix = ''): WatchReader {
   }
 }
 
-/** Insists on a failure with this code. */
+/** Asserts that the promise rejects with this error code. */
 export async function failsWith(code: string, promise: Promise<unknown>): Promise<void> {
   await assert.rejects(promise, { name: 'WaiterError', code })
 }

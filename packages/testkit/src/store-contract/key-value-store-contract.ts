@@ -3,30 +3,30 @@ import { concurrencyCases } from './concurrency-cases.ts'
 import { readAndWriteCases } from './read-and-write-cases.ts'
 import { watchCases } from './watch-cases.ts'
 
-/** How the suite gets at an implementation. */
+/** The hooks through which the suite creates the store under test. */
 export interface ContractSubject {
-  /** A new store, empty, whose watchers' queues hold `watchQueueChangesMax` changes. The suite closes it. */
+  /** Creates an empty store whose watch queues hold `watchQueueChangesMax` changes. The suite closes it. */
   create(): Promise<KeyValueStore>
-  /** Closes the store and opens the same data again; omitted where nothing outlives `close`. */
+  /** Closes the store and reopens the same data. Omit it for a store that does not persist data. */
   reopen?(store: KeyValueStore): Promise<KeyValueStore>
-  /** A small number, so that a lagging watcher can be made with few writes. */
+  /** The capacity of a watch queue. Keep it small, so that a few writes make a watcher lag. */
   readonly watchQueueChangesMax: number
 }
 
-/** One promise of the port: rejects with an `AssertionError` when it is broken. */
+/** One case of the contract. `run` rejects with an `AssertionError` if the store violates it. */
 export interface ContractCase {
   readonly name: string
   run(): Promise<void>
 }
 
-/** The helpers that a test case gets. */
+/** The definition of a test case, before it is bound to a store. */
 export interface CaseBody {
   readonly name: string
   readonly needsReopen?: boolean
   run(store: KeyValueStore, subject: ContractSubject): Promise<KeyValueStore | undefined>
 }
 
-/** All cases, each with a store of its own. */
+/** Returns all cases of the contract. Each uses its own store. */
 export function keyValueStoreContract(subject: ContractSubject): readonly ContractCase[] {
   return [...readAndWriteCases, ...concurrencyCases, ...watchCases]
     .filter(({ needsReopen }) => needsReopen !== true || subject.reopen !== undefined)

@@ -20,7 +20,7 @@ const ODD_KEYS = [
 const KEY_BYTES_MAX = 512
 const VALUE_BYTES_MAX = 2 ** 20
 
-/** Looking and writing, one at a time. */
+/** The contract cases for sequential reads and writes. */
 export const readAndWriteCases: readonly CaseBody[] = [
   { name: 'a key that was never written is not there', run: neverWritten },
   { name: 'a write is read back with its version', run: readBack },

@@ -5,7 +5,7 @@ import type { CaseBody, ContractSubject } from './key-value-store-contract.ts'
 
 const WRITES = 50
 
-/** Watching. */
+/** The contract cases for watches. */
 export const watchCases: readonly CaseBody[] = [
   { name: 'a watch tells what is there, then that it is synced, then what changes', run: presentThenChanges },
   { name: 'a watch of an empty prefix is synced at once', run: emptyWatch },
@@ -47,7 +47,8 @@ async function noGap(store: KeyValueStore): Promise<undefined> {
     let version: Version = 0
     for (let count = 0; count < WRITES; count++) {
       version = await put(store, `key-${name}`, String(count), version)
-      // A breath for the watchers: a store in memory writes on within one turn of the event loop, and they would lag.
+      // Yield to the watchers. An in-memory store would do all writes in one turn of the event loop, and they would
+      // lag.
       if (count % 4 === 0) await new Promise(setImmediate)
     }
   }
@@ -120,7 +121,7 @@ async function closing(store: KeyValueStore): Promise<undefined> {
 async function lagging(store: KeyValueStore, { watchQueueChangesMax }: ContractSubject): Promise<undefined> {
   const watch = readWatch(store)
   await watch.next()
-  // Several times as many: something between store and watcher (a network) may hold some too.
+  // Write several times the queue's capacity, because a network between store and watcher may buffer changes too.
   const count = 4 * watchQueueChangesMax
   for (let at = 0; at < count; at++) await put(store, `key-${at}`, 'x')
   const readOn = async (): Promise<void> => {

@@ -5,19 +5,19 @@ import { createServer } from 'node:net'
 export interface ClaimedPorts {
   readonly first: number
   readonly last: number
-  /** Gives them back; without it they are back when this process ends. */
+  /** Releases the ports. They are also released when this process exits. */
   release(): void
 }
 
-/** Slices of ports below the range from which the system takes its own. */
+/** Test ports are allocated in slices below the system's ephemeral port range. */
 const PORT_FIRST = 11_000
 const PORTS_PER_SLICE = 200
 const SLICES = 100
 let claims = 0
 
 /**
- * Finds a slice of ports that no other test of this machine uses. The owner of a slice listens on a port of it that it
- * does not give out.
+ * Claims a slice of ports that no other test on this machine uses. The owner locks a slice by listening on one reserved
+ * port of it.
  */
 export async function claimPorts(): Promise<ClaimedPorts> {
   for (let attempt = 0; attempt < SLICES; attempt++) {
@@ -30,7 +30,7 @@ export async function claimPorts(): Promise<ClaimedPorts> {
       server.unref()
       return { first: lock + 1, last: lock + PORTS_PER_SLICE - 1, release: () => void server.close() }
     } catch {
-      // Another test has it.
+      // Another test holds this slice.
     }
   }
   throw new Error(`all ports from ${PORT_FIRST} to ${PORT_FIRST + SLICES * PORTS_PER_SLICE - 1} are in use by tests`)

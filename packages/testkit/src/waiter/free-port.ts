@@ -6,8 +6,8 @@ let claim: Promise<ClaimedPorts> | undefined
 let given = 0
 
 /**
- * A port of 127.0.0.1 for a program that cannot choose one itself. It is below the range from which Linux takes ports for
- * outgoing connections, and of a slice of this process: nobody takes it before the program listens.
+ * Returns a free port of 127.0.0.1 for a program that cannot choose one itself. The port is below Linux's ephemeral
+ * range and within this process's slice, so nothing takes it before the program listens.
  */
 export async function freePort(): Promise<number> {
   claim ??= claimPorts()

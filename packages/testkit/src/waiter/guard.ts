@@ -1,15 +1,15 @@
 import { spawn } from 'node:child_process'
 
-/** Cleans up behind a test that dies without doing so. */
+/** A process that cleans up if a test dies before its own cleanup. */
 export interface Guard {
   /** Call this when the test has done its own cleanup. */
   dismiss(): void
 }
 
 /**
- * Waits until the test process is gone, however it went (its end of the pipe closes), then kills what belongs to the
- * directory: programs with it, or with a directory in it, as an argument (Waiter's own processes; a browser by its
- * profile), and instances by their environment.
+ * The guard's script waits until the test process exits for any reason, which closes its pipe. It then kills the
+ * processes that have the directory, or a path in it, as an argument (Waiter's own processes and browsers), and the
+ * instances that have it in their environment.
  */
 const SCRIPT = `
 cat >/dev/null
@@ -25,7 +25,7 @@ done
 if [ "$2" = own ]; then rm -rf -- "$1"; fi
 `
 
-/** @param isOwn the directory was made for the test and goes with it */
+/** @param isOwn true if the directory was created for the test and must be removed too */
 export function startGuard(directory: string, isOwn: boolean): Guard {
   const guard = spawn('/bin/sh', ['-c', SCRIPT, 'waiter-guard', directory, isOwn ? 'own' : 'kept'], {
     detached: true, // a Ctrl-C in the terminal must not reach it before it is needed

@@ -12,8 +12,8 @@ export function isOpenToAll(directory: string): boolean {
 }
 
 /**
- * Test services name users without an account, which a Waiter that runs as root refuses. They run as `nobody`, or as
- * root if `nobody` cannot read the test programs.
+ * Returns the environment for a Waiter that runs as root, which would refuse the test services' users because they have
+ * no account. The services run as `nobody`, or as root if `nobody` cannot read the test programs.
  */
 export function guestEnvironment(checkout: string): Readonly<Record<string, string>> {
   if (process.getuid?.() !== 0) return {}

@@ -8,11 +8,11 @@ export interface Zombie {
   readonly pid: number
   /** Field 22 of `/proc/PID/stat`. */
   readonly startTime: string
-  /** Lets it go. */
+  /** Lets the zombie be reaped. */
   bury(): Promise<void>
 }
 
-/** Makes a zombie: its parent becomes a program that does not wait for children before the child ends. */
+/** Creates a zombie process. Before the child exits, its parent execs a program that never waits for children. */
 export async function makeZombie(): Promise<Zombie> {
   const parent = spawn('/bin/sh', ['-c', 'sleep 300 & echo $!; exec sleep 300'], {
     stdio: ['ignore', 'pipe', 'ignore'],

@@ -1,30 +1,30 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** `PF_KTHREAD`. Most processes of a quiet machine are threads of the kernel. */
+/** The flag `PF_KTHREAD`. On an idle machine, most processes are kernel threads. */
 const KERNEL_THREAD = 0x20_00_00
 
 /** One process of this machine, as `/proc` shows it. */
 export interface ListedProcess {
   readonly pid: number
   readonly parentPid: number
-  /** Process group. */
+  /** The process group id. */
   readonly group: number
-  /** Undefined for processes that have ended, or whose environment may not be read. */
+  /** The instance's sandbox directory. Undefined if the process has exited, or its environment is not readable. */
   readonly sandbox: string | undefined
-  /** Id of the service that it was started for; undefined likewise. */
+  /** The id of the service that the process was started for. Undefined in the same cases as `sandbox`. */
   readonly serviceId: string | undefined
-  /** Words of the command line. */
+  /** The command-line arguments. */
   readonly words: readonly string[]
 }
 
-/** All processes that still run (no zombies, no threads of the kernel). Linux only. */
+/** Lists all running processes, excluding zombies and kernel threads. Linux only. */
 export function listProcesses(): ListedProcess[] {
   return readdirSync('/proc')
     .filter(name => /^\d+$/.test(name))
     .flatMap(name => readProcess(Number(name)) ?? [])
 }
 
-/** Does this process still run? A zombie does not. */
+/** Returns true if the process is still running. A zombie does not count. */
 export function isRunning(pid: number): boolean {
   return readProcess(pid) !== undefined
 }
@@ -49,7 +49,7 @@ function readProcess(pid: number): ListedProcess | undefined {
   return { pid, parentPid: Number(parent), group: Number(group), sandbox, serviceId, words }
 }
 
-/** Empty when the process has gone meanwhile. */
+/** Reads a `/proc` file. Returns an empty string if the process has exited in the meantime. */
 function readText(path: string): string {
   try {
     return readFileSync(path, 'latin1')

@@ -13,7 +13,10 @@ import { type ListedProcess, listProcesses } from './processes.ts'
 
 /** How a Waiter is started. */
 export interface StartWaiterOptions {
-  /** Added to `--json --port 0 --data-dir … --config …`, and to `--nodes 1` unless they name another number. */
+  /**
+   * Extra arguments after `--json --port 0 --data-dir … --config …`. `--nodes 1` applies unless they set another
+   * number.
+   */
   readonly args?: readonly string[]
   /** Starts the default number of nodes. Most tests need only one, which starts faster. */
   readonly hasDefaultNodes?: boolean
@@ -22,15 +25,18 @@ export interface StartWaiterOptions {
    * worker unless the configuration sets a number, so that results do not depend on the machine.
    */
   readonly config?: Readonly<Record<string, unknown>>
-  /** Leaves the scaling policy to Waiter. Otherwise it is `waiter`, so that no idle instance stops during a slow test. */
+  /**
+   * If true, Waiter chooses the scaling policy. Otherwise it is `waiter`, so that no idle instance stops during a slow
+   * test.
+   */
   readonly hasDefaultPolicy?: boolean
-  /** An existing one, to start again on it; by default a temporary one that goes with the Waiter. */
+  /** An existing data directory to restart on. By default, a temporary one is created and removed with the Waiter. */
   readonly dataDirectory?: string
-  /** Through `npm start --` instead of `node scripts/start.mjs`. */
+  /** If true, starts Waiter with `npm start --` instead of `node scripts/start.mjs`. */
   readonly viaNpm?: boolean
-  /** Variables that are added to those of the test. */
+  /** Environment variables to add to those of the test process. */
   readonly environment?: Readonly<Record<string, string>>
-  /** The folder with the programs of another release; by default this one's. */
+  /** The directory of another release to run. The default is this checkout. */
   readonly programs?: string
 }
 
@@ -44,7 +50,7 @@ export interface ReadyLine {
     readonly pid: number
     readonly roles: readonly string[]
     readonly http: string
-    /** With TLS only. */
+    /** The HTTPS URL. Present only if TLS is configured. */
     readonly https?: string
     readonly grpc: string
   }[]
@@ -56,7 +62,7 @@ export interface StartedWaiter extends AsyncDisposable {
   /** The URL of the first router. */
   readonly url: string
   readonly port: number
-  /** One for each router. */
+  /** The port of each router. */
   readonly ports: readonly number[]
   /** The pid of the launcher. */
   readonly pid: number
@@ -70,47 +76,49 @@ export interface StartedWaiter extends AsyncDisposable {
   processes(role: 'control' | 'router'): readonly ListedProcess[]
   /** The processes of this data directory's instances, including their children. */
   instanceProcesses(): readonly ListedProcess[]
-  /** A request to the first router, or to another by `port`; it times out after 60 s. */
+  /** Sends a request to the first router, or to the one at `port`. It times out after 60 s. */
   request(wanted: Omit<TestRequest, 'port'> & { readonly port?: number }): Promise<TestResponse>
-  /** `GET path` of Waiter's API as JSON; throws unless 200. */
+  /** Sends `GET path` to Waiter's API and parses the JSON response. Throws unless the status is 200. */
   // biome-ignore lint/suspicious/noExplicitAny: tests read answers of many shapes; a wrong guess fails the test.
   api(path: string, port?: number): Promise<any>
-  /** Ctrl-C: a signal to the whole group, as a terminal sends it. Resolves with exit code or signal when it is gone. */
+  /** Simulates Ctrl-C by signalling the whole process group. Resolves with the exit code or signal. */
   interrupt(signal?: NodeJS.Signals): Promise<number | string>
   /** Waits for an expected exit, and resolves with the exit code or signal. */
   ended(): Promise<number | string>
-  /** Kills every process of Waiter at once. Instances go on; the data directory stays for another start. */
+  /** Kills all of Waiter's processes at once. Instances keep running, and the data directory is kept for a restart. */
   kill9(): Promise<void>
   /**
-   * Ends it (Ctrl-C, unless it has ended) with all instances and removes the data directory if it was temporary.
+   * Stops Waiter (with Ctrl-C, unless it has exited) and all instances, and removes a temporary data directory.
    *
-   * @throws {Error} with the log, when it did not end well, left something running, or logged a bug
+   * @throws {Error} with the log, if Waiter did not exit cleanly, left a process running, or logged a bug
    */
   stop(): Promise<void>
 }
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
-/** A start takes a second; on a machine that does other things as well it may take some more. */
+/** The startup timeout. A start normally takes a second, but can take much longer on a busy machine. */
 const START_MS_MAX = 90_000
-/** Longer than the configured grace of 5 s, plus the launcher's slack and the delays of a busy machine. */
+/**
+ * The shutdown timeout covers the configured 5 s grace period, the launcher's margin and the delays of a busy machine.
+ */
 const STOP_MS_MAX = 40_000
 const REQUEST_MS_MAX = 60_000
 const LOG_CHARS_MAX = 4 * 1024 * 1024
 
 /**
- * Starts Waiter and waits until it is ready. Whatever becomes of the test, nothing is left behind: `stop()` checks,
- * and a guard process cleans up when the test dies.
+ * Starts Waiter and waits until it is ready. Nothing is left behind however the test ends: `stop()` checks for
+ * leftovers, and a guard process cleans up if the test dies.
  *
- * @throws {Error} with what it printed, when it does not get ready
+ * @throws {Error} with Waiter's output, if it does not become ready
  */
 export async function startWaiter(options: StartWaiterOptions = {}): Promise<StartedWaiter> {
   const isOwn = options.dataDirectory === undefined
   const dataDirectory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'waiter-test-'))
   mkdirSync(dataDirectory, { recursive: true })
   const configFile = join(dataDirectory, 'test-config.yaml')
-  // Started again, it keeps its configuration unless it gets a new one, and its ports: they are given back with the
-  // directory, or at the end of the test.
+  // A restarted Waiter keeps its configuration and ports unless it gets a new configuration. The ports are released
+  // with the directory, or at the end of the test.
   const isConfigured = options.config === undefined && existsSync(configFile)
   const ports = isConfigured ? undefined : await claimPorts()
   if (ports !== undefined) writeFileSync(configFile, JSON.stringify(withDefaults(options, ports)))
@@ -144,7 +152,7 @@ export interface WaiterRun {
   readonly stderr: string
 }
 
-/** Runs `node scripts/start.mjs` with exactly these arguments to its end. */
+/** Runs `node scripts/start.mjs` with exactly these arguments, and waits for it to exit. */
 export async function runWaiter(args: readonly string[]): Promise<WaiterRun> {
   const directory = args[args.indexOf('--data-dir') + 1]
   const guard = args.includes('--data-dir') && directory !== undefined ? startGuard(directory, false) : undefined
@@ -210,7 +218,7 @@ function spawnWaiter(
   }
 }
 
-/** As much of the log as a failing test shows. */
+/** How much of the log a failing test shows. */
 const OUTPUT_SHOWN_CHARS = 6_000
 
 async function readyLine(life: Life): Promise<ReadyLine> {
@@ -309,16 +317,16 @@ async function endWell(handle: StartedWaiter, life: Life, isEndWanted: boolean):
   if (problems.length > 0) throw new Error(`Waiter did not end well: ${problems.join('; ')}\n${life.output()}`)
 }
 
-/** To the whole group; nothing happens when it is gone. */
+/** Sends a signal to the whole process group, if it still exists. */
 function signalGroup({ child }: Life, signal: NodeJS.Signals): void {
   try {
     if (child.pid !== undefined) process.kill(-child.pid, signal)
   } catch {
-    // Gone already.
+    // The process group has already exited.
   }
 }
 
-/** Descendants of the launcher that run this program, from a build or from sources. */
+/** Finds the launcher's descendants that run this program, from a build or from sources. */
 function findOwn(launcherPid: number, program: string): ListedProcess[] {
   const all = listProcesses()
   const family = new Set([launcherPid])
@@ -339,7 +347,7 @@ function killInstances(dataDirectory: string): void {
     try {
       process.kill(pid, 'SIGKILL')
     } catch {
-      // It has already exited.
+      // The process has already exited.
     }
   }
 }

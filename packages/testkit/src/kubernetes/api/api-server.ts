@@ -18,7 +18,7 @@ import { checkRight, Users, type Verb } from './users.ts'
 import { Watches } from './watches.ts'
 import { Writes } from './writes.ts'
 
-/** A request that has been answered, or a watch that has begun. */
+/** A request that has received its response, or a watch that has begun. */
 export interface AnsweredRequest extends ApiRequest {
   readonly status: number
 }
@@ -31,16 +31,16 @@ export interface ApiServerOptions {
   readonly store: ObjectStore
   readonly timers: ClusterTimers
   readonly certificate: TestCertificate
-  /** The output of a pod's container, as its kubelet has it. */
+  /** Reads the output of a pod's container from its kubelet. */
   readonly readLog: (pod: Pod, query: URLSearchParams) => Promise<Buffer>
 }
 
-/** Speaks the API of Kubernetes for the objects of a store. */
+/** Serves the Kubernetes API for the objects in a store. */
 export class ApiServer {
   readonly users: Users = new Users()
   readonly faults: Faults
   readonly watches: Watches
-  /** The newest requests. */
+  /** A log of the most recent requests. */
   readonly requests: AnsweredRequest[] = []
   /** Called when a request has had its effect, before its response is sent. */
   onAnswer: ((request: AnsweredRequest) => void) | undefined
@@ -48,7 +48,7 @@ export class ApiServer {
   readonly #reads: Reads
   readonly #writes: Writes
   #server: Server | undefined
-  /** Includes the watches of a server that has shut down. */
+  /** The open sockets, including the watches of a server that has shut down. */
   readonly #sockets = new Set<Socket>()
 
   constructor(options: ApiServerOptions) {
@@ -78,13 +78,16 @@ export class ApiServer {
     this.#server = server
   }
 
-  /** As on SIGTERM: refuses requests at once, but leaves watches open and silent, even after the next server has started. */
+  /**
+   * Simulates SIGTERM: refuses requests at once, but leaves watches open and silent, even after the next server has
+   * started.
+   */
   shutDown(): void {
     this.#server?.close()
     this.watches.stallAll()
   }
 
-  /** As on SIGKILL: every connection breaks. */
+  /** Simulates SIGKILL, which breaks every connection. */
   async kill(): Promise<void> {
     const server = this.#server
     if (server === undefined) return
@@ -146,7 +149,7 @@ export class ApiServer {
       throw new StatusError(405, 'MethodNotAllowed', 'the server does not allow this method on the requested resource')
   }
 
-  /** Returns the object if it still exists, and a `Status` if it is gone. */
+  /** Deletes an object. Returns the object if it still exists, or a `Status` if it is gone. */
   #delete(target: Target, options: DeleteOptions): string {
     const { found, left } = this.#writes.delete(target, options)
     if (left !== undefined) return renderObject(left)

@@ -1,9 +1,9 @@
 import { apiVersionOf, RESOURCES } from '../resources.ts'
 
-/** The version that the double answers like. */
+/** The Kubernetes version that the fake API server imitates. */
 const VERSION = { major: '1', minor: '34', gitVersion: 'v1.34.3', platform: 'linux/amd64' }
 
-/** Answers the API discovery paths. Returns undefined for other paths. */
+/** Serves the API discovery paths. Returns undefined for other paths. */
 export function describeServer(pathname: string): object | string | undefined {
   if (pathname === '/version') return VERSION
   if (/^\/(healthz|livez|readyz)$/.test(pathname)) return 'ok'

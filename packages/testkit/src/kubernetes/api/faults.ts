@@ -3,23 +3,23 @@ import { StatusError } from '../status-error.ts'
 import { drawFaults, type Fault, type SeededFaultOptions } from './seeded-faults.ts'
 import type { Watches } from './watches.ts'
 
-/** A request as faults and the request log see it. */
+/** The fields of a request that fault injection and the request log use. */
 export interface ApiRequest {
   readonly method: string
-  /** With its query. */
+  /** The request's path and query. */
   readonly url: string
   readonly isWatch: boolean
 }
 
 export interface RefusalOptions {
-  /** So many requests are refused; default: all until `accept()`. */
+  /** The number of requests to refuse. By default, all are refused until `accept()` is called. */
   readonly count?: number
   readonly retryAfterSecs?: number
-  /** Default: every request. */
+  /** Selects the requests to refuse. The default is all of them. */
   readonly where?: (request: ApiRequest) => boolean
 }
 
-/** An HTTP status to answer with, or a request that takes effect and loses its response. */
+/** The HTTP status to fail with, or `lost-response` for a request that takes effect but gets no response. */
 export type Outcome = number | 'lost-response'
 
 interface Refusal extends RefusalOptions {
@@ -27,7 +27,7 @@ interface Refusal extends RefusalOptions {
   left: number
 }
 
-/** Makes valid requests fail. */
+/** Injects failures into valid API requests. */
 export class Faults {
   /** How often each seeded fault has happened. */
   readonly counts: Map<Fault, number> = new Map()
@@ -52,7 +52,7 @@ export class Faults {
     this.#seeded = undefined
   }
 
-  /** True: the request is answered. */
+  /** Applies a pending fault to the request. Returns true if it has sent the response. */
   answer(request: ApiRequest, response: ServerResponse): boolean {
     const refusal = this.#refusals.find(({ where }) => where?.(request) ?? true) ?? this.#draw()
     if (refusal === undefined) return false
@@ -80,7 +80,7 @@ export class Faults {
 
 function sendRefusal(response: ServerResponse, status: number, retryAfterSecs: number | undefined): void {
   if (status === 429) {
-    // Priority and fairness answers in plain text, not with a Status.
+    // API Priority and Fairness rejects requests in plain text, not with a `Status` object.
     const head = { 'content-type': 'text/plain; charset=utf-8', 'retry-after': String(retryAfterSecs ?? 1) }
     response.writeHead(429, head).end('Too many requests, please try again later.\n')
     return

@@ -3,15 +3,15 @@ import { apiVersionOf, NAMESPACES, RESOURCES, type Resource } from '../resources
 /** The target of a path: a collection, an object or a subresource. */
 export interface Target {
   readonly resource: Resource
-  /** Empty: all namespaces, or a kind that is in none. */
+  /** Empty for all namespaces, or for a cluster-scoped kind. */
   readonly namespace: string
-  /** Empty: the collection. */
+  /** The object's name. Empty if the target is the collection. */
   readonly name: string
-  /** `scale`, `status`, `log` …; empty: the object itself. */
+  /** The subresource, such as `scale`, `status` or `log`. Empty for the object itself. */
   readonly subresource: string
 }
 
-/** Undefined: the path names nothing that the double serves. */
+/** Parses an API path. Returns undefined if the fake server does not serve it. */
 export function parsePath(pathname: string): Target | undefined {
   const steps = pathname.split('/').slice(1).map(decodeURIComponent)
   const apiVersion = steps[0] === 'api' ? steps[1] : steps[0] === 'apis' ? `${steps[1]}/${steps[2]}` : undefined
@@ -23,7 +23,7 @@ export function parsePath(pathname: string): Target | undefined {
   if (more.length > 0) return undefined
   const resource = RESOURCES.find(one => one.plural === plural && apiVersionOf(one) === apiVersion)
   if (resource === undefined || (isBelowNamespace && !resource.isNamespaced)) return undefined
-  // Objects of a namespaced kind have addresses only below their namespace.
+  // A namespaced object can be addressed only through its namespace.
   if (name !== '' && resource.isNamespaced && namespace === '') return undefined
   return { resource, namespace: resource === NAMESPACES ? '' : namespace, name, subresource }
 }

@@ -3,7 +3,7 @@ import { badRequest, StatusError } from '../status-error.ts'
 
 const BODY_BYTES_MAX = 3 * 1024 * 1024
 
-/** The JSON of a request; undefined when it has no body. */
+/** Reads a request's JSON body. Returns undefined if it has none. */
 export async function readBody(request: IncomingMessage): Promise<unknown> {
   const pieces: Buffer[] = []
   let size = 0

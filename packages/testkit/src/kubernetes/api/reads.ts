@@ -15,10 +15,10 @@ interface Rest {
 }
 
 const RESTS_MAX = 100
-/** So long the server waits for a version that it has not seen yet. */
+/** How long the server waits for a resource version that it has not reached yet. */
 const FUTURE_VERSION_WAIT_MS = 3_000
 
-/** `get` and `list`. */
+/** Implements the verbs `get` and `list`. */
 export class Reads {
   readonly #store: ObjectStore
   readonly #timers: ClusterTimers
@@ -47,13 +47,13 @@ export class Reads {
     const all = isExact ? this.#rewind(resource, namespace, version) : this.#store.list(resource, namespace)
     const objects = all.filter(matches).sort(compareKeys)
     const isFiltered = query.has('labelSelector') || query.has('fieldSelector')
-    // With `resourceVersion=0` the answer comes from the server's cache, which knows no pages.
+    // With `resourceVersion=0` the response comes from the server's cache, which does not support pagination.
     const isFromCache = query.get('resourceVersion') === '0'
     const rest = { version: isExact ? version : this.#store.version, objects }
     return this.#page(resource, rest, isFromCache ? 0 : limit, isFiltered)
   }
 
-  /** Pages cannot be continued any more. */
+  /** Invalidates all continue tokens of paginated lists. */
   forgetPages(): void {
     this.#rests.clear()
   }
@@ -84,7 +84,7 @@ export class Reads {
     )
   }
 
-  /** The objects as they were at an earlier version. */
+  /** Returns the objects as they were at an earlier resource version. */
   #rewind(resource: Resource, namespace: string, version: number): KubeObject[] {
     const events = this.#store.eventsAfter(resource, version)
     if ('oldest' in events) throw expired(`The resourceVersion for the provided list is too old.`)
@@ -116,7 +116,7 @@ function compareKeys(a: KubeObject, b: KubeObject): number {
   return left < right ? -1 : left > right ? 1 : 0
 }
 
-/** Which objects a list or a watch is about. */
+/** Parses the label and field selectors of a list or a watch into a predicate. */
 export function parseSelectors(query: URLSearchParams): ObjectTest {
   const byLabels = parseLabelSelector(query.get('labelSelector') ?? '')
   const fields = query.get('fieldSelector') ?? ''
@@ -125,7 +125,7 @@ export function parseSelectors(query: URLSearchParams): ObjectTest {
   return object => byLabels(object) && byFields(object)
 }
 
-/** Undefined: none was given. */
+/** Parses a `resourceVersion`. Returns undefined if none was given. */
 export function parseVersion(text: string | null): number | undefined {
   if (text === null || text === '') return undefined
   if (!/^\d+$/.test(text)) throw badRequest(`invalid resource version "${text}"`)

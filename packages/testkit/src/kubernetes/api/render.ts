@@ -3,7 +3,7 @@ import { apiVersionOf, type Resource } from '../resources.ts'
 
 const bodies = new WeakMap<KubeObject, string>()
 
-/** An object's JSON. It is made once for each version, however many lists and watches have it. */
+/** Renders an object as JSON. The text is cached per version, and shared by all lists and watches. */
 export function renderObject(object: KubeObject): string {
   const rest = renderBody(object)
   const head = `{"kind":${JSON.stringify(object.kind)},"apiVersion":${JSON.stringify(object.apiVersion)}`

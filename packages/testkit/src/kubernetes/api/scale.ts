@@ -3,13 +3,13 @@ import { REPLICA_SETS } from '../resources.ts'
 import { formatSelector } from '../selectors.ts'
 import { conflict, invalid } from '../status-error.ts'
 
-/** The `scale` subresource: how many replicas are wanted and how many there are. */
+/** The `scale` subresource, which holds the desired and the actual replica count. */
 interface Scale extends KubeObject {
   readonly spec: { readonly replicas?: number }
   readonly status: { readonly replicas: number; readonly selector: string }
 }
 
-/** As in reality, `spec.replicas` is left out when it is 0. */
+/** Returns a ReplicaSet's scale. As in Kubernetes, `spec.replicas` is omitted when it is 0. */
 export function readScale(set: ReplicaSet): Scale {
   const { name, namespace = '', uid, resourceVersion, creationTimestamp } = set.metadata
   const { replicas } = set.spec
@@ -22,7 +22,7 @@ export function readScale(set: ReplicaSet): Scale {
   }
 }
 
-/** The ReplicaSet after its scale was written. */
+/** Returns the ReplicaSet with a write of its `scale` subresource applied. */
 export function applyScale(set: ReplicaSet, scale: Scale): ReplicaSet {
   const { name } = set.metadata
   const { resourceVersion } = scale.metadata

@@ -7,11 +7,11 @@ const BURST_REQUESTS_MAX = 5
 
 export interface SeededFaultOptions {
   readonly seed: number
-  /** The chance that a request begins a fault. Default: 0.1. */
+  /** The probability that a request triggers a fault. The default is 0.1. */
   readonly rate?: number
 }
 
-/** The fault of each request in turn, or undefined. The same seed gives the same sequence. 429 and 5xx come in bursts. */
+/** Yields a fault or undefined for each request. The same seed gives the same sequence. 429 and 5xx come in bursts. */
 export function* drawFaults({ seed, rate = 0.1 }: SeededFaultOptions): Generator<Fault | undefined, never> {
   const prng = createPrng(seed)
   for (;;) {

@@ -4,7 +4,7 @@ import type { Target } from './parse-path.ts'
 
 export type Verb = 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'delete' | 'deletecollection'
 
-/** Whether a user may do this. */
+/** Decides whether a user may perform a request. */
 export type Right = (request: { readonly verb: Verb } & Target) => boolean
 
 interface User {

@@ -9,15 +9,15 @@ import type { Target } from './parse-path.ts'
 import { parseSelectors } from './reads.ts'
 import { renderObject } from './render.ts'
 
-/** The server ends watches after half an hour to an hour if the client does not say when. */
+/** The default watch timeout. A real server ends a watch after 30 to 60 minutes if the client sets none. */
 const TIMEOUT_SECS = 30 * 60
 const BOOKMARK_EVERY_MS = 60_000
-/** A last bookmark comes so long before the end. */
+/** A final bookmark is sent this long before a watch ends. */
 const BOOKMARK_BEFORE_END_MS = 2_000
-/** A client that reads slower than this is cut off. */
+/** A client whose unread data exceeds this limit is disconnected. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024
 
-/** The open watches. */
+/** Manages the open watch streams. */
 export class Watches {
   readonly #store: ObjectStore
   readonly #timers: ClusterTimers
@@ -35,10 +35,10 @@ export class Watches {
     return this.#open.size
   }
 
-  /** Answers a request with a watch. The caller has written no head yet. */
+  /** Starts a watch in response to a request. The caller must not have sent any headers. */
   open({ resource, namespace, name }: Target, query: URLSearchParams, response: ServerResponse): void {
     const text = query.get('resourceVersion') ?? ''
-    // Not a 400, and not wrapped into an event.
+    // Like the real server, respond with a plain 500, not with a 400 or an error event.
     if (!/^\d*$/.test(text))
       throw new StatusError(500, undefined, `strconv.ParseUint: parsing "${text}": invalid syntax`)
     const bySelectors = parseSelectors(query)
@@ -69,7 +69,7 @@ export class Watches {
     })
   }
 
-  /** Tells every watch that it is too late, and ends it. */
+  /** Ends every watch with the error "too old resource version". */
   expireAll(): void {
     for (const watch of this.#open) watch.fail(expired(`too old resource version`))
   }
@@ -78,7 +78,7 @@ export class Watches {
     for (const watch of this.#open) watch.end()
   }
 
-  /** The open watches become half-open connections: they send nothing more and never end. */
+  /** Makes the open watches behave like half-open connections, which send nothing more and never end. */
   stallAll(): void {
     for (const watch of this.#open) watch.isStalled = true
     this.#open.clear()

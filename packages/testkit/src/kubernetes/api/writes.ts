@@ -9,7 +9,7 @@ import { badRequest, conflict, forbidden, invalid, notFound, StatusError } from 
 import type { Target } from './parse-path.ts'
 import { applyScale, readScale } from './scale.ts'
 
-/** Everything that changes objects on behalf of clients. */
+/** Implements all API verbs that change objects. */
 export class Writes {
   readonly #store: ObjectStore
   readonly #now: () => number
@@ -67,7 +67,7 @@ export class Writes {
     return this.#write(target, current, apply(current, patch) as KubeObject)
   }
 
-  /** The object that is left, or undefined when it is gone. */
+  /** Deletes an object. `left` is the object if it still exists, or undefined if it is gone. */
   delete(
     target: Target,
     options: DeleteOptions,
@@ -102,7 +102,7 @@ export class Writes {
     return readScale(this.#store.replace(REPLICA_SETS, withGeneration(set, next)))
   }
 
-  /** The status changes only through its subresource, everything else only without it. */
+  /** Writes an object. The `status` subresource changes only the status, and other writes never change it. */
   #write({ resource, subresource }: Target, current: KubeObject, wish: KubeObject): KubeObject {
     const { metadata } = current
     const { resourceVersion } = wish.metadata ?? {}
@@ -141,7 +141,7 @@ const PATCHES: Readonly<Record<string, (target: unknown, patch: unknown) => unkn
   'application/strategic-merge-patch+json': applyStrategicPatch,
 }
 
-/** Clients cannot change what the system writes. */
+/** Preserves the metadata fields that the server sets, because clients cannot change them. */
 function keepSystemFields({ metadata }: KubeObject, { metadata: system }: KubeObject): KubeObject['metadata'] {
   const { name, namespace, uid, resourceVersion, creationTimestamp, generation } = system
   const { deletionTimestamp, deletionGracePeriodSeconds } = system
@@ -158,7 +158,7 @@ function keepSystemFields({ metadata }: KubeObject, { metadata: system }: KubeOb
   }
 }
 
-/** The generation counts changes of what is wanted. */
+/** Increments the generation if the spec has changed. */
 function withGeneration<T extends KubeObject>(current: KubeObject, next: T): T {
   const { generation } = current.metadata
   const isSame = JSON.stringify((current as Statused).spec) === JSON.stringify((next as Statused).spec)

@@ -46,7 +46,7 @@ export class GarbageCollector {
       setImmediate(() => this.#finishNamespace(object.metadata.namespace ?? ''))
   }
 
-  /** Every namespace has an account for its pods. */
+  /** Creates the `default` service account that every namespace has. */
   #furnish(namespace: string): void {
     const metadata = { name: 'default', namespace }
     this.#store.create(SERVICE_ACCOUNTS, { apiVersion: 'v1', kind: 'ServiceAccount', metadata })
@@ -60,7 +60,7 @@ export class GarbageCollector {
     }
   }
 
-  /** An owner that waits for its dependents, or wants to leave them, goes when that is done. */
+  /** Removes an owner in foreground or orphan deletion once its dependents have been deleted or released. */
   #finishOwners({ resource, object }: StoreEvent): void {
     this.#finishOwner(resource, object)
     for (const { kind, name } of object.metadata.ownerReferences ?? []) {

@@ -16,7 +16,7 @@ interface Amounts {
 export const GPU = 'nvidia.com/gpu'
 const NOTHING: Amounts = { cpu: 0, memory: 0, gpus: 0, pods: 0 }
 
-/** Gives each pod a node on which there is room, or says why there is none. */
+/** Binds each pod to a node with enough capacity, or reports why it is unschedulable. */
 export class PodBinder {
   readonly #store: ObjectStore
   readonly #timers: ClusterTimers
@@ -110,7 +110,7 @@ export class PodBinder {
     const { cpu = '0', memory = '0', pods = '110', [GPU]: gpus = '0' } = node.status.allocatable
     if (used.pods + 1 > parseQuantity(pods)) return 'Too many pods'
     if (used.gpus + asked.gpus > parseQuantity(gpus)) return `Insufficient ${GPU}`
-    // Sums of fractions of a core are not exact.
+    // Allow for floating-point error in sums of fractional CPUs.
     if (used.cpu + asked.cpu > parseQuantity(cpu) + 1e-6) return 'Insufficient cpu'
     return used.memory + asked.memory > parseQuantity(memory) ? 'Insufficient memory' : undefined
   }

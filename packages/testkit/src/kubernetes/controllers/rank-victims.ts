@@ -3,9 +3,9 @@ import type { Pod } from '../objects.ts'
 export const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost'
 
 /**
- * The pods in the order in which a ReplicaSet gives them up: without a node first, then those that do not run, are not
- * ready, have a lower deletion cost, share their node with more others, became ready later, restarted more often, are
- * younger.
+ * Sorts pods in the order in which a ReplicaSet deletes them. Unscheduled pods come first, then pods that are not
+ * running, are not ready, have a lower deletion cost, share their node with more pods, became ready later, restarted
+ * more often, or are younger.
  */
 export function rankVictims(pods: readonly Pod[]): Pod[] {
   const countByNode = new Map<string, number>()
@@ -14,7 +14,7 @@ export function rankVictims(pods: readonly Pod[]): Pod[] {
     countByNode.set(node, (countByNode.get(node) ?? 0) + 1)
   }
   const ranked = pods.map(pod => ({ pod, rank: rank(pod, countByNode.get(pod.spec.nodeName ?? '') ?? 0) }))
-  // Timestamps have whole seconds. Of equal pods, the one that was created last goes first.
+  // Timestamps have a resolution of one second, so break ties by putting the most recently created pod first.
   return ranked
     .reverse()
     .sort((a, b) => compare(a.rank, b.rank))
@@ -39,7 +39,7 @@ function rank(pod: Pod, neighbours: number): readonly number[] {
   ]
 }
 
-/** A value that is not a 32-bit integer counts as 0. */
+/** Reads a pod's deletion cost. A value that is not a 32-bit integer counts as 0. */
 function readCost({ metadata }: Pod): number {
   const text = metadata.annotations?.[DELETION_COST] ?? ''
   const cost = Number(text)

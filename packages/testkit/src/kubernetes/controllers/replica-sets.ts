@@ -15,10 +15,10 @@ export interface ControllerOptions {
   readonly lagMs?: () => number
 }
 
-/** So many pods are created or deleted in one go. */
+/** The maximum number of pods that are created or deleted in one sync. */
 const BURST = 500
 
-/** Keeps as many pods as each ReplicaSet wants. */
+/** Keeps each ReplicaSet at its desired number of pods. */
 export class ReplicaSetController {
   readonly #options: ControllerOptions
   readonly #sets: Informer<ReplicaSet>
@@ -26,7 +26,10 @@ export class ReplicaSetController {
   readonly #queue: WorkQueue
   /** Pods by the UID of the ReplicaSet that controls them. */
   readonly #podsByOwner = new Map<string, Map<string, Pod>>()
-  /** Own writes that have not come back yet, by the ReplicaSet's UID. Until then its pods are left alone. */
+  /**
+   * The controller's writes that its informer has not seen yet, by ReplicaSet UID. A set with pending writes is not
+   * scaled.
+   */
   readonly #expected = new Map<string, Set<string>>()
 
   constructor(options: ControllerOptions) {
@@ -75,7 +78,7 @@ export class ReplicaSetController {
     this.#queue.add(keyOf(namespace, owner.name))
   }
 
-  /** A pod without an owner belongs to the ReplicaSet that selects it. */
+  /** Assigns a pod without an owner to the ReplicaSet whose selector matches it. */
   #adopt(pod: Pod): void {
     const { namespace = '', labels = {}, deletionTimestamp } = pod.metadata
     if (deletionTimestamp !== undefined) return
@@ -105,7 +108,7 @@ export class ReplicaSetController {
     if (trouble !== undefined) throw trouble.error
   }
 
-  /** Pods whose labels no longer match are released. They keep running without an owner. */
+  /** Releases the pods whose labels no longer match. They keep running without an owner. */
   #release(set: ReplicaSet, pods: readonly Pod[]): Pod[] {
     return pods.filter(pod => {
       if (selects(set.spec.selector, pod.metadata.labels ?? {})) return true
@@ -121,7 +124,10 @@ export class ReplicaSetController {
     })
   }
 
-  /** Begins with one, and doubles as long as all goes well, so that what cannot work costs little. */
+  /**
+   * Creates pods with slow start: batches begin at one pod and double while they succeed, so a failure wastes few
+   * calls.
+   */
   #createPods(set: ReplicaSet, count: number): { reason: string; error: Error } | undefined {
     const { namespace = '', uid, name } = set.metadata
     const { metadata: template = {}, spec } = set.spec.template

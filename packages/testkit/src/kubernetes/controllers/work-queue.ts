@@ -13,7 +13,7 @@ export class WorkQueue {
   #isScheduled = false
   #isStopped = false
 
-  /** @param work throws when it has to be repeated */
+  /** @param work processes one key, and throws if it must be retried */
   constructor(timers: ClusterTimers, work: (key: string) => void) {
     this.#timers = timers
     this.#work = work

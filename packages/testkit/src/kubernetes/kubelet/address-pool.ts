@@ -1,11 +1,13 @@
 import { createServer, type Server } from 'node:net'
 
-/** The owner of a network listens on this port of its first address, so that no other test takes the network. */
+/** A test locks a network by listening on this port of its first address, so that no other test uses the network. */
 const LOCK_PORT = 10_250
 const NETWORK_FIRST = 64
 const NETWORKS = 160
 
-/** Addresses for pods from a network 127.N.0.0/16: Linux answers on all of them, and each has all ports. */
+/**
+ * Allocates pod addresses from a network 127.N.0.0/16. Linux routes them all to loopback, and each has its own ports.
+ */
 export class AddressPool {
   readonly #lock: Server
   readonly #network: number
@@ -33,7 +35,7 @@ export class AddressPool {
     throw new Error(`tests use all networks from 127.${NETWORK_FIRST}.0.0 to 127.${NETWORK_FIRST + NETWORKS - 1}.0.0`)
   }
 
-  /** Where the cluster itself listens. */
+  /** The address on which the cluster's API server listens. */
   get host(): string {
     return `127.${this.#network}.0.1`
   }

@@ -8,7 +8,7 @@ export interface ContainerExit {
   readonly signal: number | undefined
 }
 
-/** A container that runs. */
+/** A running container. */
 export interface RunningContainer {
   readonly ended: Promise<ContainerExit>
   readonly pid: number | undefined
@@ -22,7 +22,10 @@ export interface ProcessWish {
   readonly logFile: string
 }
 
-/** Starts a local process with a group of its own; stdout and stderr go into one file. Throws when there is no such program. */
+/**
+ * Starts a local process in its own process group, with stdout and stderr in one file. Throws if the program does not
+ * exist.
+ */
 export async function startProcess(wish: ProcessWish): Promise<RunningContainer> {
   const { command, directory, environment, logFile } = wish
   mkdirSync(directory, { recursive: true })
@@ -49,7 +52,7 @@ export async function startProcess(wish: ProcessWish): Promise<RunningContainer>
   }
 }
 
-/** A container without a process: it runs until it is stopped. */
+/** Starts a container without a process, which runs until it is stopped. */
 export function startNothing(): RunningContainer {
   const { promise, resolve } = Promise.withResolvers<ContainerExit>()
   return { ended: promise, pid: undefined, signal: name => resolve(readExit(null, name)) }
@@ -65,6 +68,6 @@ function signalGroup({ pid }: ChildProcess, name: NodeJS.Signals): void {
   try {
     process.kill(-pid, name)
   } catch {
-    // It has ended.
+    // The process has already exited.
   }
 }

@@ -8,7 +8,7 @@ interface ServerOptions {
   readonly ignoresSigterm: boolean | undefined
 }
 
-/** A container that is an HTTP server in this process. A signal ends it at once and breaks its connections. */
+/** Starts a container as an HTTP server in this process. A signal stops it immediately and breaks its connections. */
 export async function startServer(
   listener: RequestListener,
   { host, port, ignoresSigterm }: ServerOptions,

@@ -12,7 +12,7 @@ import { mountVolumes } from './volumes.ts'
 
 const BACK_OFF_FIRST_MS = 10_000
 const BACK_OFF_MS_MAX = 300_000
-/** After so long a run a crash is the first one again. */
+/** The restart backoff is reset after a container has run for this long. */
 const BACK_OFF_RESET_MS = 600_000
 const TERMINATION_MESSAGE_CHARS_MAX = 2_048
 
@@ -24,7 +24,7 @@ export interface ContainerWorkerOptions {
   readonly onChange: () => void
 }
 
-/** Runs one container of a pod, again and again, and says how it is. */
+/** Runs one container of a pod, restarts it when it exits, and reports its status. */
 export class ContainerWorker {
   readonly #options: ContainerWorkerOptions
   readonly #stopped = new AbortController()
@@ -32,7 +32,7 @@ export class ContainerWorker {
   #running: RunningContainer | undefined
   #killTimer: { cancel(): void } | undefined
   #backOffMs = 0
-  /** Why the container ends, if its end alone does not tell. */
+  /** The termination reason to report, if the exit status alone does not show it. */
   #endReason: string | undefined
 
   constructor(options: ContainerWorkerOptions) {
@@ -50,7 +50,7 @@ export class ContainerWorker {
     return this.#running?.pid
   }
 
-  /** Resolves when the container has ended and is not started again. */
+  /** Resolves when the container has ended and will not be restarted. */
   async run(): Promise<void> {
     await this.#runAll()
     this.#killTimer?.cancel()
@@ -74,7 +74,7 @@ export class ContainerWorker {
     }
   }
 
-  /** SIGTERM, and SIGKILL after the grace period. */
+  /** Sends SIGTERM, and SIGKILL after the grace period. */
   stop(graceMs: number): void {
     this.#stopped.abort()
     this.#killTimer?.cancel()
@@ -83,7 +83,7 @@ export class ContainerWorker {
     this.#killTimer = this.#options.tools.timers.setTimer(graceMs, () => this.#running?.signal('SIGKILL'))
   }
 
-  /** Ends the container from outside; what restarts then is up to the pod. */
+  /** Kills the container. The pod's restart policy decides whether it restarts. */
   kill(reason: string | undefined): void {
     this.#endReason = reason
     this.#running?.signal('SIGKILL')
@@ -111,7 +111,7 @@ export class ContainerWorker {
     return restartPolicy === 'Always' || (restartPolicy === 'OnFailure' && exitCode !== 0)
   }
 
-  /** Tries until the image is there. Undefined: the pod ends. */
+  /** Pulls the image, and retries until it succeeds. Returns undefined if the pod is stopped first. */
   async #pull(): Promise<FakeImage | undefined> {
     const { tools, container } = this.#options
     const { image, imagePullPolicy } = container
@@ -124,7 +124,7 @@ export class ContainerWorker {
       } else {
         const error = `failed to pull and unpack image "${image}": failed to resolve reference "${image}": ${image}: not found`
         this.#set({ state: { waiting: { reason: 'ErrImagePull', message: error } } })
-        // The kubelet says both by turns.
+        // A real kubelet alternates between ErrImagePull and ImagePullBackOff.
         await this.#pause(1_000)
         const message = `Back-off pulling image "${image}": ErrImagePull: ${error}`
         if (!this.#isStopped) this.#set({ state: { waiting: { reason: 'ImagePullBackOff', message } } })
@@ -134,7 +134,7 @@ export class ContainerWorker {
     return undefined
   }
 
-  /** Undefined: it could not even be tried. */
+  /** Runs the container once. Returns undefined if it could not be set up. */
   async #runOnce(image: FakeImage): Promise<ContainerEnd | undefined> {
     const { tools, pod, container } = this.#options
     if (!mountVolumes(tools.store, pod, container, this.#root)) {
@@ -205,12 +205,12 @@ export class ContainerWorker {
       ...image.env,
       ...environment,
       POD_IP: ip,
-      // What the test leaves behind is found by it.
+      // The test's cleanup finds leftover processes by this variable.
       WAITER_SANDBOX: directory,
     }
     const [program, ...args] = image.command
     const command = (container.command ?? (program === undefined ? [] : [program])).map(word => expand(word, all))
-    // A command of the container's own takes none of the image's arguments.
+    // If the container sets its own command, the image's arguments are not used.
     const rest = container.args?.map(word => expand(word, all)) ?? (container.command === undefined ? args : [])
     return await startProcess({ command: [...command, ...rest], directory, environment: all, logFile: this.logFile() })
   }
@@ -234,7 +234,7 @@ export class ContainerWorker {
     }
   }
 
-  /** The first restart comes at once, each further one later than the one before. */
+  /** Waits before a restart. The first restart is immediate, and the delay grows with each later one. */
   async #backOff(end: ContainerEnd): Promise<void> {
     const { pod, container } = this.#options
     if (this.#backOffMs > 0) {
@@ -256,7 +256,7 @@ export class ContainerWorker {
     this.#options.onChange()
   }
 
-  /** Waits, scaled, unless the container is stopped or `ended` before. */
+  /** Waits for `delayMs` times the time scale, or until the container is stopped or `ended` aborts. */
   #pause(delayMs: number, ended: AbortSignal = this.#stopped.signal): Promise<void> {
     const { timers, timeScale } = this.#options.tools
     return new Promise(resolve => {
@@ -282,7 +282,7 @@ function describeStartError(image: FakeImage, { command }: Container, error: Err
   return `failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: exec: "${program}": ${why}: unknown`
 }
 
-/** As Go writes durations: `10s`, `2m40s`. */
+/** Formats a duration as Go does: `10s`, `2m40s`. */
 function formatSeconds(seconds: number): string {
   return seconds < 60 ? `${seconds}s` : `${Math.floor(seconds / 60)}m${seconds % 60}s`
 }

@@ -2,7 +2,10 @@ import type { ObjectStore } from '../object-store.ts'
 import type { Container, DataObject, EnvironmentVariable, KeyReference, Pod } from '../objects.ts'
 import { CONFIG_MAPS, type Resource, SECRETS } from '../resources.ts'
 
-/** The variables that the pod's template gives a container. Throws in the kubelet's words when something is missing. */
+/**
+ * Resolves a container's environment variables. Throws the kubelet's error message if a referenced object or key is
+ * missing.
+ */
 export function resolveEnvironment(store: ObjectStore, pod: Pod, container: Container): Record<string, string> {
   const { namespace = '' } = pod.metadata
   const environment: Record<string, string> = {}
@@ -20,7 +23,7 @@ export function resolveEnvironment(store: ObjectStore, pod: Pod, container: Cont
   return environment
 }
 
-/** `$(NAME)` stands for a variable that was set before; `$$` for a dollar. */
+/** Expands `$(NAME)` to a previously defined variable, and `$$` to a dollar sign. */
 export function expand(text: string, environment: Readonly<Record<string, string>>): string {
   return text.replace(/\$\$|\$\(([^()\s]+)\)/g, (whole, name: string | undefined) => {
     if (name === undefined) return '$'

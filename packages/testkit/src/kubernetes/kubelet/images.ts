@@ -1,12 +1,12 @@
 import type { RequestListener } from 'node:http'
 import type { Labels, Pod } from '../objects.ts'
 
-/** What a name of an image stands for. Names that the cluster does not know cannot be pulled. */
+/** The behaviour of a fake container image. Images that the cluster does not know cannot be pulled. */
 export type FakeImage =
   | {
       /**
-       * A program of this machine; the container's `command` replaces it, `args` the arguments. It has to listen on the address
-       * in `$POD_IP`, because all pods share this machine's ports.
+       * A local program to run. The container's `command` replaces it, and `args` replaces its arguments. It must
+       * listen on the address in `$POD_IP`, because all pods share this machine's ports.
        */
       readonly command: readonly string[]
       readonly env?: Readonly<Record<string, string>>
@@ -21,7 +21,7 @@ export type FakeImage =
       readonly startMs?: number
       readonly ignoresSigterm?: boolean
     }
-  /** Runs no process: it is running and ready at once. */
+  /** The container runs no process, and is immediately running and ready. */
   | 'no-process'
 
 export type FakeImages = Readonly<Record<string, FakeImage>>

@@ -7,9 +7,9 @@ import type { KubeletTools } from './tools.ts'
 /** Runs the pods of all nodes. */
 export class Kubelet {
   readonly #tools: KubeletTools
-  /** By the pod's UID. */
+  /** The pod workers, keyed by pod UID. */
   readonly #workers = new Map<string, { readonly worker: PodWorker; readonly node: string }>()
-  /** Nodes whose kubelet does not answer. */
+  /** The nodes whose kubelet is unreachable. */
   readonly #lost = new Set<string>()
   readonly #unsubscribe: () => void
 
@@ -34,7 +34,7 @@ export class Kubelet {
     for (const pod of this.#tools.store.list<Pod>(PODS)) this.#look(pod)
   }
 
-  /** Ends everything that runs. */
+  /** Stops all pods. */
   async stop(): Promise<void> {
     this.#unsubscribe()
     await Promise.all([...this.#workers.values()].map(({ worker }) => worker.terminate(0)))

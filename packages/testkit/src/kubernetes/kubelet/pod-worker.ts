@@ -13,9 +13,9 @@ export class PodWorker {
   readonly #containers: readonly ContainerWorker[]
   readonly #ended: Promise<unknown>
   #isTerminating = false
-  /** Every container has ended and will not restart. */
+  /** True once every container has ended and will not restart. */
   #isOver = false
-  /** Its node is disconnected. The pod keeps running, but reports nothing. */
+  /** True while the pod's node is disconnected. The pod keeps running, but reports nothing. */
   #isCutOff = false
 
   constructor(pod: Pod, tools: KubeletTools) {
@@ -36,7 +36,7 @@ export class PodWorker {
     return this.#containers
   }
 
-  /** Stops the containers; resolves when nothing of the pod runs, and the pod is gone from the store. */
+  /** Stops the containers. Resolves when all have exited and the pod has been removed from the store. */
   async terminate(graceMs: number): Promise<void> {
     for (const container of this.#containers) container.stop(graceMs)
     if (this.#isTerminating) {
@@ -54,7 +54,7 @@ export class PodWorker {
     if ((last.metadata.finalizers ?? []).length === 0) store.remove(PODS, last)
   }
 
-  /** As under node pressure: the containers are killed, and the pod stays in phase `Failed`. */
+  /** Simulates an eviction under node pressure: the containers are killed, and the pod stays in phase `Failed`. */
   evict(message: string): void {
     const current = this.#find()
     if (current === undefined) return
@@ -90,7 +90,7 @@ export class PodWorker {
       containerStatuses: statuses,
       hostIP: this.#tools.addresses.host,
       startTime: current.status.startTime ?? now,
-      // The address is known as soon as there is a sandbox.
+      // A pod gets its IP address as soon as its sandbox exists.
       ...(statuses.some(({ state }) => state.waiting?.reason === 'ContainerCreating')
         ? {}
         : { podIP: this.ip, podIPs: [{ ip: this.ip }] }),

@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import type { Container, Probe } from '../objects.ts'
 
-/** Asks a container once whether it is ready. */
+/** Runs a container's readiness probe once. */
 export async function probeOnce(probe: Probe, container: Container, ip: string): Promise<boolean> {
   const timeoutMs = (probe.timeoutSeconds ?? 1) * 1_000
   if (probe.httpGet !== undefined) {

@@ -3,7 +3,7 @@ import type { Pod } from '../objects.ts'
 import { badRequest } from '../status-error.ts'
 import type { PodWorker } from './pod-worker.ts'
 
-/** The output of a container, as the `log` subresource of its pod gives it. */
+/** Returns a container's output, as the pod's `log` subresource does. */
 export async function readLog(pod: Pod, worker: PodWorker | undefined, query: URLSearchParams): Promise<Buffer> {
   const { name } = pod.metadata
   const wanted = query.get('container') ?? pod.spec.containers[0]?.name ?? ''
@@ -31,7 +31,7 @@ function cut(text: Buffer, query: URLSearchParams): Buffer {
   return limitBytes === null ? tail : tail.subarray(0, Number(limitBytes))
 }
 
-/** Where the last `lines` lines begin. */
+/** Returns the offset at which the last `lines` lines begin. */
 function findTail(text: Buffer, lines: number): number {
   if (lines === 0) return text.length
   let start = text.length

@@ -9,8 +9,8 @@ export interface KubeletTools {
   readonly timers: ClusterTimers
   readonly addresses: AddressPool
   readonly images: FakeImages
-  /** Everything that pods write is below it. */
+  /** The directory that contains everything that pods write. */
   readonly directory: string
-  /** Back-off and the periods of probes are multiplied by it. */
+  /** The factor by which backoff delays and probe periods are multiplied. */
   readonly timeScale: number
 }

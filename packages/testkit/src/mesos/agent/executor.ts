@@ -7,7 +7,7 @@ import type { TaskInfo } from '../messages.ts'
 export type Images = Readonly<Record<string, { readonly command?: readonly string[] }>>
 
 export interface Execution {
-  /** How the command has ended, in the words of Mesos: `exited with status 3`. */
+  /** Resolves with Mesos's description of the exit, such as `exited with status 3`. */
   readonly ended: Promise<string>
   signal(name: 'SIGTERM' | 'SIGKILL'): void
 }
@@ -33,7 +33,7 @@ export function execute(task: TaskInfo, sandbox: string, images: Images): Execut
     MESOS_SANDBOX: sandbox,
     MESOS_DIRECTORY: sandbox,
     MESOS_EXECUTOR_ID: task.task_id.value,
-    // The guard finds the processes of a test that has died by this variable.
+    // If the test dies, the guard process finds its leftover processes by this variable.
     GUARDED_WAITER_SANDBOX: sandbox,
     ...Object.fromEntries((task.command?.environment?.variables ?? []).map(({ name, value }) => [name, value])),
   }
@@ -44,12 +44,12 @@ export function execute(task: TaskInfo, sandbox: string, images: Images): Execut
     try {
       if (group !== undefined) process.kill(-group, name)
     } catch {
-      // No process of the group is left.
+      // The process group has already exited.
     }
   }
   child.once('error', () => resolve('exited with status 1'))
   child.once('exit', (code, name) => {
-    // The container ends with its first process.
+    // Kill the remaining processes, because a container ends when its main process exits.
     signal('SIGKILL')
     group = undefined
     if (name === null) resolve(`exited with status ${code}`)

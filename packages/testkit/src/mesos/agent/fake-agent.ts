@@ -34,9 +34,9 @@ export interface AgentTask {
 export class FakeAgent implements AsyncDisposable {
   readonly id: string = `${randomUUID()}-S0`
   readonly endpoint: Endpoint
-  /** By task id. A task stays until its last update is acknowledged. */
+  /** The tasks by id. A task is kept until its last update is acknowledged. */
   readonly tasks: Map<string, AgentTask> = new Map()
-  /** Gets the status updates. Each must be acknowledged before the next one of its task comes. */
+  /** Receives the status updates. Each must be acknowledged before the task's next one is sent. */
   onUpdate: (status: TaskStatus, frameworkId: string) => void = () => undefined
   readonly #directory: string
   readonly #images: Images
@@ -81,7 +81,7 @@ export class FakeAgent implements AsyncDisposable {
     }
     const sandbox = join(this.#directory, 'frameworks', frameworkId, 'executors', info.task_id.value, 'runs/latest')
     task.execution = execute(info, sandbox, this.#images)
-    // A command that fails at once passes through both states too.
+    // Even a command that fails immediately passes through TASK_STARTING and TASK_RUNNING.
     this.#report(task, { state: 'TASK_STARTING' })
     this.#report(task, { state: 'TASK_RUNNING' })
     void task.execution.ended.then(how => {
@@ -123,7 +123,7 @@ export class FakeAgent implements AsyncDisposable {
     if (task?.updates.pending.length === 0 && isTerminal(task.state)) this.tasks.delete(taskId)
   }
 
-  /** Repeats the updates that are not acknowledged, as an agent does when the master or a framework is back. */
+  /** Resends unacknowledged updates, as an agent does when the master or a framework reconnects. */
   resend(): void {
     for (const task of this.tasks.values()) task.updates.send()
   }

@@ -12,7 +12,7 @@ export interface FilesCall {
   readonly read_file?: { readonly path: string; readonly offset?: number; readonly length?: number }
 }
 
-/** Answers LIST_FILES and READ_FILE of the agent's operator API. */
+/** Handles LIST_FILES and READ_FILE of the agent's operator API. */
 export function answerFilesCall(workDirectory: string, { type, list_files, read_file }: FilesCall): object {
   if (type === 'LIST_FILES' && list_files !== undefined) {
     const directory = resolve(workDirectory, list_files.path)

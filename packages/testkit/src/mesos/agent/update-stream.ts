@@ -4,7 +4,7 @@ import type { TaskStatus } from '../messages.ts'
 const RETRY_MS_FIRST = 10_000
 const RETRY_MS_MAX = 600_000
 
-/** The status updates of one task. The oldest is repeated until it is acknowledged, and holds the others back. */
+/** The status updates of one task. The oldest is resent until it is acknowledged, and the others wait behind it. */
 export class UpdateStream {
   readonly pending: TaskStatus[] = []
   readonly #timers: ClusterTimers

@@ -11,14 +11,14 @@ const DEFAULT_REFUSE_SECS = 5
 export interface Offer {
   readonly framework: Framework
   readonly machine: Machine
-  /** Undefined: it is an inverse offer, which asks for the resources of a machine back. */
+  /** Undefined for an inverse offer, which asks the framework to release a machine's resources. */
   readonly role: string | undefined
   readonly amounts: Amounts
 }
 
 /** Offers free resources to frameworks, and announces maintenance to them. */
 export class Allocator {
-  /** The offers that have not been answered, by id. */
+  /** The outstanding offers, by id. */
   readonly offers: Map<string, Offer> = new Map()
   readonly #timers: ClusterTimers
   readonly #faults: Faults
@@ -39,7 +39,7 @@ export class Allocator {
     if (inverse_offers.length > 0) framework.stream.send('INVERSE_OFFERS', { inverse_offers })
   }
 
-  /** Removes the offers that a call answers, and returns those that were still open. */
+  /** Removes the offers that a call accepts or declines, and returns those that were still outstanding. */
   take(answer: OfferAnswer): readonly Offer[] {
     return (answer.offer_ids ?? answer.inverse_offer_ids ?? []).flatMap(({ value }) => {
       const offer = this.offers.get(value)

@@ -2,15 +2,16 @@ import { createPrng } from '@waiter/base'
 import type { Call } from '../messages.ts'
 
 /**
- * - `refuse`: the master answers 503 and does nothing.
- * - `ignore`: it answers 202 and does nothing.
- * - `cut`: it carries the call out, and the connection breaks before the answer.
+ * A fault in a call to the master:
+ * - `refuse`: the master returns 503 and does nothing.
+ * - `ignore`: the master returns 202 and does nothing.
+ * - `cut`: the master executes the call, and the connection breaks before the response.
  */
 export type CallFault = 'refuse' | 'ignore' | 'cut'
 
-/** Things that a real cluster does now and then. Each is a probability, and 0 by default. */
+/** The probabilities of faults that occasionally occur in a real cluster. Each is 0 by default. */
 export interface FaultRates {
-  /** A call is refused or cut. */
+  /** A call is refused, or its connection breaks before the response. */
   readonly failedCall?: number
   /** The CPUs of an agent come in one offer, and its other resources in another. */
   readonly splitOffer?: number
@@ -22,12 +23,12 @@ export interface FaultRates {
   readonly splitRecord?: number
 }
 
-/** The faults of the masters. The same seed gives the same sequence of decisions. */
+/** Injects faults into the masters. The same seed gives the same sequence of decisions. */
 export class Faults {
   rates: FaultRates = {}
-  /** Sees each valid call before the master does, and can make it fail. */
+  /** A hook that runs before the master handles a valid call, and can make the call fail. */
   onCall: (call: Call) => CallFault | undefined = () => undefined
-  /** The streams stay open but carry nothing, not even heartbeats. */
+  /** If true, event streams stay open but send nothing, not even heartbeats. */
   isSilent = false
   readonly random: () => number
 

@@ -6,7 +6,7 @@ import type { Faults } from './faults.ts'
 /** Frameworks without the capability PARTITION_AWARE get TASK_LOST instead of these. */
 const PARTITION_STATES = /^TASK_(?:DROPPED|UNREACHABLE|GONE|UNKNOWN)$/
 
-/** The answer to a SUBSCRIBE call: events in RecordIO. */
+/** The response to a SUBSCRIBE call: a stream of events in RecordIO format. */
 export class EventStream {
   readonly id: string = randomUUID()
   readonly response: ServerResponse
@@ -32,7 +32,7 @@ export class EventStream {
   }
 }
 
-/** A framework as one master knows it. */
+/** One master's record of a framework. */
 export class Framework {
   readonly id: string
   info: FrameworkInfo
@@ -53,7 +53,7 @@ export class Framework {
     return this.info.capabilities?.some(({ type }) => type === capability) ?? false
   }
 
-  /** Sends an update of the master itself. It has no uuid and is never repeated. */
+  /** Sends a status update that originates from the master. It has no uuid and is never resent. */
   tell({ task_id, agent_id }: TaskName, change: TaskChange): void {
     const state = PARTITION_STATES.test(change.state) && !this.can('PARTITION_AWARE') ? 'TASK_LOST' : change.state
     const status = { task_id, agent_id, source: 'SOURCE_MASTER', timestamp: Date.now() / 1000, ...change, state }

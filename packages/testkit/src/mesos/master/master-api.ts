@@ -13,7 +13,7 @@ export interface MasterApiContext {
   onCall(call: Call): void
 }
 
-/** Answers a request to any of the masters. Those that do not lead redirect it. */
+/** Handles a request to any master. A master that is not the leader redirects it. */
 export async function answerMasterRequest(
   context: MasterApiContext,
   request: IncomingMessage,
@@ -23,7 +23,7 @@ export async function answerMasterRequest(
   const call = await readCall<Call>(request)
   const leader = context.leader()
   if (leader === undefined) throw new Refusal(503, 'No leader elected')
-  // The location has no scheme.
+  // As in Mesos, the redirect's `location` has no scheme.
   if (leader.port !== request.socket.localPort)
     throw new Refusal(307, '', { location: `//127.0.0.1:${leader.port}${request.url}` })
   const { master } = leader
@@ -63,7 +63,7 @@ function findCaller(master: Master, call: Call, { headers }: IncomingMessage): F
   )
 }
 
-/** The calls of the operator API that tests use to check and to clean up. */
+/** Handles the operator API calls that tests use for assertions and cleanup. */
 function answerOperator(master: Master, call: Call & { teardown?: Call }, response: ServerResponse): void {
   const doomed = master.frameworks.get(call.teardown?.framework_id?.value ?? '')
   if (call.type === 'TEARDOWN' && doomed !== undefined) {

@@ -12,7 +12,7 @@ import { findFrameworkError, findTaskError } from './validate.ts'
 
 const HEARTBEAT_SECS = 15
 const ALLOCATION_INTERVAL_MS = 1_000
-/** A master gives an agent up after five pings without an answer. */
+/** A master marks an agent unreachable after five unanswered pings. */
 const UNREACHABLE_AFTER_MS = 90_000
 
 /** A leading master, from its election to its death. */
@@ -65,7 +65,7 @@ export class Master {
     for (const { agent } of this.#machines) agent.resend()
   }
 
-  /** Carries out a valid call of a subscribed framework. */
+  /** Executes a valid call of a subscribed framework. */
   receive(framework: Framework, call: Call): void {
     const refusal = call.decline ?? call.accept_inverse_offers
     if (refusal) for (const offer of this.allocator.take(refusal)) this.allocator.refuse(offer, refusal)

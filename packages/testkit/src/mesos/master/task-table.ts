@@ -40,7 +40,7 @@ export class TaskTable {
     return this.#tasks.has(taskId)
   }
 
-  /** The tasks that have not ended, as the operator API lists them. */
+  /** Lists the tasks that have not ended, in the format of the operator API. */
   describe(): readonly object[] {
     return [...this.#tasks.values()]
       .filter(({ state }) => !isTerminal(state))
@@ -88,7 +88,10 @@ export class TaskTable {
     }
   }
 
-  /** Tasks whose end is not acknowledged are reported too, so their state moves backwards. Pending kills are lost. */
+  /**
+   * Marks an agent's tasks unreachable. This includes ended tasks whose final update is unacknowledged, so their state
+   * moves backwards. Pending kills are lost.
+   */
   markUnreachable(machine: Machine): void {
     const unreachable_time = { nanoseconds: Date.now() * 1e6 }
     for (const [id, task] of this.#tasks) {
@@ -99,7 +102,7 @@ export class TaskTable {
     }
   }
 
-  /** Learns the tasks of an agent that is back. Frameworks are notified only if it was unreachable. */
+  /** Registers the tasks of an agent that has reconnected. Frameworks are notified only if it was unreachable. */
   readmit(machine: Machine, wasUnreachable: boolean): void {
     for (const [id, { frameworkId, info, state, updates }] of machine.agent.tasks) {
       if (this.#tasks.get(id)?.isKillPending) machine.agent.kill(id)

@@ -14,7 +14,10 @@ const TASK_FIELDS = [
   'kill_policy?.grace_period?.nanoseconds',
 ]
 
-/** The required fields of each call's message. A step with `?` may be absent. Null: the call needs no message. */
+/**
+ * The required fields of each call's message. A path segment with `?` is optional. Null means that the call needs no
+ * message.
+ */
 const REQUIRED: Readonly<Record<string, readonly string[] | null>> = {
   SUBSCRIBE: ['framework_info.user', 'framework_info.name'],
   ACCEPT: ['offer_ids?.value', ...TASK_FIELDS.map(field => `operations?.launch?.task_infos?.${field}`)],
@@ -28,7 +31,7 @@ const REQUIRED: Readonly<Record<string, readonly string[] | null>> = {
   TEARDOWN: null,
 }
 
-/** Throws the 400 of a malformed call. Unknown fields are ignored. */
+/** Throws a 400 if the call is malformed. Unknown fields are ignored. */
 export function validateCall(call: Call, principal: string | undefined): void {
   const required = REQUIRED[call.type]
   if (required === undefined) throw invalid("Expecting 'type' to be present")
@@ -50,7 +53,7 @@ export function validateCall(call: Call, principal: string | undefined): void {
     throw invalid('Not a valid UUID')
 }
 
-/** The message of the ERROR event that refuses a well-formed subscription. */
+/** Returns the message of the ERROR event that rejects a well-formed subscription, or undefined if it is accepted. */
 export function findFrameworkError(info: FrameworkInfo, before: FrameworkInfo | undefined): string | undefined {
   if (info.roles !== undefined && !info.capabilities?.some(({ type }) => type === 'MULTI_ROLE'))
     return "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable"
@@ -61,7 +64,7 @@ export function findFrameworkError(info: FrameworkInfo, before: FrameworkInfo | 
   return undefined
 }
 
-/** The message of the TASK_ERROR that refuses a task. */
+/** Returns the message of the TASK_ERROR that rejects a task, or undefined if the task is valid. */
 export function findTaskError(task: TaskInfo, { machine, role = '*', amounts }: Offer): string | undefined {
   const { task_id, agent_id, resources = [], command } = task
   if (!/^[^\x00-\x1f/\\]{1,255}$/.test(task_id.value)) return `'${task_id.value}' contains invalid characters`

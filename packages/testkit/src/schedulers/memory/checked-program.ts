@@ -3,19 +3,19 @@ import { HealthJudge } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { MemoryMachine, MemoryProgram } from './memory-machine.ts'
 
-/** Health checks of an instance in memory cost nothing: they come often. */
+/** The health check interval is short, because checking an in-memory instance costs nothing. */
 const CHECK_EVERY_MS = 10
 
 /** The behaviour of one service's instances. */
 export interface Script {
-  /** They end with it at once. */
+  /** If set, instances exit immediately with this code. */
   readonly exitCode?: number
-  /** The status that answers the first, second, … health check. Absent: they never listen. */
+  /** Returns the status for the n-th health check. If absent, the instances never listen. */
   readonly answer?: (check: number) => number
   readonly ignoresSigterm?: boolean
 }
 
-/** Instances that follow a script, under the rules by which Waiter judges health checks. */
+/** Creates a program whose instances follow a script, and are judged by Waiter's health check rules. */
 export function createCheckedProgram(
   machine: MemoryMachine,
   timers: Timers,

@@ -4,7 +4,7 @@ import type { InstanceRecord, InstanceState } from '@waiter/schedulers'
 const NONE: readonly never[] = []
 const NO_EXTRA = {}
 
-/** An instance as a scheduler reports it when it has just been started. */
+/** Creates the record that a scheduler reports for a newly started instance. */
 export function createInstanceRecord(
   instanceId: InstanceId,
   serviceId: ServiceId,

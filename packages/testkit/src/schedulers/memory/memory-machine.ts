@@ -18,25 +18,25 @@ import { createInstanceRecord } from './instance-record.ts'
 
 /** The behaviour of the instances of a {@link MemoryMachine}. */
 export interface MemoryProgram {
-  /** A new instance is reported like this first. */
+  /** Returns the initial state of a new instance. */
   startsAs(): 'starting' | 'healthy'
   /** Called when an instance has started. Use `become` and `fail` to change its state. */
   started?(instance: InstanceRecord): void
-  /** How long an instance takes to end after SIGTERM. Absent: no time. */
+  /** Returns how long an instance takes to exit after SIGTERM. If absent, it exits immediately. */
   stopMs?(service: ServiceDefinition, graceMs: number): number
-  /** Why another instance does not fit at present. Absent: there is always room. */
+  /** Returns why there is no capacity for another instance, if so. If absent, capacity is unlimited. */
   refuses?(service: ServiceDefinition): NoRoom | undefined
 }
 
 export interface MemoryMachineOptions {
   readonly timers?: Timers
-  /** The address of its instances. */
+  /** The address of the machine's instances. */
   readonly host?: string
-  /** Ids of instances contain this, so that those of several machines differ. */
+  /** A string included in instance ids, to keep them unique across machines. */
   readonly idPrefix?: string
-  /** Default: instances are healthy at once and stay so. */
+  /** The behaviour of instances. By default they are healthy immediately and stay healthy. */
   readonly program?: MemoryProgram
-  /** The wait before a failed instance is replaced. Default: none. */
+  /** The delay before a failed instance is replaced. The default is no delay. */
   readonly restartMs?: number
 }
 
@@ -44,7 +44,7 @@ export interface MemoryService {
   definition: ServiceDefinition
   requested: number
   readonly running: Map<InstanceId, InstanceRecord>
-  /** The newest ones. */
+  /** The most recently ended instances. */
   ended: readonly InstanceRecord[]
 }
 
@@ -59,7 +59,7 @@ export class MemoryMachine {
   readonly #host: string
   readonly #idPrefix: string
   readonly #restartMs: number
-  /** The services whose instances wait for room, the longest first. */
+  /** The services whose instances are waiting for capacity, longest wait first. */
   readonly #refused = new Map<ServiceId, NoRoom>()
   readonly #listeners = new Set<(event: SchedulerEvent) => void>()
   #started = 0
@@ -73,13 +73,13 @@ export class MemoryMachine {
     this.#restartMs = options.restartMs ?? 0
   }
 
-  /** @returns ends the subscription */
+  /** @returns a function that ends the subscription */
   subscribe(listener: (event: SchedulerEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** Tells every listener. */
+  /** Sends an event to every listener. */
   publish(event: SchedulerEvent): void {
     for (const listener of this.#listeners) listener(event)
   }
@@ -97,7 +97,7 @@ export class MemoryMachine {
     return [...(this.services.get(id)?.running.values() ?? [])]
   }
 
-  /** An instance that runs, or ended lately. */
+  /** Finds an instance that is running or has ended recently. */
   find({ serviceId, instanceId }: InstanceRef): InstanceRecord | undefined {
     const service = this.services.get(serviceId)
     return service?.running.get(instanceId) ?? service?.ended.find(record => record.instanceId === instanceId)
@@ -109,12 +109,12 @@ export class MemoryMachine {
 
   // -- orders -------------------------------------------------------------------------------------------------------
 
-  /** The highest term that has acted. */
+  /** The highest leader term that this machine has seen. */
   get term(): Term {
     return this.#term
   }
 
-  /** @throws WaiterError `WTR_FENCED` when a higher term has acted before */
+  /** @throws WaiterError `WTR_FENCED` if a leader with a higher term has already acted */
   admit({ term }: Fence): void {
     if (term < this.#term) {
       throw schedulerError('WTR_FENCED', `A leader of term ${this.#term} has acted already; this one has term ${term}.`)
@@ -146,7 +146,7 @@ export class MemoryMachine {
     return true
   }
 
-  /** @returns after how long nothing of it runs; undefined: no such instance runs */
+  /** Kills an instance. Returns how long it takes to stop, or undefined if it is not running. */
   kill({ serviceId, instanceId, graceMs, reason }: KillRequest): number | undefined {
     const service = this.services.get(serviceId)
     const instance = service?.running.get(instanceId)
@@ -156,7 +156,7 @@ export class MemoryMachine {
     return this.#stop(service, instance, graceMs, reason)
   }
 
-  /** @returns after how long nothing of it runs */
+  /** Deletes a service, and returns how long its instances take to stop. */
   delete(id: ServiceId, graceMs = 0): number {
     const service = this.services.get(id)
     if (service === undefined) return 0
@@ -180,13 +180,13 @@ export class MemoryMachine {
 
   // -- what happens by itself ---------------------------------------------------------------------------------------
 
-  /** An instance ends by itself, and is replaced. */
+  /** Simulates the crash of an instance, which is then replaced. */
   fail(instance: InstanceRef, findings: Partial<InstanceRecord> = {}): void {
     if (this.become(instance, 'failed', findings))
       this.#after(this.#restartMs, () => this.reconcile(instance.serviceId))
   }
 
-  /** Another state, with what is known about it. @returns false: it does not run */
+  /** Moves an instance to another state, with the given findings. Returns false if it is not running. */
   become(instance: InstanceRef, state: InstanceState, findings: Partial<InstanceRecord> = {}): boolean {
     const before = this.services.get(instance.serviceId)?.running.get(instance.instanceId)
     if (before === undefined) return false
@@ -201,7 +201,7 @@ export class MemoryMachine {
     return true
   }
 
-  /** From now on an instance is like this. */
+  /** Stores and publishes an instance's new record. */
   report(instance: InstanceRecord): void {
     const service = this.services.get(instance.serviceId)
     if (service === undefined) return
@@ -214,7 +214,7 @@ export class MemoryMachine {
     if (instance.endedAtMs !== null) for (const id of [...this.#refused.keys()]) this.reconcile(id)
   }
 
-  /** Starts what is missing. */
+  /** Starts the instances that a service is missing. */
   reconcile(id: ServiceId): void {
     const service = this.services.get(id)
     if (service === undefined) return

@@ -15,7 +15,7 @@ import {
 import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine } from './memory-machine.ts'
 
-/** A call that changes something. */
+/** A scheduler call that changes state. */
 export interface MemoryOrder {
   readonly name: 'create' | 'scale' | 'lower' | 'kill' | 'delete' | 'update'
   readonly serviceId: ServiceId
@@ -27,8 +27,8 @@ export interface MemoryOrder {
 const OUTPUT = Buffer.from('abc')
 
 /**
- * The reference for {@link Scheduler}, for tests and benchmarks: it keeps the contract and starts no process. Instances
- * belong to the {@link MemoryMachine}, where another scheduler of that machine finds them.
+ * The reference implementation of {@link Scheduler}, for tests and benchmarks. It fulfils the contract without starting
+ * processes. Instances belong to the {@link MemoryMachine}, so another scheduler on that machine sees them.
  */
 export class MemoryScheduler implements Scheduler {
   readonly name = 'memory'
@@ -41,15 +41,15 @@ export class MemoryScheduler implements Scheduler {
     machine.subscribe(event => this.#hub.publish(event))
   }
 
-  /** Called before an order is carried out. For subclasses that refuse it, by throwing, or delay it. */
+  /** Called before an order is executed. Subclasses can reject the order by throwing, or delay it. */
   protected receive(_order: MemoryOrder): Promise<void> | undefined {
     return undefined
   }
 
   /**
-   * Notes that a leader of this term acts.
+   * Records that a leader of this term is acting.
    *
-   * @throws WaiterError `WTR_FENCED` when a higher term has acted before
+   * @throws WaiterError `WTR_FENCED` if a leader with a higher term has already acted
    */
   admit(fence: Fence): void {
     this.machine.admit(fence)
@@ -115,7 +115,7 @@ export class MemoryScheduler implements Scheduler {
     return { content: written.subarray(offset, offset + length), size: written.length }
   }
 
-  /** An order has its effect within this turn, unless `receive` delays it. */
+  /** Executes an order synchronously, unless `receive` delays it. */
   async #carryOut<T>(order: MemoryOrder, fence: Fence, work: () => T): Promise<T> {
     const delay = this.receive(order)
     if (delay !== undefined) await delay
