@@ -1,7 +1,8 @@
 /** The process under measurement: a leader as a control process runs it, before a scheduler that starts nothing. */
 import { silentLogger } from '@waiter/base'
+import { epochClock } from '@waiter/base/node'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
-import { CoordinatorServiceService, createNodeAuth, startRpcServer, systemClock } from '@waiter/protocol'
+import { CoordinatorServiceService, createNodeAuth, startRpcServer } from '@waiter/protocol'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
@@ -64,7 +65,7 @@ const leader = new MeasuredLeader({
     limits: DEFAULT_SCALE_LIMITS,
     succession: { takeover: DEFAULT_TAKEOVER, judge: DEFAULT_JUDGE, probationMs: 600_000, holdMs: 60_000 },
   },
-  clock: systemClock,
+  clock: epochClock,
   log: silentLogger,
 })
 void leader.run()

@@ -1,4 +1,5 @@
 import type { Logger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { Exchange } from '@waiter/proxy'
 import type { WaiterHeaders } from '@waiter/services'
 import type { ClientFacts } from './client/client-facts.ts'
@@ -70,12 +71,7 @@ export class IdentityProvider {
       timeoutMs: requestTimeoutMs,
       algorithms: hasDiscoveredLogins(settings) ? TOKEN_ALGORITHMS : settings.algorithms,
       fetchJson: ask,
-      nowMs,
-      monotonicMs: () => performance.now(),
-      after: (delayMs, callback) => {
-        const timer = setTimeout(callback, delayMs)
-        return () => clearTimeout(timer)
-      },
+      clock: { ...systemClock, wallMs: nowMs },
       log: parts.log,
     })
     const verify = createTokenVerifier(settings, this.keys, nowMs)

@@ -19,14 +19,16 @@ class World {
       this.fetches += 1
       return this.answer()
     },
-    // Somebody sets the clock back all the time.
-    nowMs: () => -this.nowMs,
-    monotonicMs: () => this.nowMs,
-    after: (delayMs, callback) => {
-      this.timer = { delayMs, callback }
-      return () => {
-        this.timer = undefined
-      }
+    clock: {
+      // Somebody sets the clock back all the time.
+      wallMs: () => -this.nowMs,
+      nowMs: () => this.nowMs,
+      schedule: (delayMs, callback) => {
+        this.timer = { delayMs, callback }
+        return () => {
+          this.timer = undefined
+        }
+      },
     },
     log: silentLogger,
   })

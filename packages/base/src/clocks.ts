@@ -11,6 +11,17 @@ export interface Clocks {
   wallMs(): Millis
 }
 
+/** Cancels a timer. Does nothing if the timer has already fired. */
+export type CancelTimer = () => void
+
+/** The source of time and timers. Production uses `systemClock` of `base/node`; tests and simulations use their own. */
+export interface Clock extends Clocks {
+  /** Runs `task` once after `delayMs`. */
+  schedule(delayMs: Millis, task: () => void): CancelTimer
+  /** Runs `task` at the end of the current turn of the event loop. */
+  soon(task: () => void): void
+}
+
 /**
  * Converts a wall-clock time to the monotonic clock. Call it as soon as the time arrives: the result then survives
  * later changes of the wall clock. A time in the future was written before the clock was set back, and counts as now.

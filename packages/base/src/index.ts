@@ -4,7 +4,8 @@
  * or randomness of its own.
  */
 export { AssertionFailed, assert, assertNever } from './assert.ts'
-export { type Clocks, momentOf, SetClock, wallTimeOf } from './clocks.ts'
+export { Backoff, type BackoffLimits, computeRetryMs } from './backoff.ts'
+export { type CancelTimer, type Clock, type Clocks, momentOf, SetClock, wallTimeOf } from './clocks.ts'
 export { type CookieTest, createCookieTest } from './cookie-test.ts'
 export { crc32c } from './crc32c.ts'
 export { countOf } from './count-of.ts'
@@ -20,6 +21,7 @@ export { md5 } from './md5.ts'
 export { nearestWord } from './nearest-word.ts'
 export { createPrng, type Prng } from './prng.ts'
 export { err, ok, type Result } from './result.ts'
+export { sleep } from './sleep.ts'
 export { describeNewerFormat, refuseNewerFormat } from './stored-format.ts'
 export { syntaxHint, withSyntaxHint } from './syntax-hint.ts'
 export { WaiterError, type WaiterErrorOptions } from './waiter-error.ts'

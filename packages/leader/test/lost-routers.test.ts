@@ -1,12 +1,12 @@
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { LostRouters, OPINION_MS_MAX } from '../src/routers/lost-routers.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 const DEAD_AFTER_MS = 10_000
 
 /** Lost routers of which others say what the test wants. */
 function lostRouters(isReachable: (routerId: string) => Promise<boolean>) {
-  const clock = new FakeClock()
+  const clock = new VirtualClock()
   const asked: string[] = []
   const dead: string[] = []
   const lost = new LostRouters({

@@ -1,13 +1,13 @@
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { ReviewQueue } from '../src/state/review-queue.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 function world(nextInMs = Number.POSITIVE_INFINITY): {
-  readonly clock: FakeClock
+  readonly clock: VirtualClock
   readonly queue: ReviewQueue<string>
   readonly reviewed: string[]
 } {
-  const clock = new FakeClock()
+  const clock = new VirtualClock()
   const startMs = clock.nowMs()
   const reviewed: string[] = []
   const queue = new ReviewQueue<string>(clock, (service, nowMs) => {
@@ -70,7 +70,7 @@ t.test('of very many, some are left for the next turn; nobody is forgotten', asy
 })
 
 t.test('nothing is reviewed after the end, and no timer is left', async t => {
-  const clock = new FakeClock()
+  const clock = new VirtualClock()
   const reviewed: string[] = []
   const queue = new ReviewQueue<string>(clock, (service, nowMs) => {
     reviewed.push(service)

@@ -1,14 +1,14 @@
 import { silentLogger } from '@waiter/base'
 import { createMemoryStore, type KeyValueStore, storeUnavailable } from '@waiter/store'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { ROUTER_PREFIX, RouterRegistry } from '../src/routers/router-registry.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 const signal = new AbortController().signal
 
 class World {
   readonly store: KeyValueStore = createMemoryStore()
-  readonly clock = new FakeClock()
+  readonly clock = new VirtualClock()
   #term = 0
 
   leader(own = { hostId: 'east', startId: 'start-1' }): RouterRegistry {

@@ -1,13 +1,13 @@
 import type { InstanceRecord } from '@waiter/schedulers'
+import { VirtualClock } from '@waiter/testkit/clock'
 import { createInstanceRecord } from '@waiter/testkit/memory-scheduler'
 import t from 'tap'
 import { recordOf, trackInstance } from '../src/services/tracked-instance.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 const HOUR = 3_600_000
 
 t.test('an instance has its times by the clock of who follows it, and tells people those of its host', async t => {
-  const clock = new FakeClock()
+  const clock = new VirtualClock()
   const beganMs = clock.nowMs()
   const told = createInstanceRecord('s.1', 's', 'starting', clock.wallMs() - 500)
   let instance = trackInstance(told, clock)

@@ -6,7 +6,6 @@
  * - `rpc/`: gRPC with proofs of membership, and the store as a remote service.
  * - `generated/`: the messages of `proto/`.
  */
-export { type LeaderClock, type MonotonicClock, systemClock, type Turns } from './clock.ts'
 export {
   AnnounceRequest,
   AnnounceResponse,

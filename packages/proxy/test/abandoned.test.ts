@@ -38,12 +38,12 @@ t.test('a backend that works on is busy until it has answered, closed, or had it
     ['closed its side', upstream => upstream.socket.end()],
     ['reset', upstream => upstream.socket.resetAndDestroy()],
     ['asked whether we are there', upstream => upstream.write('HTTP/1.1 100 Continue\r\n\r\n')],
-    ['had its time', () => harness.clock.advance(5_500)],
+    ['had its time', () => harness.clock.advanceSync(5_500)],
   ]
   for (const [name, end] of rows) {
     const { told, outcome, upstream } = await abandoned(harness)
     t.strictSame(outcome, { kind: 'client-gone', phase: 'waiting', isBackendBusy: true }, name)
-    harness.clock.advance(4_000)
+    harness.clock.advanceSync(4_000)
     await turns()
     t.strictSame(told, [], 'the backend has seen the disconnect and keeps working')
     end(upstream)
@@ -61,12 +61,12 @@ t.test('a backend that works on is busy until it has answered, closed, or had it
 t.test('one that is retired is not waited for as long', async t => {
   const harness = await createHarness(t)
   const { told } = await abandoned(harness, { responseTimeoutMs: 900_000 })
-  harness.clock.advance(40_000)
+  harness.clock.advanceSync(40_000)
   t.strictSame(told, [])
   harness.proxy.closeUpstream('127.0.0.1', harness.backend.port)
-  harness.clock.advance(20_000)
+  harness.clock.advanceSync(20_000)
   t.strictSame(told, [])
-  harness.clock.advance(10_500)
+  harness.clock.advanceSync(10_500)
   t.strictSame(told, ['free'])
 })
 
@@ -78,7 +78,7 @@ t.test('one that streams on and does not look is cut soon after', async t => {
   upstream.write('5\r\nevent\r\n')
   await turns()
   t.strictSame(told, [], 'this was in flight')
-  harness.clock.advance(2_500)
+  harness.clock.advanceSync(2_500)
   upstream.write('5\r\nevent\r\n')
   while (told.length === 0) await turns()
   while (!upstream.isClosed) {
@@ -136,18 +136,18 @@ for (const { kind, head, rest } of TIME_OUTS)
       })
       upstream.write(head)
       if (head !== '') await client.until('\r\n\r\n')
-      harness.clock.advance(5_500)
+      harness.clock.advanceSync(5_500)
       const found = await outcome
       t.equal(found.kind, kind)
       t.equal('isBackendBusy' in found, end !== 'no limit given', end)
       if (end === 'no limit given') continue
       await upstream.ended()
-      harness.clock.advance(20_000)
+      harness.clock.advanceSync(20_000)
       if (head === '') upstream.write('HTTP/1.1 102 Processing\r\n\r\n')
       await turns()
       t.strictSame(told, [])
       if (end === 'answer') upstream.write(rest)
-      else harness.clock.advance(10_500)
+      else harness.clock.advanceSync(10_500)
       await until(() => told.length > 0)
       t.strictSame(told, ['free'], end)
     }
@@ -171,7 +171,7 @@ t.test('a backend that stopped reading an upload is busy until it has answered',
   const free = Promise.withResolvers<void>()
   const overrides = { abandonedTimeoutMs: 30_000, onBackendFree: free.resolve }
   const { outcome, upstream } = await stalledUpload(harness, overrides)
-  harness.clock.advance(10_000)
+  harness.clock.advanceSync(10_000)
   t.match(await outcome, { kind: 'failed-before-response', reason: 'request-stalled', isBackendBusy: true })
   upstream.write(ok('too late'))
   await free.promise
@@ -180,11 +180,11 @@ t.test('a backend that stopped reading an upload is busy until it has answered',
 t.test('an upload without a time limit may stall, and the response time-out still follows it', async t => {
   const harness = await createHarness(t)
   const { outcome, upstream } = await stalledUpload(harness, { streamIdleTimeoutMs: Number.POSITIVE_INFINITY })
-  harness.clock.advance(200_000)
+  harness.clock.advanceSync(200_000)
   t.equal(harness.proxy.stats().upstreamConnections, 1)
   upstream.socket.resume()
   await until(() => upstream.socket.bytesRead > UPLOAD.length)
-  harness.clock.advance(12_000)
+  harness.clock.advanceSync(12_000)
   t.equal((await outcome).kind, 'response-timeout')
 })
 
@@ -194,10 +194,10 @@ t.test('a response without time limits may be late and silent', async t => {
     responseTimeoutMs: Number.POSITIVE_INFINITY,
     streamIdleTimeoutMs: Number.POSITIVE_INFINITY,
   })
-  harness.clock.advance(7_200_000)
+  harness.clock.advanceSync(7_200_000)
   upstream.write(CHUNKED)
   await client.until('\r\n\r\n')
-  harness.clock.advance(7_200_000)
+  harness.clock.advanceSync(7_200_000)
   upstream.write('0\r\n\r\n')
   t.equal((await outcome).kind, 'completed')
 })
@@ -211,7 +211,7 @@ t.test('an HTTP/2 backend is busy until it has read the reset, has closed, or ha
     ['acknowledged', true, upstream => upstream.write(SETTINGS_ACK)],
     ['blocked before its greeting', false, upstream => upstream.write(EMPTY_SETTINGS + SETTINGS_ACK)],
     ['closed', true, upstream => upstream.socket.end()],
-    ['had its time', true, (_, harness) => harness.clock.advance(30_000)],
+    ['had its time', true, (_, harness) => harness.clock.advanceSync(30_000)],
   ]
   for (const [name, isGreeted, end] of rows) {
     const harness = await createHarness(t)
@@ -226,15 +226,15 @@ t.test('an HTTP/2 backend is busy until it has read the reset, has closed, or ha
       upstream.write(EMPTY_SETTINGS + SETTINGS_ACK)
       await upstream.until(SETTINGS_ACK)
     }
-    harness.clock.advance(20_500)
+    harness.clock.advanceSync(20_500)
     t.strictSame(await outcome, { kind: 'response-timeout', isBackendBusy: true }, name)
     if (isGreeted) await upstream.until(EMPTY_SETTINGS)
-    harness.clock.advance(100_000)
+    harness.clock.advanceSync(100_000)
     await turns()
     t.strictSame(told, [], name)
     end(upstream, harness)
     await until(() => told.length > 0)
-    harness.clock.advance(60_000)
+    harness.clock.advanceSync(60_000)
     t.strictSame(told, ['free'], name)
   }
 })

@@ -89,7 +89,7 @@ t.test(
     exchange.respond({ status: 204, headers: [] })
     await good.until('204')
     for (let second = 0; second < 70; second++) {
-      harness.clock.advance(1_000)
+      harness.clock.advanceSync(1_000)
       await turn()
     }
     await Promise.all(clients.map(client => client.ended()))
@@ -116,12 +116,12 @@ t.test('a body that stops in any phase is refused when its time is up', async t 
     })
     for (const byte of drip) {
       client.write(byte)
-      harness.clock.advance(30_000)
+      harness.clock.advanceSync(30_000)
       for (let i = 0; i < 4; i++) await turn()
     }
     t.equal(result, undefined, `${phase}: slow, but alive`)
     for (let second = 0; second < 100 && result === undefined; second++) {
-      harness.clock.advance(1_000)
+      harness.clock.advanceSync(1_000)
       await turn()
     }
     t.strictSame(result, { kind: 'client-stalled', phase: 'request-body' }, phase)
@@ -232,10 +232,10 @@ t.test('after any kind of disconnect at any byte, every exchange ends once and n
     return activeExchanges === 0 && clientConnections === 0
   }
   for (let second = 0; second < 200 && !isAtRest(); second++) {
-    harness.clock.advance(1_000)
+    harness.clock.advanceSync(1_000)
     for (let i = 0; i < 20; i++) await turn()
   }
-  harness.clock.advance(10_000)
+  harness.clock.advanceSync(10_000)
   const kinds = new Set([...outcomes.values()].flat().map(({ kind }) => kind))
   t.match(harness.proxy.stats(), { activeExchanges: 0, clientConnections: 0, bufferedBytes: 0 })
   await until(() => harness.proxy.stats().upstreamConnections === 0, 'no backend connection')

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { ClientRoom } from '../src/engine/client-room.ts'
-import { FakeClock } from './support/fake-clock.ts'
 import { createHarness, get, ok } from './support/harness.ts'
 
 const FILES_MAX = 120
@@ -32,7 +32,7 @@ function makeRoom(resting: number, busy: number, options: { clientsMax?: number;
   const clients = new Set<Client>()
   for (let i = 0; i < resting; i++) new Client(clients, true)
   for (let i = 0; i < busy; i++) new Client(clients, false)
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const lines: string[] = []
   const log = { ...silentLogger, warn: (_: unknown, message: string) => lines.push(message) }
   const room = new ClientRoom({ clients, clientsMax: 200, clock, log, openFilesMax: 1_000, ...options })
@@ -65,7 +65,7 @@ t.test('no descriptor is left: clients that rest give theirs, and the log says s
   room.noteError('EMFILE')
   t.equal(clients.size, 0)
   t.equal(lines.length, 1)
-  clock.advance(60_000)
+  clock.advanceSync(60_000)
   room.noteError('ENFILE')
   t.equal(lines.length, 2)
 })

@@ -269,7 +269,7 @@ t.test('a client that leaves', async t => {
       if (leave === 'reset') client.socket.resetAndDestroy()
       else client.socket.destroy()
       // A plain FIN needs a probe and the time for its echo.
-      const pulse = setInterval(() => harness.clock.advance(600), 5)
+      const pulse = setInterval(() => harness.clock.advanceSync(600), 5)
       await gone
       clearInterval(pulse)
       t.equal(times, 1, leave)
@@ -378,6 +378,6 @@ t.test('every forward has exactly one outcome, whatever happens afterwards', asy
   upstream.socket.resetAndDestroy()
   client.socket.resetAndDestroy()
   await settled(() => harness.proxy.stats().clientConnections === 0)
-  harness.clock.advance(60_000)
+  harness.clock.advanceSync(60_000)
   t.equal(outcomes.length, 1)
 })

@@ -1,16 +1,16 @@
 import { silentLogger } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { FastPaths } from '../src/engine/fast-paths.ts'
 import type { WriteRequestConstructor } from '../src/sockets/direct-writes.ts'
 import { cacheAnswer } from '../src/sockets/feature-probe.ts'
 import { TimerWheel } from '../src/time/timer-wheel.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 class WriteRequest {}
 
 /** Both probes time out `timeOuts` times, and then answer. */
 async function detect(timeOuts: number, isSupported: boolean) {
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const warnings: string[] = []
   const log = { ...silentLogger, warn: (_fields: unknown, message: string) => void warnings.push(message) }
   const context = { wheel: new TimerWheel(clock), log, hasStaticReads: false, directWrites: null }
@@ -27,7 +27,7 @@ async function detect(timeOuts: number, isSupported: boolean) {
   const findDirectWrites = probe<WriteRequestConstructor | null>(isSupported ? WriteRequest : null)
   await new FastPaths(context, { supportsStaticReads, findDirectWrites }).detect()
   for (let minute = 0; minute < 90; minute++) {
-    clock.advance(60_000)
+    clock.advanceSync(60_000)
     await new Promise(resolve => setImmediate(resolve))
   }
   return { reads: context.hasStaticReads, writes: context.directWrites, calls, warnings: warnings.length }

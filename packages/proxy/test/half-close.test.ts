@@ -13,7 +13,7 @@ const request = (version: string): string => `GET / HTTP/${version}\r\nHost: a\r
 /** Lets a second pass, and with each step whatever the sockets have to tell. */
 async function passSecond(harness: Harness): Promise<void> {
   for (let i = 0; i < 10; i++) {
-    harness.clock.advance(100)
+    harness.clock.advanceSync(100)
     for (let turn = 0; turn < 10; turn++) await new Promise(resolve => setImmediate(resolve))
   }
 }

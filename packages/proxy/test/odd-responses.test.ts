@@ -140,6 +140,6 @@ t.test('a response is dated unless it is; 426 says which protocol it wants', asy
     upstream.write(`${head}\r\nhello`)
     t.match(await client.until('hello'), expected)
     upstream.socket.destroy()
-    await harness.clock.advance(10_000)
+    await harness.clock.advanceSync(10_000)
   }
 })

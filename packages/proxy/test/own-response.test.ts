@@ -226,7 +226,7 @@ t.test('readBody', async t => {
 
     const slow = await request(harness, post('Content-Length: 10', 'abc'))
     const slowBody = slow.exchange.readBody(100)
-    harness.clock.advance(10_500)
+    harness.clock.advanceSync(10_500)
     await t.rejects(slowBody, { code: 'WTR_BODY_TIMEOUT', status: 408 })
     slow.exchange.respond({ status: 408, headers: [] })
     await slow.client.until('408')

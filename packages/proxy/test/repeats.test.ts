@@ -51,7 +51,7 @@ t.test('if the retry cannot connect, the owner may still retry elsewhere', async
 t.test('a retry by the owner avoids connections that may be dead, and is not retried again', async t => {
   const harness = await createHarness(t)
   const { client } = await warmUp(harness)
-  harness.clock.advance(3_000)
+  harness.clock.advanceSync(3_000)
   client.write(get('/second'))
   const exchange = await harness.nextExchange()
   const outcome = harness.forward(exchange, { isRepeated: true })
@@ -85,7 +85,7 @@ t.test('a POST takes no connection that its backend may be about to close', asyn
   for (const [name, fields, idleMs, isReused] of rows) {
     const harness = await createHarness(t)
     const { client } = await warmUp(harness, ...fields)
-    harness.clock.advance(idleMs)
+    harness.clock.advanceSync(idleMs)
     const { outcome } = await forwardNext(harness, client, POST)
     const upstream = isReused ? harness.backend.peers[0]! : await harness.backend.next()
     await upstream.until('POST')
@@ -97,7 +97,7 @@ t.test('a POST takes no connection that its backend may be about to close', asyn
 t.test('a GET takes any: it can be sent again', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await warmUp(harness)
-  harness.clock.advance(3_500)
+  harness.clock.advanceSync(3_500)
   const { outcome } = await forwardNext(harness, client, get('/second'))
   await upstream.until('/second')
   upstream.write(ok('2'))
@@ -107,12 +107,12 @@ t.test('a GET takes any: it can be sent again', async t => {
 t.test('how long a backend keeps connections is learnt when it closes one, and again when it changes', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await warmUp(harness)
-  harness.clock.advance(500)
+  harness.clock.advanceSync(500)
   upstream.socket.end()
   while (harness.proxy.stats().upstreamConnections > 0) await new Promise(resolve => setImmediate(resolve))
   const post = async (idleMs: number): Promise<boolean> => {
     const count = harness.backend.peers.length
-    harness.clock.advance(idleMs)
+    harness.clock.advanceSync(idleMs)
     const { outcome } = await forwardNext(harness, client, POST)
     while (!harness.backend.peers.some(peer => peer.text.includes('POST'))) {
       await new Promise(resolve => setImmediate(resolve))
@@ -124,7 +124,7 @@ t.test('how long a backend keeps connections is learnt when it closes one, and a
   t.equal(await post(0), false)
   t.equal(await post(0), true, 'one that was used a moment ago')
   t.equal(await post(400), false, 'it closed the last one after half a second')
-  harness.clock.advance(4_500)
+  harness.clock.advanceSync(4_500)
   t.equal(harness.proxy.stats().upstreamIdle, 0, 'we closed them ourselves: it keeps them for longer')
   t.equal(await post(0), false)
   t.equal(await post(2_000), true)

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { createPrng, type Prng, silentLogger } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import fc from 'fast-check'
 import t from 'tap'
 import type { BodySink } from '../src/client/body-sink.ts'
@@ -14,7 +15,6 @@ import { renderRequestHead } from '../src/h1/head-writer.ts'
 import type { H1RequestHead } from '../src/h1/request-head.ts'
 import { DEFAULT_LIMITS } from '../src/index.ts'
 import { TimerWheel } from '../src/time/timer-wheel.ts'
-import { FakeClock } from './support/fake-clock.ts'
 import { createHarness, get, TEST_POLICY, undated } from './support/harness.ts'
 
 /** As much of a socket as a client connection uses; the test is the network. */
@@ -43,7 +43,7 @@ class PaperSocket extends EventEmitter {
 
 /** Returns every request as the engine would forward it, and the responses to the client. */
 function transcribe(pieces: readonly Buffer[]): string {
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const policy = compilePolicy(TEST_POLICY)
   const log: string[] = []
   const context = new EngineContext({

@@ -16,7 +16,7 @@ async function passTime(harness: Harness, outcome: Promise<Outcome>): Promise<Ou
     isOver = true
   })
   while (!isOver) {
-    harness.clock.advance(1_000)
+    harness.clock.advanceSync(1_000)
     await new Promise(resolve => setImmediate(resolve))
   }
   return outcome
@@ -27,10 +27,10 @@ t.test('a head that takes too long is answered 408, even when its bytes keep dri
   const client = await harness.client()
   client.write('GET / HTTP/1.1\r\n')
   await settled(() => harness.proxy.stats().bufferedBytes === 16)
-  harness.clock.advance(9_000)
+  harness.clock.advanceSync(9_000)
   client.write('X')
   await settled(() => harness.proxy.stats().bufferedBytes === 17)
-  harness.clock.advance(1_500)
+  harness.clock.advanceSync(1_500)
   t.match(await client.until('\r\n\r\n'), /^HTTP\/1\.1 408 /)
   await client.ended()
 })
@@ -42,9 +42,9 @@ t.test('a connection at rest is closed silently, a new one as well as a used one
   const used = await harness.client()
   used.write(get('/'))
   await used.until('hi')
-  harness.clock.advance(59_000)
+  harness.clock.advanceSync(59_000)
   t.equal(harness.proxy.stats().clientConnections, 2)
-  harness.clock.advance(1_500)
+  harness.clock.advanceSync(1_500)
   await fresh.ended()
   await used.ended()
   t.equal(fresh.text, '')
@@ -53,9 +53,9 @@ t.test('a connection at rest is closed silently, a new one as well as a used one
 t.test('a backend that never answers: response-timeout, and the owner answers', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'), { responseTimeoutMs: 2_000 })
-  harness.clock.advance(1_900)
+  harness.clock.advanceSync(1_900)
   t.notOk(exchange.isFinished)
-  harness.clock.advance(500)
+  harness.clock.advanceSync(500)
   t.strictSame(await outcome, { kind: 'response-timeout' })
   exchange.respond({ status: 504, headers: [], body: 'too late' })
   await client.until('too late')
@@ -67,7 +67,7 @@ t.test('an interim response is no answer', async t => {
   const { client, outcome, upstream } = await harness.forwarded(get('/'), { responseTimeoutMs: 2_000 })
   upstream.write('HTTP/1.1 102 Processing\r\n\r\n')
   await client.until('102')
-  harness.clock.advance(2_500)
+  harness.clock.advanceSync(2_500)
   t.strictSame(await outcome, { kind: 'response-timeout' })
 })
 
@@ -78,7 +78,7 @@ t.test('a backend that cannot be connected to: connect-timeout', async t => {
   const exchange = await harness.nextExchange()
   const outcome = harness.forward(exchange, { connectTimeoutMs: 1_000 })
   // Before the event loop has run once no connection can be established.
-  harness.clock.advance(1_500)
+  harness.clock.advanceSync(1_500)
   t.strictSame(await outcome, { kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' })
   exchange.respond({ status: 502, headers: [] })
   await client.until('502')
@@ -90,11 +90,11 @@ t.test('a backend that falls silent in the middle of its body breaks the clientâ
   upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n')
   await client.until('\r\n\r\n')
   for (let i = 0; i < 3; i++) {
-    harness.clock.advance(2_500)
+    harness.clock.advanceSync(2_500)
     upstream.write(`${i}`)
     await client.until(new RegExp(`${i}$`))
   }
-  harness.clock.advance(3_500)
+  harness.clock.advanceSync(3_500)
   t.match(await outcome, { kind: 'failed-mid-response', status: 200 })
   await client.ended()
 })
@@ -108,13 +108,13 @@ t.test('a client that falls silent within its body is answered 408; one that is 
   })
   await upstream.until('x')
   for (let count = 1; count <= 5; count++) {
-    harness.clock.advance(55_000)
+    harness.clock.advanceSync(55_000)
     client.write('y')
     await upstream.until('y'.repeat(count))
   }
-  harness.clock.advance(59_000)
+  harness.clock.advanceSync(59_000)
   t.notOk(exchange.isFinished, 'a byte a minute is enough')
-  harness.clock.advance(1_500)
+  harness.clock.advanceSync(1_500)
   t.strictSame(await outcome, { kind: 'client-stalled', phase: 'request-body' })
   t.match(await client.until('\r\n\r\n'), /^HTTP\/1\.1 408 /)
   await upstream.ended()
@@ -134,11 +134,11 @@ t.test('a minimum rate of request bodies is enforced only if the owner sets it o
       responseTimeoutMs: 600_000,
     })
     await upstream.until('x'.repeat(600))
-    harness.clock.advance(31_000)
+    harness.clock.advanceSync(31_000)
     t.notOk(exchange.isFinished, `${story}: the first window is fast enough`)
     client.write('y')
     await upstream.until('y')
-    harness.clock.advance(31_000)
+    harness.clock.advanceSync(31_000)
     t.equal(exchange.isFinished, isCut, story)
     if (isCut) t.match(await client.until('\r\n\r\n'), /^HTTP\/1\.1 408 /)
   }
@@ -156,7 +156,7 @@ t.test('the minimum rate also holds over HTTP/2, and ends with the body', async 
     const upstream = await harness.backend.next()
     if (isComplete) stream.end()
     await upstream.until(isComplete ? '0\r\n\r\n' : '1\r\nx\r\n')
-    harness.clock.advance(11_000)
+    harness.clock.advanceSync(11_000)
     if (isComplete) t.notOk(exchange.isFinished)
     else t.match(await outcome, { kind: 'client-stalled', phase: 'request-body' })
   }
@@ -169,13 +169,13 @@ t.test('the backend speaks while the client is silent: an interim response, then
     streamIdleTimeoutMs: 600_000,
   })
   for (let count = 1; count <= 3; count++) {
-    harness.clock.advance(55_000)
+    harness.clock.advanceSync(55_000)
     upstream.write('HTTP/1.1 102 Processing\r\n\r\n')
     await client.until(text => text.split(' 102 ').length > count)
   }
   upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n1')
   await client.until(/\r\n\r\n1$/)
-  harness.clock.advance(300_000)
+  harness.clock.advanceSync(300_000)
   t.notOk(exchange.isFinished, 'the limits of the response count')
   upstream.write('2')
   t.match(await outcome, { kind: 'completed', status: 200 })
@@ -203,23 +203,23 @@ t.test('over HTTP/2', async t => {
   await t.test('a slow client is served, a silent one answered 408', async t => {
     const { stream, outcome, upstream } = await begin({})
     for (let count = 1; count <= 3; count++) {
-      harness.clock.advance(55_000)
+      harness.clock.advanceSync(55_000)
       stream.write('y')
       await upstream.until(text => text.split('1\r\ny\r\n').length > count)
     }
     const response = once(stream, 'response')
-    harness.clock.advance(61_500)
+    harness.clock.advanceSync(61_500)
     t.strictSame(await outcome, { kind: 'client-stalled', phase: 'request-body' })
     t.match((await response)[0], { ':status': 408 })
   })
 
   await t.test('a call in both directions lives while one of the ends speaks', async t => {
     const { stream, outcome, upstream } = await begin({ 'content-type': 'application/grpc' })
-    harness.clock.advance(600_000)
+    harness.clock.advanceSync(600_000)
     upstream.write('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n')
     await once(stream, 'response')
     for (let count = 1; count <= 3; count++) {
-      harness.clock.advance(3_000_000)
+      harness.clock.advanceSync(3_000_000)
       upstream.write('1\r\nz\r\n')
       await once(stream, 'data')
     }
@@ -236,11 +236,11 @@ t.test('the backendâ€™s time does not run while the client is still sending', as
     { responseTimeoutMs: 2_000 },
   )
   await upstream.until('hi')
-  harness.clock.advance(7_000)
+  harness.clock.advanceSync(7_000)
   t.notOk(exchange.isFinished)
   client.write('ho')
   await upstream.until('hiho')
-  harness.clock.advance(1_900)
+  harness.clock.advanceSync(1_900)
   upstream.write(ok('in time'))
   await client.until('in time')
   t.match(await outcome, { kind: 'completed', status: 200 })
@@ -263,14 +263,14 @@ t.test('a stream that waits for events may be silent for longer than an ordinary
     upstream.write(`HTTP/1.1 200 OK\r\nContent-Type: ${type}\r\nTransfer-Encoding: chunked\r\n\r\n`)
     await client.until('\r\n\r\n')
     if (isLong) {
-      harness.clock.advance(50_000)
+      harness.clock.advanceSync(50_000)
       t.notOk(exchange.isFinished, type)
       upstream.write('4\r\nnews\r\n')
       await client.until('news')
-      harness.clock.advance(59_000)
+      harness.clock.advanceSync(59_000)
       t.notOk(exchange.isFinished, 'an event gives it the whole time again')
-      harness.clock.advance(1_500)
-    } else harness.clock.advance(3_500)
+      harness.clock.advanceSync(1_500)
+    } else harness.clock.advanceSync(3_500)
     t.match(await outcome, { kind: 'failed-mid-response' }, type)
     client.socket.destroy()
   }
@@ -284,7 +284,7 @@ t.test("the owner is notified periodically of a long body's progress, in either 
   const { client, outcome, upstream } = await harness.forwarded(post, target)
   await upstream.until('\r\n\r\n0')
   t.equal(told, 0, 'short ones are not worth a word')
-  harness.clock.advance(11_000)
+  harness.clock.advanceSync(11_000)
   client.write('1')
   await upstream.until('\r\n\r\n01')
   t.equal(told, 1)
@@ -293,7 +293,7 @@ t.test("the owner is notified periodically of a long body's progress, in either 
   t.equal(told, 1)
   upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\na')
   await client.until('\r\n\r\na')
-  harness.clock.advance(11_000)
+  harness.clock.advanceSync(11_000)
   upstream.write('b')
   await client.until('\r\n\r\nab')
   upstream.write('c')
@@ -310,7 +310,7 @@ t.test('traffic of either direction keeps a response alive', async t => {
   upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n')
   await client.until('\r\n\r\n')
   for (const byte of '1234') {
-    harness.clock.advance(2_500)
+    harness.clock.advanceSync(2_500)
     client.write(byte)
     await upstream.until(new RegExp(`${byte}$`))
   }
@@ -323,9 +323,9 @@ t.test('the client gets 100 Continue if the backend ignores the expectation', as
   const { client, outcome, upstream } = await harness.forwarded(
     'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n',
   )
-  harness.clock.advance(200)
+  harness.clock.advanceSync(200)
   t.equal(client.text, '')
-  harness.clock.advance(300)
+  harness.clock.advanceSync(300)
   t.equal(await client.until('\r\n\r\n'), 'HTTP/1.1 100 Continue\r\n\r\n')
   client.write('body')
   await upstream.until('body')
@@ -341,7 +341,7 @@ t.test('the backend gets its full timeout if a client expects 100 but sends its 
     { responseTimeoutMs: 60_000 },
   )
   await upstream.until('body')
-  harness.clock.advance(50_000)
+  harness.clock.advanceSync(50_000)
   upstream.write(ok('in time'))
   await client.until('in time')
   t.match(await outcome, { kind: 'completed', status: 200 })
@@ -434,7 +434,7 @@ t.test('a backend that took long to read the body has its whole time for an answ
   upstream.socket.removeAllListeners('data')
   client.write(Buffer.alloc(total, 'x'))
   while (harness.proxy.stats().bufferedBytes === 0) await new Promise(resolve => setImmediate(resolve))
-  harness.clock.advance(2_000)
+  harness.clock.advanceSync(2_000)
   let received = 0
   await new Promise<void>(resolve => {
     upstream.socket.on('data', piece => {
@@ -444,7 +444,7 @@ t.test('a backend that took long to read the body has its whole time for an answ
     upstream.socket.resume()
   })
   for (let second = 0; second < 30; second++) {
-    harness.clock.advance(1_000)
+    harness.clock.advanceSync(1_000)
     await new Promise(resolve => setImmediate(resolve))
   }
   upstream.write(ok('late'))
@@ -457,9 +457,9 @@ t.test('idle backend connections age out', async t => {
   const { outcome, upstream } = await harness.forwarded(get('/'))
   upstream.write(ok('1'))
   await outcome
-  harness.clock.advance(3_900)
+  harness.clock.advanceSync(3_900)
   t.equal(harness.proxy.stats().upstreamIdle, 1)
-  harness.clock.advance(500)
+  harness.clock.advanceSync(500)
   await upstream.ended()
   t.match(harness.proxy.stats(), { upstreamIdle: 0, upstreamConnections: 0 })
 })

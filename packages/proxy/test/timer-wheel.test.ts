@@ -1,17 +1,17 @@
 import { createPrng } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { TimerWheel, WheelTimer } from '../src/time/timer-wheel.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 t.test('a timer fires once, never early and at most two ticks late', async t => {
   for (const delayMs of [0, 1, 99, 100, 101, 5_000, 102_400, 250_000]) {
-    const clock = new FakeClock()
+    const clock = new VirtualClock(1_000)
     const wheel = new TimerWheel(clock)
-    clock.advance(50)
+    clock.advanceSync(50)
     const startedAtMs = clock.nowMs()
     const firedAtMs: number[] = []
     new WheelTimer(wheel, () => firedAtMs.push(clock.nowMs() - startedAtMs)).arm(delayMs)
-    clock.advance(delayMs + 200_000)
+    clock.advanceSync(delayMs + 200_000)
     t.equal(firedAtMs.length, 1, `${delayMs} ms`)
     t.ok(firedAtMs[0]! >= delayMs && firedAtMs[0]! <= delayMs + 200, `after ${firedAtMs[0]} ms`)
     t.equal(wheel.size, 0)
@@ -19,7 +19,7 @@ t.test('a timer fires once, never early and at most two ticks late', async t => 
 })
 
 t.test('re-arming moves the deadline either way; disarming and releasing stop it', async t => {
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const wheel = new TimerWheel(clock)
   const fired: string[] = []
   const timer = (name: string): WheelTimer => new WheelTimer(wheel, () => fired.push(name))
@@ -35,15 +35,15 @@ t.test('re-arming moves the deadline either way; disarming and releasing stop it
   disarmed.disarm()
   released.arm(1_000)
   released.release()
-  clock.advance(2_000)
+  clock.advanceSync(2_000)
   t.strictSame(fired, ['sooner'])
-  clock.advance(5_000)
+  clock.advanceSync(5_000)
   t.strictSame(fired, ['sooner', 'later'])
   t.equal(wheel.size, 0)
 })
 
 t.test('callbacks may arm, release and fire neighbours of the same slot', async t => {
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const wheel = new TimerWheel(clock)
   const fired: string[] = []
   const victim = new WheelTimer(wheel, () => fired.push('victim'))
@@ -58,7 +58,7 @@ t.test('callbacks may arm, release and fire neighbours of the same slot', async 
   victim.arm(500)
   again.arm(500)
   killer.arm(500)
-  clock.advance(5_000)
+  clock.advanceSync(5_000)
   t.ok(fired.includes('killer'))
   t.notOk(fired.includes('victim') && fired.indexOf('victim') > fired.indexOf('killer'))
   t.ok(fired.filter(name => name === 'again').length >= 3)
@@ -79,7 +79,7 @@ t.test('random arming and disarming agrees with a plain list of deadlines', asyn
   const wrong: string[] = []
   for (let seed = 1; seed <= 20; seed++) {
     const prng = createPrng(seed)
-    const clock = new FakeClock()
+    const clock = new VirtualClock(1_000)
     const wheel = new TimerWheel(clock)
     const deadlines = new Array<number>(20).fill(Number.POSITIVE_INFINITY)
     const timers = deadlines.map(
@@ -97,7 +97,7 @@ t.test('random arming and disarming agrees with a plain list of deadlines', asyn
         timers[index]!.disarm()
         deadlines[index] = Number.POSITIVE_INFINITY
       } else if (action === 1) {
-        clock.advance(prng.below(3_000))
+        clock.advanceSync(prng.below(3_000))
       } else {
         const delayMs = prng.below(prng.below(10) === 0 ? 300_000 : 4_000)
         timers[index]!.arm(delayMs)
@@ -111,7 +111,7 @@ t.test('random arming and disarming agrees with a plain list of deadlines', asyn
 })
 
 t.test('the wheel does not tick without timers, and a later timer fires on time', async t => {
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   let running = 0
   const wheel = new TimerWheel({
     nowMs: () => clock.nowMs(),
@@ -126,12 +126,12 @@ t.test('the wheel does not tick without timers, and a later timer fires on time'
   })
   t.equal(running, 0)
   for (const delayMs of [1, 100, 5_000]) {
-    clock.advance(123_456)
+    clock.advanceSync(123_456)
     const startedAtMs = clock.nowMs()
     let firedAfterMs = -1
     new WheelTimer(wheel, () => (firedAfterMs = clock.nowMs() - startedAtMs)).arm(delayMs)
     t.equal(running, 1)
-    clock.advance(10_000)
+    clock.advanceSync(10_000)
     t.ok(firedAfterMs >= delayMs && firedAfterMs <= delayMs + 200, `after ${firedAfterMs} ms`)
     t.equal(running, 0, 'and rests again')
   }

@@ -124,16 +124,16 @@ t.test('an idle tunnel ends; traffic in either direction keeps it', async t => {
   upstream.write(`${SWITCH}\r\n`)
   await client.until('\r\n\r\n')
   for (let i = 0; i < 3; i++) {
-    harness.clock.advance(1_500)
+    harness.clock.advanceSync(1_500)
     client.write(`ping${i}`)
     await upstream.until(`ping${i}`)
-    harness.clock.advance(1_500)
+    harness.clock.advanceSync(1_500)
     upstream.write(`pong${i}`)
     await client.until(`pong${i}`)
   }
-  harness.clock.advance(2_500)
+  harness.clock.advanceSync(2_500)
   // The data was not WebSocket frames, so no close frame could be sent.
-  harness.clock.advance(2_500)
+  harness.clock.advanceSync(2_500)
   t.match(await outcome, { kind: 'completed', tunnelEnd: 'idle' })
   await client.ended()
   await upstream.ended()

@@ -2,20 +2,20 @@ import { execFile, spawnSync } from 'node:child_process'
 import { Server } from 'node:net'
 import { promisify } from 'node:util'
 import { silentLogger } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { DEFAULT_LIMITS } from '../src/contract/limits.ts'
 import { VanishedClients, type WatchedClient } from '../src/engine/vanished-clients.ts'
 import { enableKeepAlive } from '../src/sockets/keep-alive.ts'
 import { parseTcpTable, type UnacknowledgedSockets } from '../src/sockets/tcp-table.ts'
 import { TimerWheel } from '../src/time/timer-wheel.ts'
-import { FakeClock } from './support/fake-clock.ts'
 
 const INODE = 7
 type Sample = readonly [attempts: number, queuedBytes: number]
 
 /** Runs one check for each sample, after the check that first sees the request. */
 async function watch(samples: readonly Sample[], requestOf: (first: object) => object | null = first => first) {
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const first = {}
   let [check, reads, cutAt] = [0, 0, 0]
   const clients = new Set<WatchedClient>()
@@ -40,7 +40,7 @@ async function watch(samples: readonly Sample[], requestOf: (first: object) => o
   const context = { wheel: new TimerWheel(clock), log: silentLogger, limits: DEFAULT_LIMITS }
   new VanishedClients(context, clients, readTable).start()
   for (; check <= samples.length; check++) {
-    clock.advance(DEFAULT_LIMITS.clientAckCheckMs + 200)
+    clock.advanceSync(DEFAULT_LIMITS.clientAckCheckMs + 200)
     await new Promise(resolve => setImmediate(resolve))
   }
   return { cutAt, reads }

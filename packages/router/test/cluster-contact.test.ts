@@ -11,7 +11,7 @@ function createWorld(witnesses: readonly string[]) {
     listWitnesses: () => witnesses,
     ping: async address => pinged.push(address) > 0 && reachable.has(address),
     clock: {
-      elapsedMs: () => nowMs,
+      nowMs: () => nowMs,
       soon: task => task(),
       schedule: (delayMs, task) => {
         timer = { atMs: nowMs + delayMs, task }

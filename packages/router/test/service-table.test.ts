@@ -1,10 +1,10 @@
 import { createPrng } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { InstanceLease, ServiceSummary } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION, QueuedRequest } from '@waiter/slots'
 import type { SlotExchange } from '../src/peers/slot-exchange.ts'
 import t from 'tap'
-import { systemTime } from '../src/services/service-runtime.ts'
 import { ServiceTable } from '../src/services/service-table.ts'
 import { ReferenceRecorder } from '../src/services/reference-recorder.ts'
 
@@ -57,7 +57,7 @@ function createWaitingTable() {
   const table = new ServiceTable({
     ejection: DEFAULT_EJECTION,
     random: createPrng(1),
-    time: { ...systemTime, nowMs: () => 0 },
+    clock: { ...systemClock, nowMs: () => 0 },
     onInstanceRetired: () => undefined,
     references: new ReferenceRecorder(),
     successions: () => [],

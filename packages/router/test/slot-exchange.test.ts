@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events'
 import { type Logger, silentLogger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import t from 'tap'
 import type { BorrowRequest } from '../../protocol/src/generated/waiter/v1/router.ts'
 import { SlotExchange } from '../src/peers/slot-exchange.ts'
-import { systemClock } from '../../protocol/src/clock.ts'
 import type { RpcClients } from '../../protocol/src/rpc/clients.ts'
 
 /** A stream to a lender that keeps what was written. */

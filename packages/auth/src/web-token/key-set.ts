@@ -1,5 +1,5 @@
 import { createPublicKey, type KeyObject } from 'node:crypto'
-import type { Logger } from '@waiter/base'
+import type { Clock, Logger } from '@waiter/base'
 import type { JWK } from 'jose'
 import { algorithmsOf, type TokenAlgorithm } from './algorithms.ts'
 import type { FetchJson } from './fetch-json.ts'
@@ -20,12 +20,7 @@ export interface KeySetOptions {
   readonly timeoutMs: number
   readonly algorithms: readonly TokenAlgorithm[]
   readonly fetchJson: FetchJson
-  /** Wall-clock time, for display. */
-  readonly nowMs: () => number
-  /** Monotonic time, for durations. */
-  readonly monotonicMs: () => number
-  /** Schedules a callback, and returns a function that cancels it. */
-  readonly after: (delayMs: number, callback: () => void) => () => void
+  readonly clock: Clock
   readonly log: Logger
 }
 
@@ -75,7 +70,7 @@ export class KeySet {
   /** Returns the key of a bearer token. If its id is unknown, the provider is asked, unless it was asked a moment ago. */
   async find(keyId: string, algorithm: string): Promise<KeyObject | undefined> {
     if (!this.#keys.some(({ id }) => id === keyId)) {
-      const isTooSoon = this.#options.monotonicMs() < this.#triedAtMs + REFETCH_MS_MIN
+      const isTooSoon = this.#options.clock.nowMs() < this.#triedAtMs + REFETCH_MS_MIN
       if (this.#running !== undefined || !isTooSoon) await this.refresh()
     }
     return this.#keys.find(({ id, algorithms }) => id === keyId && algorithms.includes(algorithm))?.key
@@ -114,14 +109,14 @@ export class KeySet {
   }
 
   async #fetch(): Promise<void> {
-    const { findUrl, timeoutMs, nowMs, monotonicMs, log } = this.#options
-    this.#triedAtMs = monotonicMs()
+    const { findUrl, timeoutMs, clock, log } = this.#options
+    this.#triedAtMs = clock.nowMs()
     try {
       const url = await findUrl(this.#end.signal)
       this.#url = url
       const answer = await this.#options.fetchJson({ url, timeoutMs, signal: this.#end.signal })
       this.#replace(readKeys(answer, this.#options.algorithms))
-      this.#fetchedAtMs = nowMs()
+      this.#fetchedAtMs = clock.wallMs()
       this.#failures = 0
       this.#problem = undefined
     } catch (error) {
@@ -146,10 +141,10 @@ export class KeySet {
   #schedule(): void {
     this.#cancelTimer?.()
     if (this.#end.signal.aborted) return
-    const { updateIntervalMs, after } = this.#options
+    const { updateIntervalMs, clock } = this.#options
     const retryMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** Math.min(this.#failures - 1, 10))
     const delayMs = this.#failures === 0 ? updateIntervalMs : Math.min(retryMs, updateIntervalMs)
-    this.#cancelTimer = after(delayMs, () => void this.refresh())
+    this.#cancelTimer = clock.schedule(delayMs, () => void this.refresh())
   }
 }
 

@@ -1,5 +1,4 @@
-import type { RouterId } from '@waiter/base'
-import type { LeaderClock } from '@waiter/protocol'
+import type { Clock, RouterId } from '@waiter/base'
 import { isSameSeat, type Seat } from './router-registry.ts'
 
 /** The placeholder seat for a router that only other routers have reported. */
@@ -10,7 +9,7 @@ const REACHABLE_FACTOR_MAX = 6
 export const OPINION_MS_MAX = 1_000
 
 export interface LostRoutersOptions {
-  readonly clock: LeaderClock
+  readonly clock: Clock
   readonly deadAfterMs: number
   /**
    * Asks whether other routers reach a lost router, before it is declared dead. Only for routers that were attached to

@@ -1,5 +1,4 @@
-import { type RouterId, WaiterError } from '@waiter/base'
-import type { LeaderClock } from '@waiter/protocol'
+import { type Clock, type RouterId, WaiterError } from '@waiter/base'
 import type { RouterSession } from '../state/router-session.ts'
 
 /** The limit on pending questions. Users trigger them, so there are few. */
@@ -22,11 +21,11 @@ interface OpenQuestion {
 
 /** Sends questions to all routers and collects the responses. A router that disconnects or is late counts as silent. */
 export class RouterQuestions {
-  readonly #clock: LeaderClock
+  readonly #clock: Clock
   readonly #open = new Map<number, OpenQuestion>()
   #lastId = 0
 
-  constructor(clock: LeaderClock) {
+  constructor(clock: Clock) {
     this.#clock = clock
   }
 

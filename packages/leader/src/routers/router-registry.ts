@@ -1,5 +1,5 @@
-import type { Logger, RouterId, Term } from '@waiter/base'
-import type { ServiceSlotsRow, Turns } from '@waiter/protocol'
+import type { Clock, Logger, RouterId, Term } from '@waiter/base'
+import type { ServiceSlotsRow } from '@waiter/protocol'
 import type { KeyValueStore, Version } from '@waiter/store'
 import type { HostStart } from '../state/leader-options.ts'
 
@@ -62,7 +62,7 @@ export interface RouterRegistryOptions {
   /** This host's current start. Routers from its earlier starts have exited. */
   readonly own: HostStart
   readonly term: Term
-  readonly clock: Turns
+  readonly clock: Clock
   readonly log: Logger
 }
 

@@ -1,5 +1,4 @@
-import type { Logger, Term } from '@waiter/base'
-import type { LeaderClock } from '@waiter/protocol'
+import type { Clock, Logger, Term } from '@waiter/base'
 import type { Scheduler } from '@waiter/schedulers'
 import type { ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -23,6 +22,6 @@ export interface LeaderOptions {
   readonly ownStore?: Pick<KeyValueStore, 'list' | 'compareAndSet'>
   readonly services: ServicesConfig
   readonly settings: LeaderSettings
-  readonly clock: LeaderClock
+  readonly clock: Clock
   readonly log: Logger
 }

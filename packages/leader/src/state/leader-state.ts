@@ -1,5 +1,5 @@
-import type { Logger, Millis, RouterId, ServiceId } from '@waiter/base'
-import type { LeaderClock, SourceToken } from '@waiter/protocol'
+import type { Clock, Logger, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { SourceToken } from '@waiter/protocol'
 import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { EVERYBODY_MAX } from '@waiter/slots'
@@ -28,7 +28,7 @@ export class LeaderState {
   readonly scheduler: Scheduler
   readonly fence: Fence
   readonly settings: LeaderSettings
-  readonly clock: LeaderClock
+  readonly clock: Clock
   readonly log: Logger
   readonly startedAtMs: Millis
   /** Only `ServiceLifecycle` adds and removes services. */

@@ -1,5 +1,4 @@
-import type { Millis } from '@waiter/base'
-import type { LeaderClock } from '@waiter/protocol'
+import type { Clock, Millis } from '@waiter/base'
 import { DueQueue } from './due-queue.ts'
 
 /** After this many reviews or this long, the others wait for the next turn, so that messages are handled in between. */
@@ -18,7 +17,7 @@ const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urg
  * others when they are due.
  */
 export class ReviewQueue<Service> {
-  readonly #clock: LeaderClock
+  readonly #clock: Clock
   readonly #review: (service: Service, nowMs: Millis) => Millis
   readonly #urgent = new Set<Service>()
   readonly #touched = new Set<Service>()
@@ -35,7 +34,7 @@ export class ReviewQueue<Service> {
   #isStopped = false
 
   /** @param review reviews a service, and returns when its next review is due */
-  constructor(clock: LeaderClock, review: (service: Service, nowMs: Millis) => Millis) {
+  constructor(clock: Clock, review: (service: Service, nowMs: Millis) => Millis) {
     this.#clock = clock
     this.#review = review
   }

@@ -1,5 +1,5 @@
-import type { InstanceId, RouterId, ServiceId, Term } from '@waiter/base'
-import { fillPiece, fromServiceLeases, PIECE_SIZE, type ServiceLeases, type Turns, WHOLE_SIZE } from '@waiter/protocol'
+import type { Clock, InstanceId, RouterId, ServiceId, Term } from '@waiter/base'
+import { fillPiece, fromServiceLeases, PIECE_SIZE, type ServiceLeases, WHOLE_SIZE } from '@waiter/protocol'
 import type {
   Assignment,
   AttachResponse,
@@ -81,7 +81,7 @@ export class RouterSession {
   readonly #source: SessionSource
   readonly #term: Term
   readonly #joinsPieces: boolean
-  readonly #turns: Turns
+  readonly #turns: Clock
   readonly #pending = new PendingServices()
   /** Peers and deaths that are still to be sent, and the stream version that carried each death. */
   readonly #freshPeers = new Set<RouterId>()
@@ -110,7 +110,7 @@ export class RouterSession {
     readonly term: Term
     /** The router may have been declared dead earlier, and may use slots that other routers now hold. */
     readonly isUnregistered?: boolean
-    readonly turns: Turns
+    readonly turns: Clock
   }) {
     this.routerId = options.routerId
     this.nodeId = options.nodeId

@@ -2,10 +2,10 @@ import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { createServicesConfig, DEFAULT_JUDGE, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
+import { VirtualClock } from '@waiter/testkit/clock'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import { Leader } from '../../src/leader/leader.ts'
 import type { LeaderSettings } from '../../src/state/leader-settings.ts'
-import { FakeClock } from './fake-clock.ts'
 import { FakeScheduler } from './fake-scheduler.ts'
 import { ModelRouter, TOKEN, TOKEN_RECORD } from './model-router.ts'
 
@@ -25,7 +25,7 @@ export const SETTINGS: LeaderSettings = {
 
 /** A leader with everything around it under the test's control. */
 export class LeaderWorld {
-  readonly clock = new FakeClock()
+  readonly clock = new VirtualClock()
   readonly scheduler = new FakeScheduler(this.clock.nowMs, this.clock.wallMs)
   readonly store = createMemoryStore()
   readonly routers: ModelRouter[] = []

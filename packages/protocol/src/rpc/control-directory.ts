@@ -1,6 +1,6 @@
 import type { ClientReadableStream } from '@grpc/grpc-js'
-import type { Logger, Term } from '@waiter/base'
-import { type MonotonicClock, systemClock } from '../clock.ts'
+import type { Clock, Logger, Term } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { ClusterServiceClient, MemberAddress, WatchLeaderResponse } from '../generated/waiter/v1/cluster.ts'
 import type { RpcClients } from './clients.ts'
 import type { ControlLocator } from './control-locator.ts'
@@ -24,7 +24,7 @@ export interface ControlDirectoryOptions {
   readonly clients: Pick<RpcClients, 'cluster'>
   /** See `confirmTerm`. Without it, a leader of a lower term is never followed. */
   readonly confirmTerm?: (address: string) => Promise<Term>
-  readonly clock?: MonotonicClock
+  readonly clock?: Clock
   readonly log: Logger
 }
 
@@ -204,7 +204,7 @@ function namesLeader({ leaderId, address }: WatchLeaderResponse): boolean {
 /** Watches one control node, and reconnects when the stream breaks. */
 class ControlWatch {
   readonly #client: ClusterServiceClient
-  readonly #clock: MonotonicClock
+  readonly #clock: Clock
   /** Gets undefined when an open connection breaks. */
   readonly #onNews: (news: WatchLeaderResponse | undefined) => void
   #stream: ClientReadableStream<WatchLeaderResponse> | undefined
@@ -214,11 +214,7 @@ class ControlWatch {
   /** The node's last message. Undefined if the connection has broken since. */
   news: WatchLeaderResponse | undefined
 
-  constructor(
-    client: ClusterServiceClient,
-    clock: MonotonicClock,
-    onNews: (news: WatchLeaderResponse | undefined) => void,
-  ) {
+  constructor(client: ClusterServiceClient, clock: Clock, onNews: (news: WatchLeaderResponse | undefined) => void) {
     this.#client = client
     this.#clock = clock
     this.#onNews = onNews

@@ -11,7 +11,7 @@ import {
   status,
 } from '@grpc/grpc-js'
 import { type Clocks, SetClock } from '@waiter/base'
-import { systemClock } from '../clock.ts'
+import { systemClock } from '@waiter/base/node'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */
 const METADATA_KEY = 'waiter-node-proof'

@@ -1,5 +1,6 @@
 import { type Metadata, status } from '@grpc/grpc-js'
 import { type Logger, silentLogger } from '@waiter/base'
+import { epochClock } from '@waiter/base/node'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { createServicesConfig, type ServiceDefinition } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
@@ -11,7 +12,6 @@ import { createNodeAuth, type NodeAuth } from '../../src/rpc/node-auth.ts'
 import { createRpcClients, type RpcClients } from '../../src/rpc/clients.ts'
 import { KeyValueServiceService } from '../../src/generated/waiter/v1/key_value.ts'
 import { type RpcServer, startRpcServer } from '../../src/rpc/rpc-server.ts'
-import { systemClock } from '../../src/clock.ts'
 import { FakeScheduler } from '../../../leader/test/support/fake-scheduler.ts'
 import { SETTINGS } from '../../../leader/test/support/leader-world.ts'
 
@@ -44,7 +44,7 @@ export async function startLeader(options: {
     store,
     services: createServicesConfig(),
     settings: { ...SETTINGS, settleMs: 0 },
-    clock: systemClock,
+    clock: epochClock,
     log,
   })
   const running = leader.run()

@@ -195,7 +195,7 @@ t.test('a drain does not wait for a peer that answers no PING', async t => {
   const rig = readyRig('server')
   rig.connection.shutdown()
   rig.frames()
-  rig.clock.advance(1500)
+  rig.clock.advanceSync(1500)
   t.equal(rig.ends.length, 1)
 })
 

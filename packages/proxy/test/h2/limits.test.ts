@@ -76,7 +76,7 @@ t.test('the same at a decent pace is no flood', async t => {
   const rig = readyRig('server')
   for (let round = 0; round < 2000; round++) {
     rig.push(headers(round * 2 + 1, POST, 0), cancel(round * 2 + 1))
-    rig.clock.advance(1000 / DEFAULT_HTTP2_LIMITS.resetsPerSecond)
+    rig.clock.advanceSync(1000 / DEFAULT_HTTP2_LIMITS.resetsPerSecond)
   }
   t.equal(rig.connection.isOver, false)
 })
@@ -201,13 +201,13 @@ t.test('timers', async t => {
   for (const [title, run, waitMs, code] of rows) {
     const rig = new RigClass('server')
     run(rig)
-    rig.clock.advance(waitMs - 3000)
+    rig.clock.advanceSync(waitMs - 3000)
     t.equal(rig.ends.length, 0, `${title}: not too early`)
-    rig.clock.advance(3000)
+    rig.clock.advanceSync(3000)
     rig.turn()
     t.equal(rig.ends[0]?.code, code, title)
     t.equal(rig.io.hasEnded, true)
-    rig.clock.advance(3000)
+    rig.clock.advanceSync(3000)
     t.equal(rig.io.isDestroyed, true, `${title}: closed for good behind the linger time`)
   }
 })
@@ -215,7 +215,7 @@ t.test('timers', async t => {
 t.test('a busy connection does not time out', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0))
-  rig.clock.advance(600_000)
+  rig.clock.advanceSync(600_000)
   t.equal(rig.connection.isOver, false, 'a stream may rest as long as its owner lets it')
 })
 
@@ -226,9 +226,9 @@ t.test('a peer that takes no bytes is cut', async t => {
   rig.requests[0]!.sendHead(fieldsOf(':status', '200'), false)
   rig.requests[0]!.sendData(Buffer.alloc(1000), 0, 1000)
   rig.turn()
-  rig.clock.advance(29_000)
+  rig.clock.advanceSync(29_000)
   t.equal(rig.connection.isOver, false)
-  rig.clock.advance(35_000)
+  rig.clock.advanceSync(35_000)
   t.equal(rig.ends[0]?.detail, 'the peer takes no bytes')
   t.match(rig.recorders[0]!.events.at(-1), /^reset connection/)
 })
@@ -241,7 +241,7 @@ t.test('a stream whose window stays shut is cut, the others go on', async t => {
   for (const stream of rig.requests) stream.sendData(Buffer.alloc(100_000), 0, 100_000)
   rig.turn()
   for (let i = 0; i < 7; i++) {
-    rig.clock.advance(10_000)
+    rig.clock.advanceSync(10_000)
     rig.push(frame(FrameType.WINDOW_UPDATE, 0, 3, uint32(10)))
     rig.turn()
   }

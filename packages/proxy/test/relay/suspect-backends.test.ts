@@ -3,9 +3,9 @@ import { get, type IncomingMessage } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { silentLogger } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t, { type Test } from 'tap'
 import { createProxyServer } from '../../src/index.ts'
-import { FakeClock } from '../support/fake-clock.ts'
 import { TEST_POLICY } from '../support/harness.ts'
 import { until } from '../support/until.ts'
 
@@ -27,7 +27,7 @@ async function startDownload(t: Test, protocol: 'http' | 'h2c') {
   })
   await once(backend.listen(0, HOST), 'listening')
   const { port } = backend.address() as AddressInfo
-  const clock = new FakeClock()
+  const clock = new VirtualClock(1_000)
   const outcomes: string[] = []
   const proxy = createProxyServer({
     clock,
@@ -83,12 +83,12 @@ for (const protocol of ['http', 'h2c'] as const) {
   t.test(`a download from a ${protocol} backend goes on while the backend answers probes`, async t => {
     const { clock, outcomes, download, probeAfter, answer, suspect } = await startDownload(t, protocol)
     await answer(await probeAfter(suspect))
-    await answer(await probeAfter(() => clock.advance(5_200)))
+    await answer(await probeAfter(() => clock.advanceSync(5_200)))
     await download()
-    await probeAfter(() => clock.advance(5_200))
-    clock.advance(9_000)
+    await probeAfter(() => clock.advanceSync(5_200))
+    clock.advanceSync(9_000)
     t.strictSame(outcomes, [])
-    clock.advance(1_200)
+    clock.advanceSync(1_200)
     await until(() => outcomes.length > 0)
     t.strictSame(outcomes, ['failed-mid-response'], 'later silence ends only the download that was suspect')
   })
@@ -96,9 +96,9 @@ for (const protocol of ['http', 'h2c'] as const) {
   t.test(`a download from a frozen ${protocol} backend ends, although its kernel accepts connections`, async t => {
     const { clock, outcomes, probeAfter, suspect } = await startDownload(t, protocol)
     await probeAfter(suspect)
-    clock.advance(1_500)
+    clock.advanceSync(1_500)
     suspect()
-    clock.advance(700)
+    clock.advanceSync(700)
     await until(() => outcomes.length > 0)
     t.strictSame(outcomes, ['failed-mid-response'])
   })

@@ -1,4 +1,5 @@
 import { silentLogger } from '@waiter/base'
+import { VirtualClock } from '@waiter/testkit/clock'
 import {
   createProxyServer,
   type Exchange,
@@ -8,7 +9,6 @@ import {
   type ProxyLimits,
   type ProxyServer,
 } from '../../src/index.ts'
-import { FakeClock } from './fake-clock.ts'
 import { dial, RawBackend, type RawPeer } from './raw-peer.ts'
 
 interface Teardown {
@@ -30,7 +30,7 @@ export const TEST_POLICY: HeaderPolicy = {
 
 /** A proxy engine, a backend and a clock; every exchange waits until the test takes it. */
 export class Harness {
-  readonly clock = new FakeClock()
+  readonly clock = new VirtualClock(1_000)
   readonly backend = new RawBackend()
   readonly proxy: ProxyServer
   readonly exchanges: Exchange[] = []

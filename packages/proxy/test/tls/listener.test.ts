@@ -228,7 +228,7 @@ t.test('slow heads and slow bodies are cut on TLS as well', async t => {
   await harness.backend.next()
   const resting = new RawPeer(await shakeHands(t, port))
   for (let ms = 0; ms < 70_000; ms += 1_000) {
-    harness.clock.advance(1_000)
+    harness.clock.advanceSync(1_000)
     await new Promise(resolve => setImmediate(resolve))
   }
   await Promise.all([slowHead.ended(), slowBody.ended(), resting.ended()])

@@ -171,7 +171,7 @@ t.test('the backend gets a close frame even if the client does not answer', asyn
   client._socket.pause()
   const seen = closeOf(backend)
   harness.proxy.drain()
-  harness.clock.advance(2_500)
+  harness.clock.advanceSync(2_500)
   t.equal(await seen, '1001 Going away')
   t.match(await outcome, { tunnelEnd: 'drain' })
 })
@@ -208,7 +208,7 @@ t.test('never in the middle of a frame: the rest of it comes first, or nothing a
       t.match(upstream.text, /\r\n\r\n\x88\x82\0\0\0\0\x03\xe9$/, 'the answer of the client passes')
       upstream.socket.end()
     } else {
-      harness.clock.advance(2_500)
+      harness.clock.advanceSync(2_500)
     }
     await Promise.all([client.ended(), upstream.ended()])
     if (!isFinished) t.match(client.text, /\x81\x0ahello$/)
@@ -219,7 +219,7 @@ t.test('never in the middle of a frame: the rest of it comes first, or nothing a
 t.test('both sides get the reason when an idle tunnel is closed', async t => {
   const { harness, client, backend, outcome } = await join(t)
   const closes = [closeOf(client), closeOf(backend)]
-  harness.clock.advance(61_000)
+  harness.clock.advanceSync(61_000)
   t.strictSame(await Promise.all(closes), ['1011 Idle timeout', '1011 Idle timeout'])
   t.match(await outcome, { tunnelEnd: 'idle' })
 })
@@ -229,9 +229,9 @@ t.test('and when they have been there for too long, however busy', async t => {
   const closes = [closeOf(client), closeOf(backend)]
   for (let ms = 0; ms < 290_000; ms += 50_000) {
     t.ok(await echo(client, backend, 'busy'))
-    harness.clock.advance(50_000)
+    harness.clock.advanceSync(50_000)
   }
-  harness.clock.advance(1_000)
+  harness.clock.advanceSync(1_000)
   t.strictSame(await Promise.all(closes), ['1001 Maximum age reached', '1001 Maximum age reached'])
   t.match(await outcome, { tunnelEnd: 'age' })
 })

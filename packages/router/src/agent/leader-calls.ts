@@ -1,5 +1,6 @@
 import { type ServiceError, status } from '@grpc/grpc-js'
-import { type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
+import { type Clock, type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import {
   callUnary,
   type ClientCall,
@@ -15,12 +16,10 @@ import {
   leaderChange,
   type LeaderLink,
   type MergedOutput,
-  type MonotonicClock,
   type RecordedDemand,
   type RouterAnswers,
   type RpcClients,
   type ServiceView,
-  systemClock,
   toInstancesChange,
   toServiceView,
 } from '@waiter/protocol'
@@ -56,13 +55,13 @@ export interface LeaderCallsOptions {
   readonly clients: Pick<RpcClients, 'coordinator'>
   /** How much of the list of services is asked for at a time. */
   readonly listingSize?: number
-  readonly clock?: MonotonicClock
+  readonly clock?: Clock
 }
 
 /** The calls that a router's API makes to the leader. Reports and assignments have their own stream (`RouterAgent`). */
 export class LeaderCalls {
   protected readonly clients: ClientPool<CoordinatorServiceClient>
-  protected readonly clock: MonotonicClock
+  protected readonly clock: Clock
   readonly #options: LeaderCallsOptions
 
   constructor(options: LeaderCallsOptions) {
@@ -214,13 +213,13 @@ export class LeaderCalls {
   /** Calls the leader, and retries with the next one if leadership has changed. All calls are safe to repeat. */
   async #call<Response>(start: StartCall<Response>, timeoutMs?: number): Promise<Response> {
     const { locator } = this.#options
-    const giveUpAtMs = this.clock.elapsedMs() + LEADER_WAIT_MS
+    const giveUpAtMs = this.clock.nowMs() + LEADER_WAIT_MS
     for (;;) {
       const address = this.leaderAddress()
       try {
         return await callUnary<Response>((...rest) => start(this.clients.get(address), ...rest), timeoutMs)
       } catch (error) {
-        const leftMs = giveUpAtMs - this.clock.elapsedMs()
+        const leftMs = giveUpAtMs - this.clock.nowMs()
         const isAway = error instanceof WaiterError && LEADER_AWAY.has(error.code)
         if (!isAway || !locator.hasOthers || leftMs <= 0) throw error
         if (this.leaderAddress() === address) await leaderChange(locator, Math.min(leftMs, LEADER_RETRY_MS))

@@ -121,7 +121,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   noteLoadChange(): void {
     if (this.#isReportDue) return
     this.#isReportDue = true
-    const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.clock.elapsedMs()
+    const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.clock.nowMs()
     // Even an "at once" report waits for the end of this loop turn, so that one burst is one report.
     if (waitMs <= 0) this.clock.soon(() => this.#report())
     else this.#cancelReport = this.clock.schedule(waitMs, () => this.#report())
@@ -301,7 +301,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#cancelReport()
     // Rows stay marked as changed until a leader is there to receive them.
     if (!this.#isWelcome) return
-    this.#lastReportMs = this.clock.elapsedMs()
+    this.#lastReportMs = this.clock.nowMs()
     this.#uplink?.report()
   }
 }

@@ -1,4 +1,4 @@
-import type { Logger } from '@waiter/base'
+import type { Clock, Logger } from '@waiter/base'
 import type { AuthorizationMode } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX, AsyncMonitor, type AsyncVerdict, type Slot, type StatusCheck } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
@@ -12,11 +12,7 @@ export const HELD_MAX = 10_000
 export interface AsyncRequestsOptions {
   readonly routerId: string
   readonly tickets: AsyncTickets
-  /** Monotonic. */
-  readonly nowMs: () => number
-  readonly wallMs: () => number
-  /** Schedules a callback, and returns a function that cancels it. */
-  after(delayMs: number, callback: () => void): () => void
+  readonly clock: Clock
   readonly askStatus: (question: StatusQuestion) => Promise<StatusCheck>
   readonly nextId: () => string
   readonly log: Logger
@@ -81,7 +77,7 @@ export class AsyncRequests {
   accept(request: AnsweredRequest, location: string | undefined): AsyncWork | undefined {
     const { kind, target } = judgeLocation(location, request.base)
     if (kind !== 'own') return undefined
-    const { routerId, wallMs, nextId } = this.#options
+    const { routerId, clock, nextId } = this.#options
     const { runtime, slot, times, isOpen, isPreauthorized, token, authorizationMode } = request
     const ticket: AsyncTicket = {
       requestId: nextId(),
@@ -89,7 +85,7 @@ export class AsyncRequests {
       serviceId: runtime.id,
       instanceId: slot.instanceId,
       location: target,
-      acceptedAtMs: wallMs(),
+      acceptedAtMs: clock.wallMs(),
       requestTimeoutMs: times.asyncRequestTimeoutMs,
       checkIntervalMs: times.asyncCheckIntervalMs,
       isOpen,
@@ -102,7 +98,7 @@ export class AsyncRequests {
       url: this.tickets.urlOf('status', ticket),
       begin: () => {
         if (!this.#mayHold()) return false
-        this.#hold(ticket, request, this.#options.nowMs())
+        this.#hold(ticket, request, this.#options.clock.nowMs())
         return true
       },
     }
@@ -113,8 +109,8 @@ export class AsyncRequests {
    * router has a free one.
    */
   adopt(ticket: AsyncTicket, request: Pick<AnsweredRequest, 'runtime' | 'base' | 'headers'>): boolean {
-    const { nowMs, wallMs, log } = this.#options
-    const ageMs = Math.max(0, wallMs() - ticket.acceptedAtMs)
+    const { clock, log } = this.#options
+    const ageMs = Math.max(0, clock.wallMs() - ticket.acceptedAtMs)
     if (this.#held.has(ticket.requestId) || !this.#mayHold() || ageMs >= ASYNC_SLOT_MS_MAX) return false
     const slot = request.runtime.machine.reserveOn(ticket.instanceId)
     if (slot === undefined) return false
@@ -123,7 +119,7 @@ export class AsyncRequests {
       'took over the slot of an asynchronous request from a lost router',
     )
     request.runtime.takeOverAsync()
-    this.#hold(ticket, { ...request, slot }, nowMs() - ageMs)
+    this.#hold(ticket, { ...request, slot }, clock.nowMs() - ageMs)
     return true
   }
 
@@ -158,15 +154,15 @@ export class AsyncRequests {
   }
 
   #checkAt(held: Held, atMs: number): void {
-    const delayMs = Math.max(0, Math.ceil(atMs - this.#options.nowMs()))
-    held.cancelTimer = this.#options.after(delayMs, () => void this.#check(held))
+    const delayMs = Math.max(0, Math.ceil(atMs - this.#options.clock.nowMs()))
+    held.cancelTimer = this.#options.clock.schedule(delayMs, () => void this.#check(held))
   }
 
   async #check(held: Held): Promise<void> {
     const check = await this.#options.askStatus(held.question)
     // A client may have ended it meanwhile.
     if (this.#held.get(held.ticket.requestId) !== held) return
-    this.#follow(held, held.monitor.onCheck(check, this.#options.nowMs()))
+    this.#follow(held, held.monitor.onCheck(check, this.#options.clock.nowMs()))
   }
 
   #follow(held: Held, verdict: AsyncVerdict): void {

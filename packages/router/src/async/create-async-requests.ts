@@ -1,5 +1,6 @@
 import { type AuthenticationSettings, createSealedBox } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import { nextRequestId } from '../client/request-context.ts'
 import { askStatus } from './ask-status.ts'
 import { AsyncRequests } from './async-requests.ts'
@@ -15,12 +16,7 @@ export function createAsyncRequests(options: {
   return new AsyncRequests({
     routerId: options.routerId,
     tickets: new AsyncTickets(box),
-    nowMs: () => performance.now(),
-    wallMs: Date.now,
-    after: (delayMs, callback) => {
-      const timer = setTimeout(callback, delayMs)
-      return () => clearTimeout(timer)
-    },
+    clock: systemClock,
     askStatus,
     nextId: nextRequestId,
     log: options.log,

@@ -1,4 +1,6 @@
-import { type MonotonicClock, type RpcClients, systemClock } from '@waiter/protocol'
+import type { Clock } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
+import type { RpcClients } from '@waiter/protocol'
 
 /** A router is not ready after this long without contact. Elections and restarts of a control process are much shorter. */
 export const ISOLATED_AFTER_MS = 10_000
@@ -16,7 +18,7 @@ export interface ClusterContactOptions {
   readonly listWitnesses: () => readonly string[]
   /** Resolves to true if the router at this address answers. Never rejects. */
   readonly ping: (address: string) => Promise<boolean>
-  readonly clock?: MonotonicClock
+  readonly clock?: Clock
 }
 
 /**
@@ -27,7 +29,7 @@ export interface ClusterContactOptions {
  */
 export class ClusterContact {
   readonly #options: ClusterContactOptions
-  readonly #clock: MonotonicClock
+  readonly #clock: Clock
   /** The present period without a leader. Undefined while the router is attached. */
   #outage: Outage | undefined
 
@@ -42,7 +44,7 @@ export class ClusterContact {
       this.close()
       return
     }
-    const nowMs = this.#clock.elapsedMs()
+    const nowMs = this.#clock.nowMs()
     if (this.#outage === undefined) {
       this.#outage = { sinceMs: nowMs, reachedAtMs: nowMs, refusedAtMs: Number.NEGATIVE_INFINITY, next: 0 }
       this.#pingLater(this.#outage)
@@ -52,7 +54,7 @@ export class ClusterContact {
 
   /** Returns why load balancers should avoid this router, or undefined if they need not. */
   findProblem(): string | undefined {
-    const nowMs = this.#clock.elapsedMs()
+    const nowMs = this.#clock.nowMs()
     const outage = this.#outage
     if (outage === undefined || nowMs - outage.sinceMs < ISOLATED_AFTER_MS) return undefined
     if (nowMs - outage.refusedAtMs < REFUSAL_MS_MAX)
@@ -80,7 +82,7 @@ export class ClusterContact {
     const answers = await Promise.all(asked.map(this.#options.ping))
     if (outage !== this.#outage) return
     outage.witness = asked[answers.indexOf(true)]
-    if (outage.witness !== undefined) outage.reachedAtMs = this.#clock.elapsedMs()
+    if (outage.witness !== undefined) outage.reachedAtMs = this.#clock.nowMs()
     this.#pingLater(outage)
   }
 }

@@ -1,6 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
-import { type InstanceId, type Logger, type RouterId, type ServiceId, WaiterError } from '@waiter/base'
-import { type MonotonicClock, type PeerChange, type RpcClients, systemClock } from '@waiter/protocol'
+import { type Clock, type InstanceId, type Logger, type RouterId, type ServiceId, WaiterError } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
+import type { PeerChange, RpcClients } from '@waiter/protocol'
 import type { BorrowRequest, BorrowResponse, RouterServiceServer } from '@waiter/protocol/messages'
 import {
   type BorrowedSlot,
@@ -31,7 +32,7 @@ export interface SlotExchangeOptions {
   readonly clients: Pick<RpcClients, 'router'>
   readonly find: FindService
   /** The clock used by the requests of the services that `find` returns. */
-  readonly clock?: MonotonicClock
+  readonly clock?: Clock
   readonly log: Logger
 }
 
@@ -63,7 +64,7 @@ export class SlotExchange {
   readonly #grants: Map<RouterId, SlotGrant[]> = new Map()
   readonly #retries: Map<RouterId, { readonly cancel: (() => void) | undefined; readonly delayMs: number }> = new Map()
   readonly #idleOnce: Set<RouterId> = new Set()
-  readonly #clock: MonotonicClock
+  readonly #clock: Clock
   #cancelIdleCheck: () => void = () => undefined
   #isFlushDue = false
   #isClosed = false
@@ -71,7 +72,7 @@ export class SlotExchange {
   constructor(options: SlotExchangeOptions) {
     this.#options = options
     const { find, clock = systemClock } = options
-    const nowMs = (): number => clock.elapsedMs()
+    const nowMs = (): number => clock.nowMs()
     this.#clock = clock
     this.#lender = new SlotLender({ find, nowMs, send: (borrowerId, grant) => this.#sendGrant(borrowerId, grant) })
     this.#borrower = new SlotBorrower({ find, nowMs, onNews: () => this.#scheduleFlush() })

@@ -1,5 +1,6 @@
 import { type ClientFacts, type Identity, type RequestAuthentication, type RequestError, schemeOf } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { Exchange } from '@waiter/proxy'
 import {
   computeRequestTimeouts,
@@ -91,11 +92,8 @@ export class Pipeline {
       joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
     const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
     this.#environment = {
-      nowMs: performance.now.bind(performance),
-      after: (delayMs, callback) => {
-        const timer = setTimeout(callback, delayMs)
-        return () => clearTimeout(timer)
-      },
+      nowMs: systemClock.nowMs,
+      schedule: systemClock.schedule,
       renderHeader: options.renderHeader,
       connectTimeoutMs: options.connectTimeoutMs,
       apiUrlOf: options.apiUrlOf,

@@ -9,11 +9,11 @@ const LOOK_EVERY_MS = 25
  * its memory, its connections break before that report arrives.
  */
 export function afterFailureNews(
-  { after }: Pick<RequestEnvironment, 'after'>,
+  { schedule }: Pick<RequestEnvironment, 'schedule'>,
   isKnown: () => boolean,
   goOn: () => void,
   leftMs: number = PATIENCE_MS,
 ): void {
   if (isKnown() || leftMs <= 0) goOn()
-  else after(LOOK_EVERY_MS, () => afterFailureNews({ after }, isKnown, goOn, leftMs - LOOK_EVERY_MS))
+  else schedule(LOOK_EVERY_MS, () => afterFailureNews({ schedule }, isKnown, goOn, leftMs - LOOK_EVERY_MS))
 }

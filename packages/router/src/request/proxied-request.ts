@@ -114,7 +114,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (totalTimeoutMs !== Number.POSITIVE_INFINITY) {
       // Subtract the time that the request may have spent waiting for another version.
       const leftMs = Math.max(0, totalTimeoutMs - (nowMs - exchange.arrivedAtMs))
-      this.#cancelTotalTimer = this.environment.after(leftMs, () => this.#onTotalTimeout())
+      this.#cancelTotalTimer = this.environment.schedule(leftMs, () => this.#onTotalTimeout())
     }
     const slot = runtime.machine.reserve(nowMs)
     if (slot === undefined) this.#wait(0)

@@ -1,4 +1,5 @@
 import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
+import type { Clock } from '@waiter/base'
 import type { BackendProtocol, Exchange } from '@waiter/proxy'
 import type { Descriptor, RequestTimeouts } from '@waiter/services'
 import type { AccessLog } from '../access-log/access-log.ts'
@@ -9,11 +10,8 @@ import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
 
 /** What every request of this router shares. */
-export interface RequestEnvironment {
-  readonly nowMs: () => number
+export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   readonly renderHeader: (name: string, value: string) => string
-  /** Schedules a callback, and returns a function that cancels it. */
-  after(delayMs: number, callback: () => void): () => void
   readonly connectTimeoutMs: number
   /** Where this client reaches Waiter's API, for links. */
   readonly apiUrlOf: (exchange: Exchange) => string

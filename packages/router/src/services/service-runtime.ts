@@ -1,4 +1,4 @@
-import type { InstanceId, ServiceId } from '@waiter/base'
+import type { Clock, InstanceId, ServiceId } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
 import { LATENCY_BUCKETS, latencyBucket, type ServiceDefinition, type SuspensionRecord } from '@waiter/services'
 import {
@@ -26,25 +26,6 @@ const SLOWEST_FACTOR = 2
 /** An instance that was seen at work longer ago than this may have hung since. */
 const PROGRESS_COUNTS_MS = 60_000
 
-/** The clock and timers that service runtimes use. */
-export interface RuntimeTime {
-  /** Returns monotonic time, with an arbitrary origin. */
-  nowMs(): number
-  epochMs(): number
-  /** Runs `task` after `delayMs`; the returned function cancels it. */
-  schedule(delayMs: number, task: () => void): () => void
-}
-
-export const systemTime: RuntimeTime = {
-  nowMs: performance.now.bind(performance),
-  epochMs: Date.now,
-  schedule: (delayMs, task) => {
-    const TIMER_MS_MAX = 2 ** 31 - 1
-    const timer = setTimeout(task, Math.min(TIMER_MS_MAX, delayMs))
-    return () => clearTimeout(timer)
-  },
-}
-
 /** The events that a runtime sends to its table. */
 export interface RuntimeListener {
   /** A figure of the load report has changed. */
@@ -66,7 +47,7 @@ export interface RuntimeOptions {
   readonly listener: RuntimeListener
   /** The source of chance for `random` load balancing. */
   readonly random: { next(): number; below(bound: number): number }
-  readonly time: RuntimeTime
+  readonly clock: Clock
 }
 
 /** Counters of one service on this router. */
@@ -135,7 +116,7 @@ export class ServiceRuntime implements SharedService {
   /** True if other routers have slots of this service. */
   hasLenders = false
   readonly #listener: RuntimeListener
-  readonly #time: RuntimeTime
+  readonly #clock: Clock
   #cancelTimer: (() => void) | undefined
   #timerAtMs: number = Number.POSITIVE_INFINITY
   #hadWaiters = false
@@ -146,10 +127,10 @@ export class ServiceRuntime implements SharedService {
     this.id = definition.id
     this.definition = definition
     this.#listener = options.listener
-    this.#time = options.time
-    this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, options.time.nowMs())
-    this.metrics = new ServiceMetrics(options.time.nowMs())
-    this.retries = new RetryBudget(options.time.nowMs())
+    this.#clock = options.clock
+    this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, options.clock.nowMs())
+    this.metrics = new ServiceMetrics(options.clock.nowMs())
+    this.retries = new RetryBudget(options.clock.nowMs())
     this.machine = new ReservationMachine({
       loadBalancing: definition.effective['load-balancing'],
       concurrencyLevel: definition.effective['concurrency-level'],
@@ -160,18 +141,18 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** Counts an incoming request. */
-  accept(nowMs: number = this.#time.nowMs()): void {
+  accept(nowMs: number = this.#clock.nowMs()): void {
     this.counts.total += 1
     this.#addOutstanding(1, nowMs)
     if (this.counts.total === 1) this.#listener.onQueueChange(this)
     this.retries.deposit()
-    this.lastRequestMs = this.#time.epochMs()
+    this.lastRequestMs = this.#clock.wallMs()
     this.isRemoved = false
     this.#listener.onLoadChange(this)
   }
 
   /** Counts the end of an accepted request, regardless of its outcome. */
-  finish(nowMs: number = this.#time.nowMs()): void {
+  finish(nowMs: number = this.#clock.nowMs()): void {
     this.#addOutstanding(-1, nowMs)
     this.#listener.onLoadChange(this)
   }
@@ -184,13 +165,13 @@ export class ServiceRuntime implements SharedService {
 
   /** A client polls an asynchronous request or uses a WebSocket, so the service is in use. */
   touch(): void {
-    this.lastRequestMs = this.#time.epochMs()
+    this.lastRequestMs = this.#clock.wallMs()
     this.#listener.onLoadChange(this)
   }
 
   /** Counts an asynchronous request that this router takes over from another. */
   takeOverAsync(): void {
-    this.#addOutstanding(1, this.#time.nowMs())
+    this.#addOutstanding(1, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
   }
 
@@ -198,16 +179,16 @@ export class ServiceRuntime implements SharedService {
   keepAsync(slot: Slot): void {
     this.counts.async += 1
     this.#asyncHolds ??= new AsyncHolds()
-    this.#asyncHolds.count(slot.instanceId, 1, this.#time.nowMs())
+    this.#asyncHolds.count(slot.instanceId, 1, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
     // A borrowed slot needs no action: it stays here until it is returned.
-    if (!(slot instanceof BorrowedSlot)) this.machine.release(slot, 'success-async', this.#time.nowMs())
+    if (!(slot instanceof BorrowedSlot)) this.machine.release(slot, 'success-async', this.#clock.nowMs())
   }
 
   /** Ends an asynchronous request, and releases its slot. */
   endAsync(slot: Slot, status: 'success' | 'instance-error'): void {
     this.counts.async -= 1
-    this.#asyncHolds?.count(slot.instanceId, -1, this.#time.nowMs())
+    this.#asyncHolds?.count(slot.instanceId, -1, this.#clock.nowMs())
     this.counts[status === 'success' ? 'successful' : status] += 1
     this.finish()
     this.release(slot, status)
@@ -223,7 +204,7 @@ export class ServiceRuntime implements SharedService {
 
   /** Records progress on a long body. The instance may be too busy for health checks, but it is not hung. */
   noteProgress(instanceId: InstanceId): void {
-    this.#progress.set(instanceId, this.#time.nowMs())
+    this.#progress.set(instanceId, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
   }
 
@@ -237,7 +218,7 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** Ends a grant: the next request in the queue gets the slot at once, or its lender gets it back. */
-  release(slot: Slot, status: ReleaseStatus, nowMs: number = this.#time.nowMs(), latencyMs = -1): void {
+  release(slot: Slot, status: ReleaseStatus, nowMs: number = this.#clock.nowMs(), latencyMs = -1): void {
     if (slot instanceof BorrowedSlot) {
       this.#listener.onBorrowedRelease(slot, status, latencyMs)
       this.armTimer()
@@ -268,7 +249,7 @@ export class ServiceRuntime implements SharedService {
 
   /** Takes back a slot that was lent to another router. */
   giveBack(slot: Slot, status: ReleaseStatus, latencyMs = -1): void {
-    this.#releaseOwn(slot, status, this.#time.nowMs(), latencyMs)
+    this.#releaseOwn(slot, status, this.#clock.nowMs(), latencyMs)
     this.#listener.onLoadChange(this)
   }
 
@@ -303,7 +284,7 @@ export class ServiceRuntime implements SharedService {
   /** Ejects an instance for a period. Returns false if it is not assigned to this router. */
   eject(instanceId: InstanceId, periodMs: number): boolean {
     const { waiting } = this.machine
-    const isKnown = this.machine.eject(instanceId, periodMs, this.#time.nowMs())
+    const isKnown = this.machine.eject(instanceId, periodMs, this.#clock.nowMs())
     this.#tellOfGrants(waiting)
     this.armTimer()
     return isKnown
@@ -312,7 +293,7 @@ export class ServiceRuntime implements SharedService {
   /** Replaces the full list of ejections that other routers report for this service. */
   advise(accusations: readonly Accusation[]): void {
     const { waiting } = this.machine
-    this.machine.advise(accusations, this.#time.nowMs())
+    this.machine.advise(accusations, this.#clock.nowMs())
     this.#tellOfGrants(waiting)
     this.armTimer()
   }
@@ -329,7 +310,7 @@ export class ServiceRuntime implements SharedService {
     })
     this.leases.clear()
     for (const lease of leases) this.leases.set(lease.instanceId, lease)
-    this.machine.update(leases, this.#time.nowMs())
+    this.machine.update(leases, this.#clock.nowMs())
     if (this.#refusal !== undefined) this.machine.fail(this.#refusal)
     else if (!summary?.problem) this.machine.clearFailure()
     this.#tellOfGrants(waiting)
@@ -381,7 +362,7 @@ export class ServiceRuntime implements SharedService {
   }
 
   loadRow(): ServiceLoadRow {
-    const nowMs = this.#time.nowMs()
+    const nowMs = this.#clock.nowMs()
     this.#addOutstanding(0, nowMs)
     const inUse = this.machine.inUseByInstance()
     const suspects = new Set(this.machine.suspectInstances())
@@ -440,12 +421,12 @@ export class ServiceRuntime implements SharedService {
     this.#cancelTimer = undefined
     this.#timerAtMs = wakeAtMs
     if (wakeAtMs === Number.POSITIVE_INFINITY) return
-    const delayMs = Math.max(0, Math.ceil(wakeAtMs - this.#time.nowMs()))
-    this.#cancelTimer = this.#time.schedule(delayMs, () => {
+    const delayMs = Math.max(0, Math.ceil(wakeAtMs - this.#clock.nowMs()))
+    this.#cancelTimer = this.#clock.schedule(delayMs, () => {
       this.#cancelTimer = undefined
       this.#timerAtMs = Number.POSITIVE_INFINITY
       const { waiting } = this.machine
-      this.machine.expire(this.#time.nowMs())
+      this.machine.expire(this.#clock.nowMs())
       this.#tellOfGrants(waiting)
       this.armTimer()
     })

@@ -1,4 +1,5 @@
-import { BoundedMap, type RouterId, type ServiceId } from '@waiter/base'
+import { BoundedMap, type Clock, type RouterId, type ServiceId } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type {
   AgentHost,
   AssignmentChange,
@@ -15,7 +16,7 @@ import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
-import { type RuntimeListener, type RuntimeTime, ServiceRuntime, systemTime } from './service-runtime.ts'
+import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
 
 /** The minimum interval between repeated needs while requests wait. Each need carries the whole definition. */
 const NEED_REPEAT_MS = 1_000
@@ -32,7 +33,7 @@ export interface ServiceTableOptions {
   readonly ejection: EjectionConfig
   readonly random: { next(): number; below(bound: number): number }
   /** Defaults to the system clock. */
-  readonly time?: RuntimeTime
+  readonly clock?: Clock
   /** Nothing is assigned from this instance any more: pooled connections to it can go. */
   readonly onInstanceRetired: (host: string, port: number) => void
   /** Nobody can reach this instance: its connections must be broken, so that their requests end. */
@@ -57,7 +58,7 @@ type TableLink = Pick<LeaderLink, 'noteLoadChange' | 'noteReducedUse' | 'needSer
 /** All services that this router knows: what the leader assigned, and what requests here asked for. */
 export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #options: ServiceTableOptions
-  readonly #time: RuntimeTime
+  readonly #clock: Clock
   readonly #runtimes = new Map<ServiceId, ServiceRuntime>()
   readonly #dirty = new Set<ServiceRuntime>()
   /** Services whose last report had requests. The leader counts those until it gets another report. */
@@ -82,7 +83,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   constructor(options: ServiceTableOptions) {
     this.#options = options
-    this.#time = options.time ?? systemTime
+    this.#clock = options.clock ?? systemClock
   }
 
   /** Connects the table with the leader, once; before that, changes are only remembered. */
@@ -122,7 +123,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const known = this.#runtimes.get(definition.id)
     if (known !== undefined) return known
     const { ejection, random } = this.#options
-    const runtime = new ServiceRuntime(definition, { ejection, random, time: this.#time, listener: this })
+    const runtime = new ServiceRuntime(definition, { ejection, random, clock: this.#clock, listener: this })
     runtime.suspension = this.#suspensionOf(definition.id)
     this.#runtimes.set(definition.id, runtime)
     const advice = this.#gossip?.adviceOn(definition.id) ?? []
@@ -145,7 +146,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** A request waits and no instance is assigned. Notifies the leader at once, unless the service runs. */
   need(runtime: ServiceRuntime, sourceTokens: readonly SourceToken[]): void {
-    const nowMs = this.#time.nowMs()
+    const nowMs = this.#clock.nowMs()
     if (runtime.sourceTokens === sourceTokens && nowMs < runtime.neededAtMs + NEED_REPEAT_MS) return
     runtime.sourceTokens = sourceTokens
     // The request borrows a slot, and the next load report tells the leader all that it needs.
@@ -161,7 +162,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Announces a service to the leader, so that it can start before its first request. */
   announce(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
-    const nowMs = this.#time.nowMs()
+    const nowMs = this.#clock.nowMs()
     if (nowMs < (this.#announcedAtMs.get(definition.id) ?? Number.NEGATIVE_INFINITY) + NEED_REPEAT_MS) return
     this.#announcedAtMs.set(definition.id, nowMs)
     this.#link?.needService(definition, sourceTokens)
@@ -169,7 +170,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Subscribes to a service without a request for it. With many routers, not all follow it by default. */
   follow(id: ServiceId): void {
-    const nowMs = this.#time.nowMs()
+    const nowMs = this.#clock.nowMs()
     if (this.statusOf(id).exists) return
     if (nowMs < (this.#followedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) + NEED_REPEAT_MS) return
     this.#followedAtMs.set(id, nowMs)
@@ -252,7 +253,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       for (const instance of runtime.machine.instanceStates()) {
         if (!ids.has(instance.instanceId)) continue
         if (instance.inUse > 0) used.push(instance)
-        runtime.machine.eject(instance.instanceId, UNREACHABLE_EJECTION_MS, this.#time.nowMs(), 'definite')
+        runtime.machine.eject(instance.instanceId, UNREACHABLE_EJECTION_MS, this.#clock.nowMs(), 'definite')
       }
       runtime.armTimer()
     }
@@ -297,7 +298,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       const listener = (): void => {
         if (isReached()) end(true)
       }
-      const cancel = this.#time.schedule(timeoutMs, () => end(isReached()))
+      const cancel = this.#clock.schedule(timeoutMs, () => end(isReached()))
       this.#assignmentListeners.add(listener)
     })
   }

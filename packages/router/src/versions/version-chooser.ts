@@ -1,4 +1,5 @@
 import type { Clocks, Millis, ServiceId } from '@waiter/base'
+import { clampDelayMs } from '@waiter/base/node'
 import type { LeaderLink, SuccessionRequest } from '@waiter/protocol'
 import {
   authorizeRequest,
@@ -17,8 +18,6 @@ import { SuccessionBook } from './succession-book.ts'
 import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'
 
 export type { HeaderReader }
-
-const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** The version chosen for a selection and requester. It is kept up to date while it is cached. */
 export interface Choice {
@@ -161,7 +160,7 @@ export class VersionChooser implements VersionFacts {
     clearTimeout(followed.timer)
     if (delayMs === Number.POSITIVE_INFINITY) return
     const again = (): void => this.#arm(followed, this.#update(followed))
-    followed.timer = setTimeout(again, Math.min(TIMER_MS_MAX, Math.max(1, delayMs))).unref()
+    followed.timer = setTimeout(again, clampDelayMs(delayMs)).unref()
   }
 
   /** Asks the leader to scale up the newest version while an older one serves. */

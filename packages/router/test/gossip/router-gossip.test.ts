@@ -1,5 +1,6 @@
 import { mock } from 'node:test'
 import { createPrng, silentLogger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { Member } from '@waiter/gossip'
 import type { InstanceLease, ServiceSummary } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
@@ -8,7 +9,7 @@ import t, { type Test } from 'tap'
 import { renderGossip } from '../../src/gossip/render-gossip.ts'
 import { RouterGossip, type RouterGossipSettings } from '../../src/gossip/router-gossip.ts'
 import { renderAbout, renderObservation } from '../../src/gossip/row.ts'
-import { type ServiceRuntime, systemTime } from '../../src/services/service-runtime.ts'
+import type { ServiceRuntime } from '../../src/services/service-runtime.ts'
 import { ServiceTable } from '../../src/services/service-table.ts'
 import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
 import { FakeMember } from './support.ts'
@@ -29,7 +30,7 @@ class World {
   readonly table = new ServiceTable({
     ejection: DEFAULT_EJECTION,
     random: createPrng(1),
-    time: { ...systemTime, nowMs: () => this.nowMs },
+    clock: { ...systemClock, nowMs: () => this.nowMs },
     onInstanceRetired: () => undefined,
     references: new ReferenceRecorder(),
     successions: () => [],

@@ -1,4 +1,5 @@
 import { createPrng, silentLogger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { InstanceLease, ServiceSummary } from '@waiter/protocol'
 import { type Outcome, renderHeader } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
@@ -12,7 +13,7 @@ import type { RequestError } from '../../../auth/src/request-error.ts'
 import { ProxiedRequest } from '../../src/request/proxied-request.ts'
 import type { RequestEnvironment } from '../../src/request/request-environment.ts'
 import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
-import { type ServiceRuntime, systemTime } from '../../src/services/service-runtime.ts'
+import type { ServiceRuntime } from '../../src/services/service-runtime.ts'
 import { ServiceTable } from '../../src/services/service-table.ts'
 import { FakeExchange, headOf } from './fake-exchange.ts'
 
@@ -46,7 +47,7 @@ export class World {
   readonly table = new ServiceTable({
     ejection: DEFAULT_EJECTION,
     random: createPrng(1),
-    time: { ...systemTime, nowMs: () => this.nowMs },
+    clock: { ...systemClock, nowMs: () => this.nowMs },
     onInstanceRetired: () => undefined,
     references: new ReferenceRecorder(),
     successions: () => [],
@@ -60,9 +61,12 @@ export class World {
     tickets: new AsyncTickets(
       createSealedBox({ secrets: ['s'], clusterName: 'c', purpose: 'async request', charsMax: TICKET_CHARS_MAX }),
     ),
-    nowMs: () => this.nowMs,
-    wallMs: () => this.nowMs,
-    after: (delayMs, callback) => this.#after(delayMs, callback),
+    clock: {
+      ...systemClock,
+      nowMs: () => this.nowMs,
+      wallMs: () => this.nowMs,
+      schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
+    },
     askStatus: async question => {
       this.statusQuestions.push(question)
       return this.statusByTarget.get(question.target) ?? { kind: 'answered', status: 200, location: 'none' }
@@ -97,7 +101,7 @@ export class World {
       connectTimeoutMs: 5_000,
       accessLog: undefined,
       apiUrlOf: () => 'http://localhost',
-      after: (delayMs, callback) => this.#after(delayMs, callback),
+      schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
       asyncRequests: this.asyncRequests,
       responseLinesOf: () => 'via: 1.1 router-1\r\n',
       requestLinesOf: () => 'authorization: Basic x\r\n',
@@ -109,7 +113,7 @@ export class World {
     }
   }
 
-  #after(delayMs: number, callback: () => void): () => void {
+  #schedule(delayMs: number, callback: () => void): () => void {
     this.timers.set(callback, delayMs)
     return () => this.timers.delete(callback)
   }

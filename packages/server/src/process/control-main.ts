@@ -1,5 +1,6 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
 import { type Logger, type Term, WaiterError } from '@waiter/base'
+import { epochClock } from '@waiter/base/node'
 import {
   ClusterFleet,
   createHostSchedulerHandlers,
@@ -29,7 +30,6 @@ import {
   type RpcServer,
   type RpcService,
   startRpcServer,
-  systemClock,
 } from '@waiter/protocol'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import type { KeyValueStore } from '@waiter/store'
@@ -251,7 +251,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     ownStore,
     services: toServicesConfig(settings),
     settings: toLeaderSettings(settings, message.host),
-    clock: systemClock,
+    clock: epochClock,
     log,
   })
   const members = keepMembers(member, message.raft.nextId, {

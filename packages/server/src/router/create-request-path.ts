@@ -5,6 +5,7 @@ import {
   createSealedBox,
   type RequestAuthentication,
 } from '@waiter/auth'
+import { systemClock } from '@waiter/base/node'
 import type { Exchange } from '@waiter/proxy'
 import {
   AdmissionGates,
@@ -27,7 +28,6 @@ import {
   type RouterOptions,
   ServiceFinder,
   type ServiceTable,
-  systemClocks,
   type TokenReplica,
   type VersionChooser,
 } from '@waiter/router'
@@ -130,7 +130,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     maxAgeSecs: options.consentMaxAgeSecs,
     nowMs: Date.now,
   })
-  const interstitials = new Interstitials(table, systemClocks)
+  const interstitials = new Interstitials(table, systemClock)
   const admission = new AdmissionGates({
     authentication,
     clientFacts,

@@ -10,6 +10,7 @@ import {
 } from '@waiter/api'
 import type { Overview } from '@waiter/api/overview'
 import { createPrng } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { AnswerQuestion, LeaderLink } from '@waiter/protocol'
 import type { Certificates, ListenOptions, ProxyServer } from '@waiter/proxy'
 import {
@@ -25,7 +26,6 @@ import {
   ServiceTable,
   type SlotExchange,
   stopServing,
-  systemClocks,
   TokenReplica,
   VersionChooser,
 } from '@waiter/router'
@@ -59,7 +59,7 @@ export interface Router {
   stop(graceMs: number): Promise<void>
 }
 
-const { nowMs } = systemClocks
+const { nowMs } = systemClock
 
 /** Builds a router and connects its parts. It takes requests after `listen`. */
 export async function startRouter(options: RouterOptions): Promise<Router> {
@@ -103,7 +103,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     entitlements,
     references,
     leader: () => link,
-    clocks: systemClocks,
+    clocks: systemClock,
   })
   const asyncRequests = createAsyncRequests({ routerId, authentication: options.authentication, log })
   const descriptions = new KnownDescriptions({ store, log, table, history: references.history, leader: () => link })

@@ -70,7 +70,7 @@ export class SimRouter {
     this.table = new ServiceTable({
       ejection: DEFAULT_EJECTION,
       random: world.random,
-      time: { nowMs: clock.elapsedMs, epochMs: clock.wallMs, schedule: clock.schedule },
+      clock,
       onInstanceRetired: () => undefined,
       onInstanceUnreachable: (_host, port) => {
         for (const request of [...this.requests]) request.breakConnectionTo(port)
@@ -170,7 +170,7 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     this.router = router
     this.runtime = runtime
     this.#tookMs = tookMs
-    this.arrivedAtMs = router.process.clock.elapsedMs()
+    this.arrivedAtMs = router.process.clock.nowMs()
   }
 
   start(): void {

@@ -1,5 +1,4 @@
-import { EventQueue } from '@waiter/base'
-import type { LeaderClock, MonotonicClock } from '@waiter/protocol'
+import { type Clock, EventQueue } from '@waiter/base'
 import type { SimHost } from './sim-host.ts'
 
 /** Turns within one millisecond; more means an endless loop. */
@@ -72,7 +71,7 @@ export class SimProcess {
   /** Since when it runs without a pause. */
   calmSinceMs = 0
   readonly #backlog: (() => void)[] = []
-  readonly clock: LeaderClock & MonotonicClock
+  readonly clock: Clock
 
   constructor(time: SimTime, name: string, host: SimHost) {
     this.#time = time
@@ -82,7 +81,6 @@ export class SimProcess {
     this.clock = {
       nowMs: () => startedAtMs + host.nowMs(),
       wallMs: () => host.wallMs(),
-      elapsedMs: () => host.nowMs(),
       schedule: (delayMs, task) => {
         let isCancelled = false
         host.after(delayMs, () => {

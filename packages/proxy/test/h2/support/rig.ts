@@ -1,3 +1,4 @@
+import { VirtualClock } from '@waiter/testkit/clock'
 import {
   type HeaderField,
   Http2Connection,
@@ -12,7 +13,6 @@ import {
   TurnScheduler,
 } from '../../../src/h2/index.ts'
 import { TimerWheel, WheelTimer } from '../../../src/time/timer-wheel.ts'
-import { FakeClock } from '../../support/fake-clock.ts'
 import { Flag, type Frame, FrameType, frame, PREFACE, pairsOf, parseFrames, settings } from './wire.ts'
 
 /** An in-memory transport. It accepts everything, or nothing until the test unblocks it. */
@@ -104,7 +104,7 @@ export class Recorder implements Http2StreamHandler {
 
 /** One engine with its transport, its clock and the calls to its owner. */
 export class Rig {
-  readonly clock: FakeClock = new FakeClock()
+  readonly clock: VirtualClock = new VirtualClock(1_000)
   readonly io: MemoryIo = new MemoryIo()
   readonly connection: Http2Connection
   readonly requests: Http2Stream[] = []

@@ -1,0 +1,29 @@
+import type { Clock } from '../clocks.ts'
+
+/** Node fires a timer with a longer delay at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1
+
+/** The global is a getter, which costs as much as reading the time. */
+const { performance } = globalThis
+const { timeOrigin } = performance
+
+/** Limits a delay to the range of Node's timers. A timer for more than 24.8 days therefore fires early. */
+export function clampDelayMs(delayMs: number): number {
+  return Math.min(TIMER_MS_MAX, Math.max(0, delayMs))
+}
+
+/** The real clock. `nowMs` is `performance.now()`. */
+export const systemClock: Clock = {
+  nowMs: performance.now.bind(performance),
+  wallMs: Date.now,
+  schedule: (delayMs, task) => {
+    const timer = setTimeout(task, clampDelayMs(delayMs))
+    return () => clearTimeout(timer)
+  },
+  soon: task => {
+    setImmediate(task)
+  },
+}
+
+/** The real clock, with `nowMs` counted from the epoch. The leader and the schedulers use 0 to mean "long ago". */
+export const epochClock: Clock = { ...systemClock, nowMs: () => timeOrigin + performance.now() }
