@@ -7,12 +7,12 @@ export function assert(condition: boolean, claim: string): asserts condition {
   if (!condition) throw new AssertionFailed(claim)
 }
 
-/** Makes the compiler prove that a `switch` is exhaustive; crashes if a value slipped past it at run time. */
+/** Makes the compiler check that a `switch` is exhaustive. Throws if an unexpected value occurs at run time. */
 export function assertNever(value: never): never {
   throw new AssertionFailed(`unexpected variant: ${JSON.stringify(value)}`)
 }
 
-/** A broken invariant: a bug in Waiter, never a user's mistake. */
+/** The error for a broken invariant. It indicates a bug in Waiter, not a user's mistake. */
 export class AssertionFailed extends Error {
   override readonly name: string = 'AssertionFailed'
 }

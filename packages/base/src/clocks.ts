@@ -5,9 +5,9 @@ import type { Millis } from './ids.ts'
  * wall clock may jump in either direction at any moment.
  */
 export interface Clocks {
-  /** Never runs backwards, and never jumps. */
+  /** Returns monotonic time, which never jumps or runs backwards. */
   nowMs(): Millis
-  /** Epoch milliseconds. */
+  /** Returns wall-clock time in milliseconds since the epoch. */
   wallMs(): Millis
 }
 
@@ -35,10 +35,10 @@ export function wallTimeOf(momentMs: Millis, clocks: Clocks): Millis {
   return clocks.wallMs() - (clocks.nowMs() - momentMs)
 }
 
-/** Smaller differences come from slewing the wall clock, not from setting it. */
+/** The smallest change that counts as a jump of the wall clock. Smaller ones come from slewing. */
 const SET_MS_MIN = 1_000
 
-/** Detects when the wall clock is set, for code that keeps wall-clock times. */
+/** Detects jumps of the wall clock, for code that stores wall-clock times. */
 export class SetClock {
   readonly #clocks: Clocks
   /** The offset of the wall clock from the monotonic clock. */

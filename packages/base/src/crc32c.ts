@@ -4,7 +4,7 @@ const BLOCK_WORDS = 4
 /** Shorter input is processed byte by byte, because creating a word view would cost more than it saves. */
 const WORDS_FROM_BYTES = 64
 
-// T0[b]: what byte b contributes when it is the last one; T15[b]: when fifteen more bytes follow it.
+// The slicing-by-16 tables. `Tn[b]` is the CRC contribution of byte `b` when `n` more bytes follow it.
 const [T0, T1, T2, T3, T4, T5, T6, T7, T8, T9, T10, T11, T12, T13, T14, T15] = buildTables() as unknown as readonly [
   ...[Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array],
   ...[Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array],

@@ -46,7 +46,7 @@ function tryDecode(bytes: Uint8Array, encoding: Encoding, options: { stream: boo
   }
 }
 
-/** The decoder does not say where it failed, so a binary search finds the place. */
+/** Decodes the longest valid prefix. It uses a binary search, because `TextDecoder` does not report where it failed. */
 function decodeValidPrefix(bytes: Uint8Array, encoding: Encoding): string {
   let text = ''
   let valid = 0
@@ -60,7 +60,7 @@ function decodeValidPrefix(bytes: Uint8Array, encoding: Encoding): string {
   return text
 }
 
-/** Concatenated files have a mark at the start of each part. */
+/** Normalizes line endings, and removes byte-order marks at the start of any line, which concatenated files contain. */
 function normalize(text: string): string {
   return text.replaceAll(/\r{1,2}\n|\r/g, '\n').replaceAll(/(?<![^\n])\uFEFF+/g, '')
 }

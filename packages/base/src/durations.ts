@@ -2,7 +2,7 @@
 export interface Durations {
   /** The upper bounds of the buckets, ascending. */
   readonly bounds: readonly number[]
-  /** How many durations were at most each bound. */
+  /** The cumulative bucket counts: how many durations were less than or equal to each bound. */
   readonly counts: number[]
   count: number
   sum: number

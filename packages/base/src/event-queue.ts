@@ -1,6 +1,6 @@
 import { Heap } from './heap.ts'
 
-/** Something that happens at a virtual time. */
+/** An event that is scheduled at a virtual time. */
 export interface QueuedEvent {
   readonly atMs: number
   readonly sequence: number

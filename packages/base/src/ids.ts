@@ -1,13 +1,13 @@
-/** A string or number that must not be confused with another of the same shape. */
+/** A branded type, which the compiler distinguishes from other strings or numbers. */
 export type Brand<T, Name extends string> = T & { readonly __brand?: Name }
 
-/** `waiter-service-<name>-<hash>`: names one immutable service description. */
+/** Identifies one immutable service description. The format is `waiter-service-<name>-<hash>`. */
 export type ServiceId = Brand<string, 'ServiceId'>
-/** `<service-id>.<unique>`: names one run of one instance; never reused. */
+/** Identifies one run of an instance, and is never reused. The format is `<service-id>.<unique>`. */
 export type InstanceId = Brand<string, 'InstanceId'>
-/** Names one router process for its life; a restarted router has a new one. */
+/** Identifies one router process. A restarted router gets a new id. */
 export type RouterId = Brand<string, 'RouterId'>
-/** Leadership epoch; grows with every new leader. A safe integer. */
+/** The leadership term, a safe integer that increases with every new leader. */
 export type Term = Brand<number, 'Term'>
 /** Milliseconds since the epoch, or a duration in milliseconds where the name says so. */
 export type Millis = Brand<number, 'Millis'>

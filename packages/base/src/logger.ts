@@ -6,7 +6,7 @@ export interface Logger {
   error(fields: Readonly<Record<string, unknown>>, message: string): void
 }
 
-/** Drops everything: for tests and for callers that do not care. */
+/** A logger that discards all messages. */
 export const silentLogger: Logger = {
   debug: () => undefined,
   info: () => undefined,

@@ -1,6 +1,7 @@
 /**
- * Maps and sets that exist once per service and are usually empty. An empty one takes about 200 bytes, so all share one.
- * The functions change any other in place. Always keep their result: `map = withEntry(map, key, value)`.
+ * Helpers for per-service maps and sets that are usually empty. An empty collection takes about 200 bytes, so all empty
+ * ones share one instance. Non-empty ones are modified in place. Always use the result: `map = withEntry(map, key,
+ * value)`.
  */
 
 export const NO_ENTRIES: ReadonlyMap<never, never> = new Map<never, never>()

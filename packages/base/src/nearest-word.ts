@@ -4,7 +4,8 @@ const MISSPELT_LETTERS_MAX = 2
 const WORD_CHARS_MAX = 64
 
 /**
- * The known word that differs least from a misspelt one: in case and separators, or by few letters.
+ * Returns the known word that is closest to a misspelled one, ignoring case and separators, or undefined if none is
+ * close.
  *
  * @example nearestWord('cpu', ['cmd', 'cpus']) // 'cpus'
  */

@@ -1,13 +1,13 @@
 /** A source of random numbers. Pure code takes one as a parameter, so that equal seeds give equal runs. */
 export interface Prng {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   next(): number
-  /** Uniform integer in [0, bound). */
+  /** Returns a uniformly distributed integer in [0, bound). */
   below(bound: number): number
 }
 
 /**
- * A small seeded generator (sfc32, 128 bits of state). Not for secrets.
+ * Creates a small seeded generator (sfc32, 128 bits of state). It is not cryptographically secure.
  *
  * @param seed any integer; only its low 32 bits count
  */

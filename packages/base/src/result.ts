@@ -1,4 +1,4 @@
-/** An expected outcome as a value: what a pure function returns instead of throwing. */
+/** A success or an expected failure. Pure functions return it instead of throwing. */
 export type Result<T, E> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: E }
 
 /** Wraps a success. */

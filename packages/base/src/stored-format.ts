@@ -1,6 +1,6 @@
 import { WaiterError } from './waiter-error.ts'
 
-/** Says that a later release wrote some data, and what to do. */
+/** Returns the error message for data that a newer release wrote, with advice on how to proceed. */
 export function describeNewerFormat(what: string, found: number, known: number): string {
   return (
     `${what} has format ${found}, and this release of Waiter reads formats up to ${known}. A newer release wrote it. ` +

@@ -5,12 +5,12 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/[“”„‘’]/, 'replace the typographic quotes with straight ones'],
 ]
 
-/** Advice for a line of JSON or YAML that cannot be parsed, if it has a typical leftover of copying from a web page. */
+/** Returns advice for an unparsable line of JSON or YAML, if it has a typical artifact of copying from a web page. */
 export function syntaxHint(line: string): string | undefined {
   return HINTS.find(([pattern]) => pattern.test(line))?.[1]
 }
 
-/** Adds that advice to the message of a parser. Lines count from 1. */
+/** Appends the advice from `syntaxHint` to a parser's error message. Lines count from 1. */
 export function withSyntaxHint(message: string, text: string, line: number): string {
   const hint = syntaxHint(text.split('\n')[line - 1] ?? '')
   return hint === undefined ? message : `${message} (${hint})`

@@ -12,8 +12,8 @@ export interface WaiterErrorOptions {
 }
 
 /**
- * An operational failure: something outside this process went wrong, or a user asked for something impossible.
- * The message is written for users; the cause's text never reaches the wire.
+ * An operational failure: something outside this process went wrong, or a user asked for something impossible. The
+ * message is written for users; the text of `cause` is never sent to clients.
  */
 export class WaiterError extends Error {
   override readonly name: string = 'WaiterError'

@@ -26,7 +26,10 @@ export class BroadcastQueue {
     this.#queued.delete(id)
   }
 
-  /** B4: clears the queue when there are no peers. A later peer gets the state by a full exchange. */
+  /**
+   * B4: clears the queue when there are no peers. A peer that joins later gets the state from a full exchange
+   * (push/pull).
+   */
   clear(): void {
     this.#queued.clear()
   }

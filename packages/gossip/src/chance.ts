@@ -1,6 +1,6 @@
 import type { Prng } from '@waiter/base'
 
-/** A copy in random order (Fisher–Yates). */
+/** Returns a copy in random order (Fisher–Yates shuffle). */
 export function shuffled<T>(items: readonly T[], random: Prng): T[] {
   const result = [...items]
   for (let at = result.length - 1; at > 0; at--) {
@@ -12,7 +12,7 @@ export function shuffled<T>(items: readonly T[], random: Prng): T[] {
   return result
 }
 
-/** At most `count` different items. */
+/** Returns a random sample of at most `count` distinct items. */
 export function sample<T>(items: readonly T[], count: number, random: Prng): T[] {
   return items.length <= count ? [...items] : shuffled(items, random).slice(0, count)
 }

@@ -32,7 +32,7 @@ export interface GossipOptions {
   readonly rules?: Rules
 }
 
-/** Figures for metrics. */
+/** The counters and gauges of a member, for metrics. */
 export interface GossipStatus {
   readonly localHealth: number
   readonly incarnation: number
@@ -49,16 +49,19 @@ export interface GossipStatus {
 
 /** The interval at which a member without peers retries the seeds. */
 const JOIN_RETRY_MS = 1_000
-/** D7: the minimum time between full exchanges that are caused by views that differ with no update in flight. */
+/** D7: the minimum interval between the full state exchanges that a view hash mismatch triggers. */
 const MISMATCH_SYNC_GAP_MS = 2_000
-/** S3: a lost member that responds is contacted again after this delay, when its side has refuted its death. */
+/**
+ * S3: the delay before a second exchange with a dead member that has responded. By then the members on its side of the
+ * partition have refuted their deaths.
+ */
 const HEAL_FOLLOW_UP_MS = 1_000
-/** S2: about this many members of the group try to reconnect in each period. */
+/** S2: about this many members of the group try to reach a seed or a dead member in each heal interval. */
 const HEALERS_WANTED = 3
-/** Several dead members are tried, because many of them may never return. */
+/** The number of dead members to try per attempt. It is above one, because many never return. */
 const HEAL_TARGETS = 3
 const REAP_CHECK_MS = 5_000
-/** M8: the most rounds of gossip before a member may leave. A small group needs fewer. */
+/** M8: the maximum number of gossip rounds that announce a departure. A small group needs fewer. */
 const LEAVE_ROUNDS_MAX = 5
 
 /**
@@ -143,7 +146,7 @@ export class Gossip {
       this.#nextSweepAtMs,
       this.#spreader.nextAtMs,
     )
-    // A deadline that passed while the member was idle counts from the last input (H3).
+    // Never return a time before the last input, or an old deadline would look like a pause of this process (H3).
     return Math.max(at, this.#lastMs)
   }
 
@@ -182,7 +185,7 @@ export class Gossip {
     }
   }
 
-  /** Returns the replies for the same stream. */
+  /** Handles a stream message, and returns the replies to send on the same stream. */
   receiveStream(message: StreamMessage, nowMs: number): StreamMessage[] {
     this.#noticeTime(nowMs)
     switch (message.kind) {
@@ -200,7 +203,7 @@ export class Gossip {
     }
   }
 
-  /** D5: a stream broke, so the last messages may be lost. */
+  /** D5: reports that the stream to a member has failed, so that its last messages may be lost. */
   streamFailed(address: Address): void {
     const member = this.#membership.table.byAddress(address)
     if (member !== undefined) this.#spreader.forget(member.id)
@@ -228,7 +231,10 @@ export class Gossip {
     if (this.#rows.delete(key, nowMs)) this.#spreader.isDirty = true
   }
 
-  /** M8: announces that this member is leaving. `hasLeft` follows once the others have had time to receive that. */
+  /**
+   * M8: announces that this member is leaving. The `hasLeft` effect follows once the announcement has had time to
+   * spread.
+   */
   leave(nowMs: number): void {
     this.#noticeTime(nowMs)
     const others = this.#membership.presentCount - 1
@@ -237,12 +243,12 @@ export class Gossip {
     this.#membership.leave()
   }
 
-  /** All other members, including dead ones until they are reaped. */
+  /** Returns all other members, including dead ones until they are reaped. */
   members(): Member[] {
     return [...this.#membership.table.all()]
   }
 
-  /** R5: the current row of a member. Dead members have none. */
+  /** R5: returns the current row of a member, or undefined if the member is dead. */
   row(id: MemberId, nowMs: number): ReadonlyMap<string, string> | undefined {
     if (id !== this.id && !isPresent(this.#membership.table.get(id)?.state ?? 'dead')) return undefined
     return this.#rows.values(id, nowMs)
@@ -281,7 +287,10 @@ export class Gossip {
     }
   }
 
-  /** H3: if this process was paused (stopped, or its event loop blocked), it suspects no member for that time. */
+  /**
+   * H3: detects that this process was paused (stopped, or its event loop blocked), and extends the timeouts of other
+   * members by that time.
+   */
   #noticeTime(nowMs: number): void {
     const lateMs = nowMs - this.nextAtMs()
     this.#lastMs = nowMs
@@ -309,7 +318,10 @@ export class Gossip {
     return { kind: 'sync', from: this.id, isReply, claims, digest: this.#rows.digest() }
   }
 
-  /** D7: if views differ and no update is in flight, an update was lost. */
+  /**
+   * D7: starts a full exchange if the view hashes differ while no update is queued, because an update must have been
+   * lost.
+   */
   #compareViews(view: number, from: MemberId, nowMs: number): void {
     if (view === this.#membership.viewHash() || this.#queue.size > 0) return
     const member = this.#membership.table.get(from)
@@ -349,7 +361,10 @@ export class Gossip {
     if (peer !== undefined && !this.#membership.hasLeft) this.#sync(peer.address)
   }
 
-  /** S1, S2: a lone member looks for a seed. In a group, some members look for the missing ones. */
+  /**
+   * S1, S2: heals partitions. A member without peers contacts a seed. In a group, a few members contact seeds or dead
+   * members.
+   */
   #heal(nowMs: number): void {
     const { healIntervalMs } = this.settings
     const present = this.#membership.presentCount
@@ -409,7 +424,7 @@ export class Gossip {
     this.#effects.push(effect)
     if (effect.kind !== 'member') return
     const { id, state } = effect
-    // The rows of members that are dead or have left are dropped.
+    // Send our row to a new member, and discard the state kept for members that are gone.
     if (state === 'alive') this.#greet(id)
     else if (state === 'dead' || state === 'left') this.#spreader.forget(id)
     else if (state === 'reaped') this.#rows.drop(id)

@@ -1,7 +1,7 @@
 import { hash32 } from './hash.ts'
 import { type Address, type Claim, isPresent, type Member, type MemberId } from './member.ts'
 
-/** The local view of all other members. Derived values are updated in the same step. */
+/** The local view of all other members. The cached member list and hash are invalidated on every change. */
 export class MemberTable {
   readonly #members = new Map<MemberId, Member>()
   #present: readonly Member[] | undefined
@@ -60,7 +60,7 @@ export class MemberTable {
   }
 }
 
-/** One member's term in the hash of a view. Terms are summed, so their order does not matter. */
+/** Returns one member's contribution to the view hash. Contributions are summed, so their order does not matter. */
 export function viewTerm(id: MemberId, incarnation: number): number {
   return hash32(`${id} ${incarnation}`)
 }

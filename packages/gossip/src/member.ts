@@ -1,13 +1,13 @@
 /** A member's id: a printable name of at most 128 characters, unique in its cluster. */
 export type MemberId = string
 
-/** Where a member's packets and streams go: `host:port`, IPv6 hosts in brackets. */
+/** A member's address for packets and streams: `host:port`, with IPv6 hosts in brackets. */
 export type Address = string
 
 /** The state of a member in the local view. */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 
-/** A statement of one member about another, or about itself. Gossip spreads claims. */
+/** A membership update: one member's assertion about the state of another member, or of itself. */
 export interface Claim {
   readonly id: MemberId
   readonly address: Address
@@ -17,7 +17,7 @@ export interface Claim {
   readonly from: MemberId
 }
 
-/** A member as one of the others sees it. */
+/** The local view of another member. */
 export interface Member {
   readonly id: MemberId
   readonly address: Address
@@ -26,7 +26,7 @@ export interface Member {
   readonly sinceMs: number
 }
 
-/** At equal incarnation the higher rank wins (M1). */
+/** The precedence of states. For the same incarnation, the higher rank wins (M1). */
 const RANKS: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
 
 /** M1: whether a claim supersedes the known state. */

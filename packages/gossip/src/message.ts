@@ -6,7 +6,7 @@ interface PacketBase {
   readonly claims: readonly Claim[]
 }
 
-/** A UDP message. Claims fill the remaining space of every packet. */
+/** A UDP message. Membership updates (claims) are piggybacked in the remaining space of every packet. */
 export type Packet =
   /** `to` names the recipient, so that another process at a reused address does not answer (P5). */
   | (PacketBase & { readonly kind: 'ping'; readonly sequence: number; readonly to: MemberId; readonly view: number })
@@ -22,7 +22,7 @@ export type Packet =
 
 /** A stream message. The reply is sent on the same stream. */
 export type StreamMessage =
-  /** The sender's whole member list, and its position in each row. */
+  /** A full exchange (push/pull): the sender's whole member list, and the version that it has of each row. */
   | {
       readonly kind: 'sync'
       readonly from: MemberId
@@ -49,7 +49,7 @@ export type Effect =
     }
   /** Another member's row has changed. */
   | { readonly kind: 'row'; readonly id: MemberId }
-  /** Another process uses this member's name, or an earlier process with this name is still remembered. */
+  /** Another process uses this member's id, or peers still have the record of an earlier process with this id. */
   | { readonly kind: 'nameTaken'; readonly address: Address }
-  /** The others have been notified; the process may end. */
+  /** This member's departure has been announced, so the process may exit. */
   | { readonly kind: 'hasLeft' }

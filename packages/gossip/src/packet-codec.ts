@@ -10,11 +10,11 @@ import {
   parseJsonList,
 } from './parse.ts'
 
-/** No packet has room for more claims. */
+/** The maximum number of claims in a packet. More would not fit. */
 const CLAIMS_MAX = 128
 const UINT32_MAX = 0xffff_ffff
 
-/** W1: a packet as ASCII text, one JSON list. */
+/** W1: encodes a packet as a JSON array in ASCII. */
 export function encodePacket(packet: Packet): string {
   const claims = packet.claims.map(claimToWire)
   switch (packet.kind) {
@@ -32,7 +32,7 @@ export function encodePacket(packet: Packet): string {
 }
 
 /**
- * W2: parses strictly. A malformed packet is dropped whole.
+ * W2: parses a packet strictly. Any malformed part invalidates the whole packet.
  *
  * @throws {MalformedMessage}
  */
@@ -71,7 +71,7 @@ export function parsePacket(text: string): Packet {
   }
 }
 
-/** Bytes that a claim adds to a packet: ASCII by construction (W1). */
+/** Returns the bytes that a claim adds to a packet. Its encoding is ASCII, so characters equal bytes (W1). */
 export function claimBytes(claim: Claim): number {
   return JSON.stringify(claimToWire(claim)).length + 1
 }

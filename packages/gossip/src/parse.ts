@@ -48,7 +48,7 @@ export function isMemberId(text: string): boolean {
   return ID.test(text)
 }
 
-/** Whether it is `host:port` with a port that one can send to. */
+/** Whether the text is `host:port` with a port from 1 to 65535. */
 export function isAddress(text: string): boolean {
   const port = Number(text.slice(text.lastIndexOf(':') + 1))
   return ADDRESS.test(text) && port > 0 && port <= PORT_MAX
@@ -90,7 +90,7 @@ export function parseClaims(value: unknown, countMax: number): Claim[] {
   })
 }
 
-/** The form of a claim on the wire. */
+/** Converts a claim to its wire format. */
 export function claimToWire({ id, address, incarnation, state, from }: Claim): readonly unknown[] {
   return [id, address, incarnation, LETTERS[state], from]
 }

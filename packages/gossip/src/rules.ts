@@ -11,9 +11,9 @@ export interface Rules {
   isNews(claim: Claim, known: Member): boolean
   /** M3: a member refutes false claims about itself. */
   refutes(): boolean
-  /** M5: a death learned by full exchange is only a suspicion. */
+  /** M5: a member that a full exchange reports as dead is only marked as suspect. */
   stateBySync(claim: Claim): Claim['state']
-  /** P2: whether others are asked before a member is suspected. */
+  /** P2: whether indirect probes are tried before a member is suspected. */
   asksOthers(): boolean
   /** H3: time in which this process was paused does not count toward other members' timeouts. */
   forgivesOwnAbsence(): boolean
@@ -23,7 +23,7 @@ export interface Rules {
   connects(delta: { readonly base: number }, known: RowPosition): boolean
   /** R2: a later generation replaces the row, whatever the version. */
   isLater(a: RowPosition, b: RowPosition): boolean
-  /** R3: after a restart, a row continues above the position that other members know. */
+  /** R3: after a restart, a member's row continues at a higher generation than its peers have seen. */
   goesAboveEarlierLife(): boolean
   /** B1: an update is sent only a limited number of times. */
   sendsLimited(): boolean

@@ -1,30 +1,35 @@
 /** The gossip settings, which should be the same on all members of a cluster. Times are in milliseconds. */
 export interface GossipSettings {
-  /** One member is probed in every such period (times local health + 1). */
+  /** The interval between probes. It is multiplied by the local health score plus one. */
   readonly probeIntervalMs: number
-  /** How long the direct probe may take (times local health + 1) before others are asked. */
+  /**
+   * The timeout of a direct probe, after which indirect probes start. It is multiplied by the local health score plus
+   * one.
+   */
   readonly probeTimeoutMs: number
   readonly indirectProbes: number
   /** Each update is sent `retransmitMultiplier × ⌈log10(n + 1)⌉` times. */
   readonly retransmitMultiplier: number
-  /** Shortest suspicion: `suspicionMultiplier × max(1, log10 n) × probeIntervalMs`. */
+  /** The minimum suspicion timeout is `suspicionMultiplier × max(1, log10 n) × probeIntervalMs`. */
   readonly suspicionMultiplier: number
-  /** The longest suspicion, which applies without confirmations, as a multiple of the shortest. */
+  /**
+   * The maximum suspicion timeout, as a multiple of the minimum. It applies if no other member confirms the suspicion.
+   */
   readonly suspicionMaxFactor: number
   readonly gossipIntervalMs: number
   readonly gossipFanOut: number
   /** Dead members are notified of their death for this long, so that they can refute it. */
   readonly gossipToDeadMs: number
-  /** The interval of full exchanges with a random member. It grows above 32 members. */
+  /** The interval of full state exchanges with a random member. It is scaled up in groups of more than 32 members. */
   readonly pushPullIntervalMs: number
-  /** In each such interval, about three members of the group try a seed or a lost member. */
+  /** The interval at which about three members of the group try to reach a seed or a dead member. */
   readonly healIntervalMs: number
   /** How long dead members are kept before they are reaped. */
   readonly reapAfterMs: number
   readonly awarenessMax: number
-  /** An input that is this late means that this process itself was paused (H3). */
+  /** If an input arrives this long after `tick` was due, this process is considered to have been paused (H3). */
   readonly stallMs: number
-  /** Event-loop delay that counts as one point of local health; every doubling counts one more. */
+  /** The event loop delay that adds one point to the local health score. Each doubling adds another. */
   readonly loopDelayStepMs: number
   /** The size limit of a packet's body, without the driver's envelope. */
   readonly packetBytesMax: number
@@ -41,7 +46,7 @@ export interface GossipSettings {
   readonly tombstoneMs: number
 }
 
-/** For routers in one data centre: a crash is noticed in 2 to 3 seconds, at most 9. */
+/** The defaults for routers in one data center. A crash is usually detected in 2 to 3 seconds, and in at most 9. */
 export const DEFAULT_SETTINGS: GossipSettings = {
   probeIntervalMs: 500,
   probeTimeoutMs: 200,
@@ -70,12 +75,12 @@ export const DEFAULT_SETTINGS: GossipSettings = {
   tombstoneMs: 60_000,
 }
 
-/** B1: how often an update is sent in a group of n. */
+/** B1: returns how often an update is sent in a group of this size. */
 export function retransmitLimit(settings: GossipSettings, members: number): number {
   return settings.retransmitMultiplier * Math.ceil(Math.log10(members + 1))
 }
 
-/** F1: the shortest and the longest suspicion in a group of n. */
+/** F1: returns the minimum and maximum suspicion timeout for a group of this size. */
 export function suspicionBounds(settings: GossipSettings, members: number): { minMs: number; maxMs: number } {
   const minMs = settings.suspicionMultiplier * Math.max(1, Math.log10(Math.max(1, members))) * settings.probeIntervalMs
   return { minMs, maxMs: minMs * settings.suspicionMaxFactor }
@@ -84,7 +89,7 @@ export function suspicionBounds(settings: GossipSettings, members: number): { mi
 /** Above this many members, the interval of full exchanges grows with the logarithm of the group's size. */
 const PUSH_PULL_SCALE_FROM = 32
 
-/** D6: the period of full exchanges in a group of n. */
+/** D6: returns the interval of full exchanges for a group of this size. */
 export function pushPullInterval(settings: GossipSettings, members: number): number {
   if (members <= PUSH_PULL_SCALE_FROM) return settings.pushPullIntervalMs
   return settings.pushPullIntervalMs * (Math.ceil(Math.log2(members) - Math.log2(PUSH_PULL_SCALE_FROM)) + 1)

@@ -15,7 +15,7 @@ import type { GossipSettings } from './settings.ts'
 
 type CodecLimits = Pick<GossipSettings, 'membersMax' | 'rowEntriesMax' | 'keyBytesMax' | 'valueBytesMax'>
 
-/** W3: a stream message as text, one JSON list. */
+/** W3: encodes a stream message as a JSON array. */
 export function encodeStreamMessage(message: StreamMessage): string {
   switch (message.kind) {
     case 'sync':

@@ -1,6 +1,6 @@
 /**
  * Orders keys by code point, which is the order of their UTF-8 bytes, so that all implementations of the store list
- * alike. (JavaScript's `<` compares UTF-16 units and puts U+10000 before U+E000.)
+ * keys in the same order. (JavaScript's `<` compares UTF-16 units and puts U+10000 before U+E000.)
  */
 export function compareKeys(a: string, b: string): number {
   const length = Math.min(a.length, b.length)
@@ -12,7 +12,7 @@ export function compareKeys(a: string, b: string): number {
   return a.length - b.length
 }
 
-/** Moves surrogates, which stand for the highest code points, behind all other units. */
+/** Sorts surrogates after all other UTF-16 units, because they encode the highest code points. */
 function rank(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit
 }

@@ -3,7 +3,7 @@ import { WaiterError } from '@waiter/base'
 const UNAVAILABLE_STATUS = 503
 const BAD_REQUEST_STATUS = 400
 
-/** `WTR_STORE_UNAVAILABLE`: try again later, or elsewhere; whether a write took effect is unknown. */
+/** Creates `WTR_STORE_UNAVAILABLE`. The caller may retry later or on another node. A write may have taken effect. */
 export function storeUnavailable(message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code: 'WTR_STORE_UNAVAILABLE', status: UNAVAILABLE_STATUS, retryable: true, cause })
 }
@@ -15,17 +15,17 @@ export function outcomeUnknown(): WaiterError {
   )
 }
 
-/** `WTR_STORE_LIMIT`: the key or the value can never be stored. */
+/** Creates `WTR_STORE_LIMIT`, for a key or value that exceeds the store's limits. */
 export function storeLimit(message: string): WaiterError {
   return new WaiterError(message, { code: 'WTR_STORE_LIMIT', status: BAD_REQUEST_STATUS })
 }
 
-/** `WTR_WATCH_LAGGED`: the watcher read too slowly and has to start again. */
+/** Creates `WTR_WATCH_LAGGED`, for a watcher that has fallen behind and must restart its watch. */
 export function watchLagged(message: string): WaiterError {
   return new WaiterError(message, { code: 'WTR_WATCH_LAGGED', status: UNAVAILABLE_STATUS, retryable: true })
 }
 
-/** `WTR_STORE_SPLIT`: the keys of one call are in different stores. Nothing was changed. */
+/** Creates `WTR_STORE_SPLIT`, for a call whose keys are in different stores. Nothing was changed. */
 export function storeSplit(): WaiterError {
   return new WaiterError('These keys are in different stores. Make one call for each store.', {
     code: 'WTR_STORE_SPLIT',

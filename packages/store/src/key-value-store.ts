@@ -2,10 +2,12 @@ import type { Brand } from '@waiter/base'
 
 /** A key: 1–512 bytes of UTF-8. Prefixes are literal. */
 export type Key = Brand<string, 'Key'>
-/** Counts every change of the whole store: grows by one with each write, never reused. 0 means "does not exist". */
+/**
+ * The store-wide revision number. It increases with each write and is never reused. 0 means that a key does not exist.
+ */
 export type Version = Brand<number, 'Version'>
 
-/** A value with the version of the write that made it. Values are opaque text, at most 1 MiB. */
+/** A key and its value, with the version of the last write. Values are opaque text of at most 1 MiB. */
 export interface Versioned {
   readonly key: Key
   readonly value: string
@@ -30,7 +32,7 @@ export type Change =
  * `WTR_STORE_LIMIT` (key or value too large).
  */
 export interface KeyValueStore {
-  /** Linearizable read. */
+  /** Reads a key. The read is linearizable. */
   get(key: Key): Promise<Versioned | undefined>
   /**
    * Writes `value` (or deletes, when undefined) if the key's version is still `expected` (0: must not exist).
@@ -46,37 +48,40 @@ export interface KeyValueStore {
   /** Lists a consistent snapshot of all entries below a prefix, in key order. */
   list(prefix: Key): AsyncIterable<Versioned>
   /**
-   * All present entries below `prefix`, then `synced`, then every later change in version order. A watcher that reads
-   * too slowly is ended with `WTR_WATCH_LAGGED` and starts again. Ends when `signal` aborts.
+   * Yields all current entries under `prefix`, then `synced`, then every later change in version order. A watcher that
+   * reads too slowly gets `WTR_WATCH_LAGGED` and must restart. The watch ends when `signal` aborts.
    */
   watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change>
-  /** The state of the shared store behind this one. Absent or undefined if there is none. */
+  /** Returns the health of the shared store (Redis). Absent, or returns undefined, if there is none. */
   describeShared?(): Promise<SharedHealth | undefined>
-  /** Ends a loss of data in that store. Returns how many lost tokens it has written back or dropped. */
+  /** Resolves a data loss in the shared store. Returns the number of lost tokens that were written back or dropped. */
   recoverShared?(how: Recovery): Promise<number>
   /** Releases files and ends watches. Later calls fail with `WTR_STORE_UNAVAILABLE`. */
   close(): Promise<void>
 }
 
-/** What a control node knows about a shared store. */
+/** The health of the shared store, as one control node sees it. */
 export interface SharedHealth {
   readonly isUp: boolean
   readonly isWritable: boolean
-  /** Tokens that the store has lost. Reads use the cluster's copy meanwhile, and writes fail. */
+  /**
+   * The number of tokens that the shared store has lost. While it is above 0, reads use the cluster's copy and writes
+   * fail.
+   */
   readonly lost: number
 }
 
 /**
  * - `write-back` copies the lost entries into the shared store.
- * - `accept-loss` makes all clusters follow the shared store as it is.
- * - `confirm` does the same, but only if this cluster misses nothing there. It ends a forced restore.
+ * - `accept-loss` makes all clusters adopt the shared store's current content.
+ * - `confirm` does the same, but only if none of this cluster's tokens is missing there. It completes a forced restore.
  */
 export type Recovery = 'write-back' | 'accept-loss' | 'confirm'
 
 /** Identifies a write permanently, so that it can be retried. */
 export interface WriteId {
   readonly session: number
-  /** Unique in its session; a retry repeats it. */
+  /** The write's sequence number, unique within its session. A retry uses the same number. */
   readonly sequence: number
   /** No write of this session with a lower sequence number will be retried. */
   readonly firstPending: number
@@ -103,9 +108,7 @@ export type OnceOutcome =
 
 /** A store outside the cluster, which several clusters may use at once. */
 export interface SharedStore extends KeyValueStore {
-  /**
-   * @param name unique among all writers; a write with the same name is applied once, even if another caller repeats it
-   */
+  /** @param name an idempotency key, unique among all writers. A write with this name is applied only once. */
   compareAndSetAll(writes: readonly Write[], name?: string): Promise<Outcome>
   describeShared(): Promise<SharedHealth>
   recoverShared(how: Recovery): Promise<number>

@@ -55,7 +55,7 @@ export function bytesOf(writes: readonly Pick<Write, 'key' | 'value'>[]): number
   )
 }
 
-/** Divides writes into pieces of at most `bytesMax`, or of a single write. */
+/** Splits writes into batches of at most `bytesMax`. A larger write gets a batch of its own. */
 export function divideWrites(writes: readonly Write[], bytesMax: number): readonly (readonly Write[])[] {
   const pieces: Write[][] = []
   let bytes = Number.POSITIVE_INFINITY

@@ -1,6 +1,6 @@
 /**
- * The store's port: its types, the limits of all implementations, and a mirror for any of them. Other shells may import
- * this at run time, so that a remote or replicated implementation refuses exactly the same input.
+ * The store's interface: its types, its limits and `StoreMirror`. Other packages may import this module at run time, so
+ * that a remote or replicated implementation rejects exactly the same input.
  */
 export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
 export type {

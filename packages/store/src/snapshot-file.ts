@@ -19,7 +19,7 @@ export interface SnapshotEntry {
   readonly value: string
 }
 
-/** One line of a snapshot file. */
+/** Renders one entry as a line of a snapshot file. */
 export function renderSnapshotEntry({ key, value }: SnapshotEntry): string {
   return `${JSON.stringify({ key, value })}\n`
 }

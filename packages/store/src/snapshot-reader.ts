@@ -8,10 +8,10 @@ import {
   type SnapshotHeader,
 } from './snapshot-file.ts'
 
-/** `{"crc32c":"0a1b2c3d"}` and the line's end. */
+/** Matches the last line of a snapshot, such as `{"crc32c":"0a1b2c3d"}`. */
 const TRAILER = /^\{"crc32c":"([0-9a-f]{8})"\}\n$/
 const LINE_END = 0x0a
-/** JSON writes a byte as up to six (`\u0001`); the rest is for names and quotes. */
+/** The maximum length of a line. JSON may escape a byte as six (`\u0001`), and 64 bytes cover the names and quotes. */
 const LINE_BYTES_MAX = 6 * (KEY_BYTES_MAX + VALUE_BYTES_MAX) + 64
 
 /**
@@ -19,15 +19,18 @@ const LINE_BYTES_MAX = 6 * (KEY_BYTES_MAX + VALUE_BYTES_MAX) + 64
  * entries from `push` until `finish` has verified the whole file.
  */
 export class SnapshotReader {
-  /** The beginning of a line. */
+  /** The pieces of the current, incomplete line. */
   #parts: Buffer[] = []
   #partsBytes = 0
-  /** The last whole line: the checksum, unless another one follows. */
+  /** The last complete line. It is the checksum trailer unless another line follows. */
   #last: Buffer | undefined
   #checksum = 0
   #head: Record<string, unknown> | undefined
   readonly #keys = new Set<string>()
-  /** An error in the content. The checksum is checked first, because a wrong checksum would explain it. */
+  /**
+   * The first error in the content. It is reported only after the checksum is verified, because corruption would
+   * explain it.
+   */
   #fault: unknown
 
   /**
@@ -63,7 +66,7 @@ export class SnapshotReader {
     return { cluster: String(cluster), release: String(release), created: String(created) }
   }
 
-  /** All keys so far. */
+  /** The keys that have been read so far. */
   get keys(): ReadonlySet<string> {
     return this.#keys
   }

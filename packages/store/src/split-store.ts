@@ -8,7 +8,7 @@ export interface SplitStoreOptions {
   readonly shared: SharedStore
   /** Keys below these prefixes are in the shared store. The cluster's own entries there are hidden but kept. */
   readonly sharedPrefixes: readonly Key[]
-  /** Tells the sessions of this cluster from those of other clusters. */
+  /** Distinguishes this cluster's write sessions from those of other clusters. */
   readonly clusterId: string
 }
 

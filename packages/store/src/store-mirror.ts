@@ -14,7 +14,7 @@ export interface StoreMirrorOptions<T> {
   readonly prefix: Key
   /** Parses a stored value. If it throws, the entry is logged and ignored. */
   readonly parse: (text: string, version: Version) => T
-  /** Called after each change, in order; not for entries that could not be read. */
+  /** Called after each change, in order. It is not called for entries that cannot be parsed. */
   readonly onChange?: (name: string, before: T | undefined, after: T | undefined) => void
   /** Called when the mirror is complete up to `version`: after each listing, and after each later change. */
   readonly onProgress?: (version: Version) => void
@@ -32,8 +32,8 @@ interface Mirrored<T> {
  * An in-memory cache of the parsed entries below one prefix, a few milliseconds behind the store. It is empty until
  * `ready` resolves, and keeps its data while the store is unavailable.
  *
- * Higher versions win. If a new watch contradicts the cache, either its node lags or the store was restored and
- * restarted from a lower version. A linearizable list then decides.
+ * Higher versions win. If a new watch contradicts the cache, either the serving node lags or the store was restored to
+ * a lower version. A linearizable list then resolves the conflict.
  */
 export class StoreMirror<T> {
   readonly #options: StoreMirrorOptions<T>
@@ -57,7 +57,7 @@ export class StoreMirror<T> {
     })
   }
 
-  /** Begins to follow the store. The returned promise ends with `stop`. */
+  /** Starts to watch the store. The promise resolves after `stop`. */
   async run(): Promise<void> {
     let retryMs = RETRY_MS_FIRST
     while (!this.#stopped.signal.aborted) {
@@ -162,7 +162,7 @@ export class StoreMirror<T> {
     }
   }
 
-  /** Entries that are missing from a fresh listing have been deleted. */
+  /** Removes the entries that are missing from a fresh listing, because they have been deleted. */
   #forgetUnseen(seen: ReadonlySet<string>, version: Version): void {
     for (const [name, entry] of this.#entries)
       if (!seen.has(name) && entry.version <= version) this.#set(name, undefined, version)

@@ -7,19 +7,22 @@ import { createWatchHub, type WatchLimits } from './watch-hub.ts'
 export type StateChange = Exclude<Change, { readonly kind: 'synced' }>
 
 /**
- * The content of a store in memory: entries in order, the version of the last write, and the watchers. Holds only what
- * is durable: implementations apply a write after it is safe, and before they acknowledge it.
+ * The in-memory content of a store: its sorted entries, its current version and its watchers. It holds only durable
+ * data. Implementations apply a write after it is durable, and before they acknowledge it.
  */
 export interface StoreState {
   version(): Version
   size(): number
   get(key: Key): Versioned | undefined
   list(prefix: Key): readonly Versioned[]
-  /** @throws {AssertionFailed} unless the version is higher than all before */
+  /** @throws {AssertionFailed} unless the version is higher than all earlier ones */
   apply(change: StateChange): void
   /** Replaces all entries. Watches end with `WTR_WATCH_LAGGED`, because they have missed changes. */
   replace(entries: Iterable<Versioned>, version: Version): void
-  /** Ends quietly with `signal` or `endWatches`, and with `WTR_WATCH_LAGGED` when read too slowly. */
+  /**
+   * Watches a prefix. The watch ends normally on `signal` or `endWatches`, and with `WTR_WATCH_LAGGED` if read too
+   * slowly.
+   */
   watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change>
   endWatches(): void
 }
@@ -31,7 +34,7 @@ export interface StoreStateOptions {
   readonly version?: Version
 }
 
-/** Begins with `entries` as of `version`. */
+/** Creates a state that holds `entries` at `version`. */
 export function createStoreState(options: StoreStateOptions = {}): StoreState {
   const entryByKey = new Map<Key, Versioned>()
   for (const entry of options.entries ?? []) entryByKey.set(entry.key, entry)
@@ -78,7 +81,7 @@ export function createStoreState(options: StoreStateOptions = {}): StoreState {
   }
 }
 
-/** The first index whose key is not before `key`. */
+/** Returns the first index whose key is not less than `key`. */
 function lowerBound(sortedKeys: readonly Key[], key: Key): number {
   let low = 0
   let high = sortedKeys.length

@@ -15,14 +15,14 @@ export interface WatchOrder {
   present(): { readonly entries: readonly Versioned[]; readonly version: Version }
 }
 
-/** Hands changes to watchers, each through a bounded queue of its own. */
+/** Distributes changes to watchers, each through its own bounded queue. */
 export interface WatchHub {
   publish(change: Exclude<Change, { readonly kind: 'synced' }>): void
-  /** The current entries are read when the first element is requested. */
+  /** Starts a watch. The current entries are read when the first element is requested. */
   watch(order: WatchOrder): AsyncIterable<Change>
   /** Ends all current watches with `WTR_WATCH_LAGGED`, because the whole content was replaced. */
   restart(why: string): void
-  /** Ends all watches, now and in future. */
+  /** Ends all current watches. Later ones end immediately. */
   end(): void
 }
 
@@ -68,9 +68,9 @@ export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
 
 interface Watcher {
   offer(change: Change): void
-  /** The next change; undefined when the watch is over. Throws when changes had to be dropped. */
+  /** Returns the next change, or undefined if the watch has ended. Throws if changes were dropped. */
   take(): Promise<Change | undefined>
-  /** Throws when changes had to be dropped. */
+  /** Whether the watch has ended. Throws if changes were dropped. */
   isOver(): boolean
   /** Ends the watch because it has missed changes. `why` gives the reason. */
   restart(why: string): void

@@ -15,7 +15,7 @@ import { dirname } from 'node:path'
 export interface ReplaceOptions {
   /** The permissions of the new file, regardless of the umask. */
   readonly mode: number
-  /** Waits for the disk, so that the new content survives a power loss. */
+  /** Whether to fsync, so that the new content survives a power loss. */
   readonly isDurable: boolean
 }
 
@@ -40,7 +40,8 @@ export class FileReplacement implements Disposable {
   constructor(path: string, options: ReplaceOptions) {
     this.#path = path
     this.#options = options
-    // Several processes may replace the same file. An earlier process with this id may have left its temporary file.
+    // Include the pid, because several processes may replace the same file. Remove any leftover of an earlier process
+    // with this pid.
     this.#temporary = `${path}.${process.pid}.tmp`
     rmSync(this.#temporary, { force: true })
     this.#descriptor = openSync(this.#temporary, 'wx', options.mode)
@@ -55,7 +56,8 @@ export class FileReplacement implements Disposable {
     const { mode, isDurable } = this.#options
     fchmodSync(this.#descriptor, mode)
     if (isDurable) fsyncSync(this.#descriptor)
-    // Freeing the old file may wait for the disk. Linux frees it with its last descriptor, which the thread pool closes.
+    // Keep the old file open across the rename, and close it in the thread pool. Linux frees a file when its last
+    // descriptor closes, and that can block on the disk.
     const old = openIfPresent(this.#path)
     try {
       renameSync(this.#temporary, this.#path)
@@ -80,7 +82,7 @@ function openIfPresent(path: string): number | undefined {
   }
 }
 
-/** A rename is durable only when its directory has been synced. */
+/** Syncs a directory, which makes a rename in it durable. */
 function syncDirectory(path: string): void {
   const directory = openSync(path, 'r')
   try {

@@ -1,6 +1,6 @@
 import type { Address } from '../index.ts'
 
-/** `host:port`, IPv6 in brackets. */
+/** Formats an address as `host:port`, with IPv6 hosts in brackets. */
 export function formatAddress(host: string, port: number): Address {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

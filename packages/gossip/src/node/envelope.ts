@@ -21,7 +21,7 @@ export const ENVELOPE_BYTES: number = BODY_AT + MAC_BYTES
  * IPv6 and the MTU of some VPNs.
  */
 export const SENT_BYTES_MAX = 1_232
-/** Earlier releases send packets of up to this size. */
+/** The largest packet that is accepted. Earlier releases send packets of up to this size. */
 const TAKEN_BYTES_MAX = 1_400
 /** The maximum difference between a packet's timestamp and the receiver's clock, in either direction. */
 const AGE_MS_MAX = 60_000
@@ -31,7 +31,7 @@ const NONCES_MAX = 65_536
 /** Why a packet was dropped. */
 export type Refusal = 'size' | 'rate' | 'version' | 'key' | 'proof' | 'time' | 'replay' | 'malformed'
 
-/** Seals and opens packets. */
+/** Signs outgoing packets, and verifies incoming ones. */
 export class Envelope {
   readonly #keys: ReadonlyMap<string, ClusterKey>
   readonly #newest: ClusterKey
@@ -42,7 +42,7 @@ export class Envelope {
   /** The latest packet timestamp in each set of nonces. */
   #latestMs = 0
   #latestBeforeMs = 0
-  /** Packets up to this time may have been seen and then forgotten. */
+  /** Packets with a timestamp up to this time are rejected, because their nonces may have been evicted. */
   #floorMs = 0
   readonly #noncesMax: number
 
@@ -53,7 +53,7 @@ export class Envelope {
     this.#keys = new Map(keys.map(key => [key.name, key]))
     this.#clocks = clocks
     this.#setClock = new SetClock(clocks)
-    // An earlier process may have received older packets, so they could be replays.
+    // Reject packets from before the start, because they could be replays of packets that an earlier process received.
     this.#floorMs = clocks.wallMs() - 1
   }
 
@@ -86,7 +86,8 @@ export class Envelope {
   }
 
   /**
-   * Packets carry wall-clock time, the only time that hosts share. If that clock is set, the stored times are adjusted.
+   * Shifts the stored timestamps when the wall clock jumps. Packets carry wall-clock time, the only clock that hosts
+   * share.
    */
   #followWallClock(): void {
     const jumpMs = this.#setClock.takeJumpMs()
@@ -97,8 +98,8 @@ export class Envelope {
   }
 
   /**
-   * Detects replays. Nonces are kept in two sets. When the newer is full the older is dropped, and packets as old as
-   * its packets are refused.
+   * Detects replays. Nonces are kept in two sets. When the newer set is full, the older one is dropped, and packets
+   * from its time range are rejected.
    */
   #isFirst(nonce: string, sentAtMs: number): boolean {
     if (this.#seen.has(nonce) || this.#seenBefore.has(nonce)) return false

@@ -1,6 +1,6 @@
 const HEAD_BYTES = 4
 
-/** Longer frames end the connection. Two full rows fit, in any alphabet. */
+/** The maximum frame size. Longer frames close the connection. Two full rows fit, even with multi-byte characters. */
 export const FRAME_BYTES_MAX = 4_194_304
 
 /** Encodes a frame as `[length u32][UTF-8 text]`. TLS provides ordering and integrity. */
@@ -12,7 +12,7 @@ export function encodeFrame(text: string): Buffer {
   return frame
 }
 
-/** Cuts a stream of bytes into frames. */
+/** Splits a byte stream into frames. */
 export class FrameReader {
   #parts: Buffer[] = []
   #bytes = 0

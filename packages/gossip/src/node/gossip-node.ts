@@ -28,13 +28,13 @@ import { StreamServer, type Traffic } from './stream-server.ts'
 /** The identity, address and seeds of a member. */
 export interface GossipNodeOptions {
   readonly id: MemberId
-  /** Packets and streams share the port; 0 lets the system choose. */
+  /** The address to bind. UDP and TCP use the same port. With port 0 the system chooses one. */
   readonly bind: { readonly host: string; readonly port: number }
-  /** The host that others reach this one by, when it is not `bind.host`. */
+  /** The host that other members connect to. Defaults to `bind.host`. */
   readonly advertisedHost?: string
-  /** The secrets that all members share. The first seals packets, and any of them opens packets. */
+  /** The secrets that all members share. The first signs outgoing packets, and any of them may verify incoming ones. */
   readonly secrets: readonly [string, ...string[]]
-  /** Members of differently named clusters ignore each other, even with one secret. */
+  /** The cluster's name. Members of different clusters ignore each other, even if they share a secret. */
   readonly cluster: string
   readonly seeds?: readonly Address[]
   readonly settings?: Partial<GossipSettings>
@@ -71,14 +71,14 @@ export interface GossipNodeStatus extends GossipStatus {
 const PACKETS_PER_SECOND_MAX = 2_000
 /** The number of attempts to find a port that is free for both UDP and TCP. */
 const PORT_TRIES = 20
-/** A name clash or the like is logged at most once in this time. */
+/** The minimum interval between two warnings about a member name conflict. */
 const COMPLAINT_GAP_MS = 60_000
 const TIMER_MS_MAX = 60_000
 /** The number of samples kept for `loopDelayP99Ms`. An idle member takes about four per second. */
 const DELAYS_KEPT = 128
 const P99 = 0.99
 
-/** A gossip member with sockets and clocks: `Gossip` on UDP for packets and TLS with a shared key for streams. */
+/** Runs a `Gossip` member on real sockets and clocks. Packets use UDP, and streams use TLS with a pre-shared key. */
 export class GossipNode implements AsyncDisposable {
   readonly id: MemberId
   readonly address: Address
@@ -286,7 +286,7 @@ export class GossipNode implements AsyncDisposable {
 
   #tick(): void {
     const nowMs = performance.now()
-    // A timer of our own that fires late is the event loop's delay, measured without another timer.
+    // Measure the event loop's delay by how late this timer fired, which needs no extra timer.
     this.#loopDelayMs = Math.max(0, nowMs - this.#dueAtMs)
     this.#gossip.noteLoopDelay(this.#loopDelayMs)
     this.#delaysMs[this.#delaysCount++ % DELAYS_KEPT] = this.#loopDelayMs
@@ -338,7 +338,10 @@ export class GossipNode implements AsyncDisposable {
     }
   }
 
-  /** Closes the stream to a member. If it returns, the old connection is dead, and TCP may take a minute to notice. */
+  /**
+   * Closes the stream to a member that is gone. If the member returns, the old connection is dead, and TCP could take a
+   * minute to notice.
+   */
   #endStream(id: MemberId): void {
     const member = this.#gossip.members().find(other => other.id === id)
     if (member !== undefined) this.#clients.end(member.address)
@@ -353,7 +356,7 @@ export class GossipNode implements AsyncDisposable {
   }
 }
 
-/** Probes detect unreachable members. A successful send proves little. */
+/** Ignores a send error, because the probes detect unreachable members anyway. */
 function ignoreFailure(): void {}
 
 async function bindBoth(bind: GossipNodeOptions['bind'], server: StreamServer): Promise<Socket> {

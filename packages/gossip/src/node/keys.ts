@@ -8,7 +8,7 @@ export interface ClusterKey {
   readonly streams: Buffer
 }
 
-/** Shorter secrets can be guessed. */
+/** The minimum length of a secret. Shorter secrets can be guessed. */
 export const SECRET_BYTES_MIN = 16
 const KEY_BYTES = 32
 const NAME_BYTES = 4

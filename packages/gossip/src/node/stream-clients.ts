@@ -6,7 +6,7 @@ import type { ClusterKey } from './keys.ts'
 import { type AnswerFrame, BUFFERED_BYTES_MAX, PSK_CIPHERS, serveFrames, type Traffic } from './stream-server.ts'
 
 const CONNECT_MS_MAX = 2_000
-/** An unreachable peer is not retried at once. */
+/** The delay before reconnecting to an unreachable peer. */
 const RETRY_AFTER_MS = 500
 /** The limit on open streams. Beyond it, a message that needs a new stream fails. */
 const STREAMS_MAX = 1_024
@@ -77,7 +77,7 @@ export class StreamClients {
       minVersion: 'TLSv1.2',
       maxVersion: 'TLSv1.2',
       pskCallback: () => ({ psk: streams, identity: name }),
-      // The key itself is the proof; there are no certificates.
+      // The pre-shared key authenticates the server, so there is no certificate to check.
       checkServerIdentity: () => undefined,
     })
     this.#sockets.set(address, socket)

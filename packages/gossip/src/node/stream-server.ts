@@ -23,7 +23,7 @@ export interface Traffic {
 /** Returns the replies to a frame. Throws if the frame is malformed. */
 export type AnswerFrame = (text: string) => readonly string[]
 
-/** Takes streams from peers that know the cluster secret. */
+/** Accepts TLS streams from peers that know the cluster secret. */
 export class StreamServer {
   readonly raw: Server
   readonly #sockets = new Set<Socket>()

@@ -30,7 +30,7 @@ export class RowMap {
   readonly #rules: Rules
   readonly #own: Row
   readonly #rows = new Map<MemberId, Row>()
-  /** How often our own row had to start over because a peer knew a later one. */
+  /** How often this member's row moved to a new generation because a peer had a later version of it. */
   ownRestarts = 0
 
   constructor(options: RowMapOptions) {
@@ -44,7 +44,7 @@ export class RowMap {
     return this.#own.position
   }
 
-  /** Writes an entry of the own row. The same value again, without a lifetime, is no change. */
+  /** Writes an entry of this member's row. Writing the same value again without a TTL changes nothing. */
   set(key: string, value: string, when: { readonly nowMs: number; readonly ttlMs?: number }): WriteOutcome {
     const { limits } = this.#options
     if (key.length > limits.keyBytesMax) return 'key-too-long'
@@ -101,8 +101,8 @@ export class RowMap {
   }
 
   /**
-   * R3: a peer has a later row of ours, from an earlier process. Ours continues above it by a random step, so that two
-   * processes do not end up with the same generation.
+   * R3: handles a peer that has a later version of our row, written by an earlier process. Our generation jumps above
+   * it by a random step, so that two processes do not pick the same generation.
    */
   noteOwn(position: RowPosition | undefined): boolean {
     if (position === undefined || !this.#rules.isLater(position, this.#own.position)) return false

@@ -7,7 +7,7 @@ import { deltaBytes } from './row.ts'
 import type { RowMap } from './row-map.ts'
 import type { Digest, RowDelta, RowPosition } from './row-types.ts'
 
-/** One message carries rows up to about this size; the next one carries the rest. */
+/** The target size of a row message. Further rows go into the next message. */
 const MESSAGE_BYTES_WANTED = 262_144
 const ROW_OVERHEAD_BYTES = 128
 /** The limit on tracked unknown members, whose rows may arrive first when many members join at once. */
@@ -34,7 +34,7 @@ export class RowSpreader {
       readonly self: MemberId
       readonly settings: GossipSettings
       readonly random: Prng
-      /** Another member's row changed. */
+      /** Called when another member's row has changed. */
       readonly onRow: (id: MemberId) => void
     },
     rows: RowMap,
@@ -60,7 +60,7 @@ export class RowSpreader {
     for (const { id, address } of targets) {
       for (const message of this.#messagesFor(id, owners, nowMs)) effects.push({ kind: 'stream', to: address, message })
     }
-    // A large group continues until a round finds no peer that is behind. The full exchange covers the rest.
+    // In a large group, keep sending until a round finds no peer that is behind. The full exchange repairs the rest.
     this.isDirty = !isMesh && effects.length > 0
     return effects
   }
@@ -104,13 +104,13 @@ export class RowSpreader {
     return wanted.size === 0 ? [] : [{ kind: 'want', from: this.#self, digest: wanted }]
   }
 
-  /** D8: asks for a row that was refused when its owner was not known. */
+  /** D8: returns a request for a row that was rejected earlier because its owner was still unknown. */
   wantRefused(owner: MemberId): StreamMessage | undefined {
     if (!this.#strangers.delete(owner)) return undefined
     return { kind: 'want', from: this.#self, digest: new Map([[owner, { generation: 0, version: 0 }]]) }
   }
 
-  /** Messages to this peer may have been lost. It gets everything again with the next change. */
+  /** Forgets which rows a peer has, because messages to it may have been lost. The next change resends everything. */
   forget(peer: MemberId): void {
     this.#knownBy.delete(peer)
   }

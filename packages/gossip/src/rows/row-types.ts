@@ -9,7 +9,7 @@ export interface WireEntry {
   readonly ttlMs: number | undefined
 }
 
-/** One value of a row as it is read. */
+/** A row entry as returned to callers. */
 export interface RowEntry {
   readonly key: string
   readonly value: string

@@ -13,12 +13,12 @@ interface Entry {
 /** The bytes counted for an entry in addition to its key and value. */
 const ENTRY_OVERHEAD_BYTES = 24
 
-/** One row as this process knows it: always exactly what its owner wrote up to `version`. */
+/** The local replica of one member's row. It always equals what the owner had written at `version`. */
 export class Row {
   readonly owner: MemberId
   generation: number
   version = 0
-  /** Versions up to this one cannot be distinguished, because their deletions have been forgotten. */
+  /** Deltas cannot start below this version, because earlier tombstones have been purged. */
   #floor = 0
   #entries = new Map<string, Entry>()
   #bytes = 0
@@ -58,7 +58,7 @@ export class Row {
     return entry === undefined || entry.expiresAtMs <= nowMs ? undefined : entry.value
   }
 
-  /** Whether a member may still read a value, if only because a clock is behind. */
+  /** Whether the key has a value, even an expired one, which a member with a slow clock may still read. */
   has(key: string): boolean {
     return this.#entries.get(key)?.value !== undefined
   }
@@ -82,7 +82,7 @@ export class Row {
     return found
   }
 
-  /** R4: the changes for a peer that has the row up to `known`. */
+  /** R4: returns the changes that a peer with position `known` lacks. */
   deltaSince(known: RowPosition | undefined, nowMs: number): RowDelta | undefined {
     const isSame = known?.generation === this.generation
     if (known !== undefined && known.generation > this.generation) return undefined
@@ -110,7 +110,7 @@ export class Row {
     for (const { key, value, version, ttlMs } of delta.entries) {
       const known = isSame ? previous.get(key) : undefined
       const heardMs = ttlMs === undefined ? Number.POSITIVE_INFINITY : nowMs + ttlMs
-      // R7: the same entry never lives longer because it was received again.
+      // R7: receiving the same entry again never extends its TTL.
       const expiresAtMs = known?.version === version ? Math.min(known.expiresAtMs, heardMs) : heardMs
       const absentSinceMs = value === undefined ? nowMs : undefined
       this.#put(key, { value, version, expiresAtMs, absentSinceMs })
@@ -119,13 +119,13 @@ export class Row {
     this.version = delta.version
   }
 
-  /** R6: the owner turns expired entries into deletions. Every member forgets old deletions. */
+  /** R6: the owner turns expired entries into tombstones, and every member purges old tombstones. */
   sweep(nowMs: number, terms: { readonly isOwn: boolean; readonly tombstoneMs: number }): void {
     for (const [key, entry] of this.#entries) {
       if (entry.value !== undefined && entry.expiresAtMs <= nowMs) {
         if (terms.isOwn) this.write(key, undefined, { nowMs })
         else this.#bytes -= entry.value.length
-        // The expiry stays, so that the entry cannot come back from a peer whose clock is behind (R7).
+        // Keep the expiry time, so that a peer with a slow clock cannot resurrect the entry (R7).
         if (!terms.isOwn) entry.value = undefined
       } else if (entry.absentSinceMs !== undefined && entry.absentSinceMs + terms.tombstoneMs <= nowMs) {
         this.#floor = Math.max(this.#floor, entry.version)

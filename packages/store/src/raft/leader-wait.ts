@@ -1,6 +1,6 @@
 import type { RaftNode } from 'raft-ts/node'
 
-/** Waits for a group to have a leader, as far as one node knows. */
+/** Waits for the leadership changes that one Raft node observes. */
 export interface LeaderWait {
   /** Resolves when leadership changes, or after `ms`. */
   change(ms: number): Promise<void>
@@ -11,7 +11,7 @@ export interface LeaderWait {
   end(): void
 }
 
-/** Listens to the node until `end`. */
+/** Subscribes to the node's leadership changes until `end` is called. */
 export function createLeaderWait<R>(node: RaftNode<R>): LeaderWait {
   const waiting = new Set<() => void>()
   const wakeAll = (): void => {

@@ -23,7 +23,7 @@ import { WriteSession } from './write-session.ts'
 const PATIENCE_MS = 3_000
 /** The timeout of one attempt. A leader that has lost its quorum does not respond. */
 const ATTEMPT_MS = 1_000
-/** The timeout for large entries, whose megabytes must reach the disks of a quorum. */
+/** The timeouts for large entries, which need longer to reach the disks of a quorum. */
 const LARGE_PATIENCE_MS = 30_000
 const LARGE_ATTEMPT_MS = 10_000
 /** The delay before a retry, unless leadership changes sooner. */
@@ -50,10 +50,10 @@ export interface RaftStoreOptions
   readonly log: Logger
 }
 
-/** The store of one member of a group, and the member itself. */
+/** One member's handle on the replicated store. It also exposes the member's Raft node. */
 export interface RaftStore extends KeyValueStore, WriteSessions {
   readonly node: RaftNode<KeyValueResult>
-  /** Puts another member's command into the log; this node must lead. */
+  /** Proposes a command that another member has forwarded. This node must be the leader. */
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   /**
    * Like `compareAndSet`, for writes that only the leader of this term may make. They are never forwarded to a later
@@ -187,7 +187,7 @@ class Member implements RaftStore {
     if (result.kind === 'written') return { kind: 'written', version: result.version }
     if (result.kind === 'conflict') return { kind: 'conflict', current: result.current }
     assert(result.kind === 'refused', `a write came to ${result.kind}`)
-    // Newer sessions have evicted this one, so the outcome of an earlier attempt may be lost too.
+    // The session was evicted, so the result of an earlier attempt may have been lost with it.
     return { kind: 'refused', mayHaveHappened: isRetried }
   }
 
@@ -229,7 +229,10 @@ class Member implements RaftStore {
     return await this.#forward(leader, command, timeoutMs)
   }
 
-  /** A leader that was cut off does not answer: as soon as another one is known, that one is asked instead. */
+  /**
+   * Forwards a command to the leader. Gives up as soon as another leader is known, because a partitioned one never
+   * responds.
+   */
   async #forward(leader: NodeId, command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome> {
     const { promise: outdated, resolve } = Promise.withResolvers<ProposeOutcome>()
     const stopListening = this.#leaders.onEach(() => {
@@ -243,12 +246,12 @@ class Member implements RaftStore {
     }
   }
 
-  /** Resolves when everything that was committed when it was called is applied here. */
+  /** Resolves when this node has applied everything that was committed at the time of the call. */
   async #barrier(patienceMs: number): Promise<void> {
     this.#checkOpen()
     const giveUpAtMs = performance.now() + patienceMs
     for (;;) {
-      // If the leader changes, the command is sent to the new leader at once.
+      // If the leader changes, abort the read and retry it with the new leader immediately.
       const isOutdated = new AbortController()
       const stopListening = this.#leaders.onChange(() => isOutdated.abort())
       try {

@@ -4,8 +4,8 @@ import { createStoreState, type StateChange, type StoreState } from '../store-st
 import type { WatchLimits } from '../watch-hub.ts'
 
 /**
- * The store's view of the replicated map. It adds to the deterministic machine the entries in the store's order, and
- * the watchers. Watchers are notified when a change is applied on this node.
+ * Extends the Raft key-value state machine with a sorted copy of the entries and with watchers. Watchers are notified
+ * when a change is applied on this node.
  */
 export class ReplicatedMap extends KeyValueStateMachine {
   readonly state: StoreState

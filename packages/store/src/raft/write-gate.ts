@@ -7,11 +7,11 @@ const WRITES_UNDER_WAY_MAX = 512
 /** Limits the writes in flight, admits them in order, and assigns their session sequence numbers. */
 export class WriteGate {
   readonly #waiting: (() => void)[] = []
-  /** In order of their numbers: a Set keeps the order of insertion. */
+  /** The sequence numbers of the writes in flight. They are in ascending order, because a Set keeps insertion order. */
   readonly #underWay = new Set<number>()
   #last = 0
 
-  /** @throws {WaiterError} `WTR_STORE_UNAVAILABLE` when too many wait already */
+  /** @throws {WaiterError} `WTR_STORE_UNAVAILABLE` if too many writes are already queued */
   async enter(): Promise<number> {
     if (this.#underWay.size >= WRITES_UNDER_WAY_MAX) {
       if (this.#waiting.length >= WRITES_QUEUED_MAX)

@@ -2,13 +2,22 @@ import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type { RedisOptions } from 'ioredis'
 
-/** A connection that owes a reply and is silent for this long is replaced. Redis answers BUSY after the same time. */
+/**
+ * A connection is replaced if a pending command gets no data for this long. Redis starts replying BUSY after the same
+ * time.
+ */
 const SILENCE_MS = 5_000
-/** Ends a command whose reply trickles in. It is enough for the largest reply on a slow network. */
+/**
+ * The total timeout of a command, even if its reply keeps trickling in. It allows for the largest reply on a slow
+ * network.
+ */
 const COMMAND_MS = 30_000
-/** A Sentinel answers from memory. If it hangs, the next one is asked. */
+/**
+ * The timeout of a Sentinel query, after which the next Sentinel is asked. It is short, because Sentinels reply from
+ * memory.
+ */
 const SENTINEL_MS = 1_000
-/** The pause before a new connection grows by the step, up to the maximum. */
+/** The reconnect delay grows by this step with each attempt, up to the maximum. */
 const RECONNECT_MS_STEP = 50
 const RECONNECT_MS_MAX = 500
 
@@ -27,16 +36,19 @@ interface Sentinels extends Credentials {
   readonly addresses: readonly RedisAddress[]
 }
 
-/** Where Redis is, and how to log in. */
+/** The address and credentials of Redis. */
 export interface RedisTarget extends Credentials {
-  /** The primary, or the Sentinels that know it. */
+  /** The address of the primary, or the Sentinels that monitor it. */
   readonly server: RedisAddress | Sentinels
   readonly database?: number
-  /** For Redis and for the Sentinels. Absent: no encryption. */
+  /** The TLS settings for Redis and the Sentinels. Without them, connections are not encrypted. */
   readonly tls?: Pick<ConnectionOptions, 'ca' | 'cert' | 'key' | 'servername'> | undefined
 }
 
-/** The client only reconnects. It neither queues nor repeats commands: the store decides that, within its deadlines. */
+/**
+ * Builds the ioredis options. The client reconnects, but neither queues nor retries commands. The store does its own
+ * retries.
+ */
 export function toClientOptions(target: RedisTarget, closed: AbortSignal): Omit<RedisOptions, 'replyMapping'> {
   // A TLS socket that is ended during a failing handshake emits two errors. The client handles only the first, and the second
   // would end the process. A socket with a signal has a permanent error listener, also on connections to Sentinels.
@@ -56,12 +68,12 @@ export function toClientOptions(target: RedisTarget, closed: AbortSignal): Omit<
     commandTimeout: COMMAND_MS,
     disconnectTimeout: 0,
     retryStrategy: reconnectDelayMs,
-    // The primary has become a replica. DNS or a Sentinel knows the new one.
+    // READONLY means that the primary has become a replica. Reconnect to find the new one through DNS or a Sentinel.
     reconnectOnError: error => error.message.startsWith('READONLY'),
   }
 }
 
-/** Names the target in messages, without credentials. */
+/** Describes the Redis server for messages, without its credentials. */
 export function describeTarget({ server }: RedisTarget): string {
   const render = ({ host, port }: RedisAddress): string => `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
   if ('host' in server) return `Redis at ${render(server)}`
@@ -70,7 +82,7 @@ export function describeTarget({ server }: RedisTarget): string {
 
 function toServerOptions({ server, tls }: RedisTarget): RedisOptions {
   if ('host' in server) {
-    // Node sends no server name by itself, and hosted services route by it.
+    // Set SNI explicitly. Node does not send it by default, and hosted Redis services route by it.
     const name = isIP(server.host) === 0 ? { servername: server.host } : {}
     return { ...server, tls: tls && { ...name, ...tls } }
   }

@@ -12,13 +12,13 @@ export class Connection {
   readonly #client: Redis
   readonly #closed = new AbortController()
   #problem = NOT_CONNECTED
-  /** The client would go on with database 0. */
+  /** Set if SELECT failed. ioredis would otherwise silently continue with database 0. */
   #hasWrongDatabase = false
 
   constructor(target: RedisTarget) {
     this.#client = new Redis(toClientOptions(target, this.#closed.signal))
     this.#client.on('error', (error: NodeJS.ErrnoException & { command?: { name: string } }) => {
-      // If all addresses of a name fail, the error has only a code.
+      // If all addresses of a host name fail, the error has a code but no message.
       this.#problem = error.message || (error.code ?? NOT_CONNECTED)
       if (error.command?.name === 'select') this.#hasWrongDatabase = true
     })
@@ -32,7 +32,7 @@ export class Connection {
   }
 
   async call(command: string, args: Argument[]): Promise<unknown> {
-    // The client gives up if it cannot even create a socket. Its `error` event has the reason.
+    // ioredis stops reconnecting if it cannot create a socket, so restart it. Its `error` event reports the reason.
     if (this.#client.status === 'end' && !this.#closed.signal.aborted) this.#client.connect().catch(() => undefined)
     if (this.#client.status !== 'ready' || this.#hasWrongDatabase) throw new RedisFailure(this.#problem)
     try {
@@ -43,7 +43,7 @@ export class Connection {
     }
   }
 
-  /** Sends the text of the script only if the server does not know it yet. */
+  /** Runs a Lua script with EVALSHA, and falls back to EVAL if the server has not cached it. */
   async evaluate(script: string, keys: readonly string[], args: readonly Argument[]): Promise<unknown> {
     const rest = [keys.length, ...keys, ...args]
     try {
@@ -54,7 +54,7 @@ export class Connection {
     }
   }
 
-  /** Looks the primary up again. Commands that are in flight fail. */
+  /** Reconnects, which resolves the primary again. Commands in flight fail. */
   reconnect(): void {
     if (this.#client.status === 'ready') this.#client.disconnect(true)
   }

@@ -4,31 +4,31 @@ import type { StateChange, StoreState } from '../store-state.ts'
 import type { ChangesPage, Head, Position, RedisData, Seen } from './redis-data.ts'
 import { RedisFailure } from './redis-failure.ts'
 
-/** The log names this many of the keys that differ in a new epoch, that Redis has lost, or that are dropped. */
+/** The maximum number of keys listed in a log message about changed, lost or dropped keys. */
 const KEYS_LOGGED_MAX = 20
-/** The ids of this many replaced stores are kept. The saved copy is at most a few replacements behind. */
+/** The number of previous store ids that are kept. The saved copy lags by only a few replacements of the Redis data. */
 const FORMER_IDS_MAX = 8
 
 type Source = Pick<RedisData, 'readChanges' | 'readEntries'>
 
-/** Which store a copy was made of, and when. */
+/** The store id and the version that a copy was taken from. */
 export interface Origin {
   readonly id: string
   readonly version: Version
 }
 
 /**
- * Keeps a copy of the whole store in memory. The copy is always a state that Redis has had.
+ * Keeps a copy of the whole Redis store in memory. The copy always equals some past or current state of Redis.
  *
- * It follows a store with another id only if that store has all its vital keys, or an operator has confirmed that store.
- * Otherwise Redis has lost data, and the copy stays as it is.
+ * If the store's id changes, the copy follows it only if it still has all keys under `vitalPrefix`, or an operator has
+ * confirmed it. Otherwise Redis has lost data, and the copy is kept unchanged.
  */
 export class LocalCopy {
   readonly #source: Source
   readonly #state: StoreState
   readonly #log: Logger
   readonly #vitalPrefix: Key
-  /** 0 until the first load, and after `offer` has replaced the entries. */
+  /** The epoch of the copy. It is 0 until the first load, and after `offer` has replaced the entries. */
   #epoch: Version = 0
   #id = ''
   #formerIds: readonly string[] = []
@@ -55,22 +55,24 @@ export class LocalCopy {
     return { id: this.#id, version: this.#state.version() }
   }
 
-  /** The last reply of Redis. */
+  /** The state of the store according to the last reply from Redis. */
   get head(): Omit<ChangesPage, 'changes'> | undefined {
     return this.#head
   }
 
-  /** How many vital entries Redis has lost. */
+  /** The number of entries under `vitalPrefix` that Redis has lost. */
   get lost(): number {
     return this.#lost
   }
 
-  /** All entries that Redis has lost. Empty unless one of them is vital. */
+  /** All entries that Redis has lost. Empty unless one of them is under `vitalPrefix`. */
   get missing(): readonly Versioned[] {
     return this.#missing
   }
 
-  /** Resolves when the copy has everything that Redis had at the call. Concurrent callers share one round. */
+  /**
+   * Resolves when the copy has everything that Redis had at the time of the call. Concurrent callers share one update.
+   */
   catchUp(): Promise<void> {
     this.#next ??= this.#enqueue(() => {
       this.#next = undefined
@@ -79,14 +81,14 @@ export class LocalCopy {
     return this.#next
   }
 
-  /** Whether this copy is the saved one or has developed from it. */
+  /** Whether this copy equals the saved copy or is a later state of it. */
   descendsFrom(saved: Origin): boolean {
     return saved.version <= this.#state.version() && (saved.id === this.#id || this.#formerIds.includes(saved.id))
   }
 
-  /** Takes a saved copy in place of this one, if it is newer than Redis or shows that Redis has lost data. */
+  /** Replaces this copy with a saved one, if that is newer than Redis or shows that Redis has lost data. */
   offer(saved: Origin, values: ReadonlyMap<Key, string>): Promise<void> {
-    // A failure shows again in the next call of `catchUp`.
+    // Errors are ignored here, because the next `catchUp` reports them.
     const tryUpdate = (): Promise<boolean> =>
       this.#update().then(
         () => true,
@@ -104,7 +106,8 @@ export class LocalCopy {
         this.#logDropped(missing)
         return this.#noteFormer(saved.id)
       }
-      // The saved entries lack their own versions. Epoch 0 makes Redis begin a new epoch, which gives all entries new ones.
+      // Saved entries have no versions of their own. Epoch 0 makes Redis start a new epoch, which assigns new versions
+      // to all entries.
       this.#epoch = 0
       this.#id = saved.id
       this.#missingAt = ''
@@ -131,7 +134,7 @@ export class LocalCopy {
     else if (stateOf(head) !== this.#missingAt) await this.#reload()
   }
 
-  /** All changes from a position until now. They are undefined if the stream does not have them any more. */
+  /** Reads all changes since a position. `changes` is undefined if they have been trimmed from the stream. */
   async #readChanges(from: Position): Promise<{ changes?: readonly StateChange[]; head: ChangesPage }> {
     const changes: StateChange[] = []
     let count: number | undefined
@@ -142,13 +145,16 @@ export class LocalCopy {
       if (head.epoch !== from.epoch || head.version < from.version) return { head }
       count ??= head.version - from.version
       changes.push(...page)
-      // A later page may end within a write of several keys. The version of the first page does not.
+      // Stop at the version that the first page reported, because a later page may end in the middle of a multi-key
+      // write.
       if (changes.length >= count) return { changes: changes.slice(0, count), head }
       if (page.length === 0) return { head }
     }
   }
 
-  /** Others may write during the scan. Replaying their changes makes the result the state of one moment. */
+  /**
+   * Reloads all entries. Writes that happen during the scan are replayed afterwards, which makes the result consistent.
+   */
   async #reload(): Promise<void> {
     const entries = new Map<Key, Versioned>()
     const first = await this.#source.readEntries(this.seen)
@@ -169,7 +175,8 @@ export class LocalCopy {
     if (!head.isConfirmed && missing.some(({ key }) => this.#isVital(key)))
       return this.#noteLoss(missing, stateOf({ ...head, version }))
     this.#logDropped(missing.map(({ key }) => key))
-    // Routers would ignore the lower versions of a Redis that is behind. The copy goes back when an epoch begins.
+    // Keep the copy while Redis is behind it, because routers would ignore lower versions. It is replaced in the next
+    // epoch.
     if (!head.isBehind) {
       if (isSameStore && this.#epoch !== 0 && this.#epoch !== first.epoch) this.#logNewEpoch(entries)
       this.#epoch = first.epoch

@@ -5,17 +5,22 @@ import type { RedisTarget } from './client-options.ts'
 import { Connection } from './connection.ts'
 import { CONFIRM, READ_CHANGES, READ_ENTRIES, WRITE } from './scripts.ts'
 
-/** A wait for changes ends after this time, so that a lost server or a new epoch is noticed without any write. */
+/**
+ * The timeout of a blocking read. It ensures that a lost server or a new epoch is noticed even if nothing is written.
+ */
 const BLOCK_MS = 1_000
 
-/** A moment in the history of the store. */
+/** A position in the store's history. */
 export interface Position {
-  /** The version at which the epoch began. Within an epoch Redis has lost nothing. */
+  /**
+   * The version at which the current epoch began. A restart or failover starts a new epoch; no write is lost within
+   * one.
+   */
   readonly epoch: Version
   readonly version: Version
 }
 
-/** What the caller has seen. The scripts compare it with what Redis has. */
+/** The position of the caller's copy. The Lua scripts compare it with the state in Redis. */
 export interface Seen extends Position {
   /** The id of the store that the caller's entries came from. Empty if it has none. */
   readonly id: string
@@ -23,11 +28,11 @@ export interface Seen extends Position {
 
 /** The state of the store in Redis. */
 export interface Head extends Position {
-  /** Empty until the first write. */
+  /** The store's id. It is empty until the first write. */
   readonly id: string
-  /** An operator has restored this store, or has accepted what it lacks. */
+  /** Whether an operator has restored this store or accepted its data loss. */
   readonly isConfirmed: boolean
-  /** Redis has an older state than the caller, and has not begun a new epoch. */
+  /** Whether Redis has an older state than the caller, and has not yet started a new epoch. */
   readonly isBehind: boolean
 }
 
@@ -39,7 +44,7 @@ export interface ChangesPage extends Head {
 
 export interface EntriesPage extends Head {
   readonly entries: readonly Versioned[]
-  /** Undefined on the last page. */
+  /** The cursor of the next page. Undefined on the last page. */
   readonly cursor: string | undefined
 }
 
@@ -47,10 +52,10 @@ type HeadReply = [epoch: string, version: string, id: string, isConfirmed: numbe
 type Reply<Content> = [head: HeadReply, content: Content, refusal?: string]
 type WriteReply = ['written', version: string] | ['conflict', epoch: string, key: Key, field: string | null]
 
-/** The keys of one store in Redis: calls the scripts, and decodes their replies. Each call is one attempt. */
+/** Accesses one store in Redis by calling the Lua scripts and decoding their replies. It does not retry. */
 export class RedisData {
   readonly #commands: Connection
-  /** A blocking read occupies its connection. */
+  /** A separate connection for blocking reads, which would otherwise delay other commands. */
   readonly #blocking: Connection
   readonly #prefix: string
   readonly #stream: string
@@ -58,7 +63,7 @@ export class RedisData {
   constructor(target: RedisTarget, keyPrefix: string) {
     this.#commands = new Connection(target)
     this.#blocking = new Connection(target)
-    // The hash tag keeps all keys in one slot, which sharded servers require of a script.
+    // The hash tag keeps all keys in one hash slot, which sharded servers require for the keys of a script.
     this.#prefix = `${keyPrefix}:{store}:`
     this.#stream = `${this.#prefix}changes`
   }
@@ -81,12 +86,15 @@ export class RedisData {
     return { ...toHead(head), entries, cursor: next === '0' ? undefined : next }
   }
 
-  /** A repetition with the same name and content changes nothing, and has the outcome of the first attempt. */
+  /**
+   * Writes idempotently. A retry with the same name and content changes nothing and returns the first attempt's
+   * outcome.
+   */
   async write(seen: Seen, writes: readonly Write[], name: string): Promise<Outcome> {
     const args = writes.flatMap(({ key, expected, value }) =>
       value === undefined ? [key, expected, 'delete', ''] : [key, expected, 'put', value],
     )
-    // The content counts too: a cluster whose data directory was restored uses its names again.
+    // Hash the content too, because a cluster that was restored from a backup reuses its write names.
     const receipt = `${this.#prefix}receipt:${hash('sha256', JSON.stringify([name, args]), 'base64url')}`
     const reply = await this.#run<WriteReply>(WRITE, seen, args, [receipt])
     if (reply[0] === 'written') return { kind: 'written', version: Number(reply[1]) }
@@ -94,7 +102,7 @@ export class RedisData {
     return { kind: 'conflict', current: field === null ? undefined : toEntry(key, field, epoch) }
   }
 
-  /** Makes all clusters follow the store with this id. Returns false if Redis has another one by now. */
+  /** Marks the store with this id as confirmed, so that all clusters follow it. Returns false if the id has changed. */
   async confirm(seen: Seen, id: string): Promise<boolean> {
     return (await this.#run<number>(CONFIRM, seen, [id])) === 1
   }

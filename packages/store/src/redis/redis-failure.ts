@@ -1,7 +1,7 @@
 import { describeNewerFormat } from '@waiter/base'
 import { REDIS_FORMAT } from './scripts.ts'
 
-/** Replies that do not change until an operator acts, and what to do. */
+/** The error replies that persist until an operator acts, each with advice. */
 const ADVICE: readonly (readonly [reply: RegExp, advice: string])[] = [
   [/\b(?:WRONGPASS|NOAUTH)\b/, 'Check the user name and the password'],
   [/\bNOPERM\b|user executing the script|ACL failure/, 'Give the user the permissions in docs/redis.md'],
@@ -13,7 +13,10 @@ const ADVICE: readonly (readonly [reply: RegExp, advice: string])[] = [
   [/certificate/, 'Check the TLS settings'],
 ]
 
-/** Why a command failed. It has no `cause`, because errors of the client carry arguments: passwords and values. */
+/**
+ * The error of a Redis command. It has no `cause`, because ioredis errors include arguments such as passwords and
+ * values.
+ */
 export class RedisFailure extends Error {
   /** Whether an operator must act, so that retrying does not help. */
   readonly needsOperator: boolean

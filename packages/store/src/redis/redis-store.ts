@@ -24,11 +24,11 @@ import { RedisFailure } from './redis-failure.ts'
 import { retryUntil } from './retry-until.ts'
 import { SavedCopy, type SavedCopyOptions } from './saved-copy.ts'
 
-/** A call waits this long for Redis: enough to reconnect, and less than a router waits for a control node. */
+/** The timeout of a call. It allows for a reconnect, and is shorter than a router's timeout for a control node. */
 export const TIMEOUT_MS = 3_000
-/** For the first load, while Redis may be starting too, and for writes of several megabytes. */
+/** The timeout for the first load, when Redis may still be starting, and for writes of several megabytes. */
 export const LONG_TIMEOUT_MS = 30_000
-/** The pause after a failed attempt to follow the changes. */
+/** The delay after a failed attempt to read the change stream. */
 const FOLLOW_RETRY_MS = 200
 /** While the server is a replica, DNS or the Sentinels are asked for the primary this often. */
 const FIND_PRIMARY_MS = 5_000
@@ -46,7 +46,7 @@ export interface RedisStoreOptions {
 }
 
 export interface RedisStore extends SharedStore {
-  /** As of the last contact with Redis. */
+  /** The health as of the last contact with Redis. */
   readonly health: SharedHealth
   /** Keeps a copy in the cluster's own store. Later calls wait until that copy has been compared with Redis. */
   keepCopy(options: SavedCopyOptions): void
@@ -78,7 +78,10 @@ class Store implements RedisStore {
   readonly #copy: LocalCopy
   readonly #gate = new WriteGate()
   readonly #closed = new AbortController()
-  /** Set while Redis has failed for longer than a call would wait. Calls then fail at once, and do not pile up. */
+  /**
+   * Set while Redis has been failing for longer than the call timeout. Calls then fail immediately instead of piling
+   * up.
+   */
   #outage: RedisFailure | undefined
   #saved: SavedCopy | undefined
   #wasWritable = true
@@ -128,14 +131,14 @@ class Store implements RedisStore {
     return how === 'confirm' ? 0 : lost
   }
 
-  /** One attempt. Each step can be repeated, and the loss ends only with the last one. */
+  /** Makes one attempt to recover from a data loss. Each step is idempotent, and only the last one clears the loss. */
   async #recover(how: Recovery): Promise<void> {
     const copy = this.#copy
     await copy.catchUp()
     if (how === 'confirm' ? copy.lost > 0 : copy.lost === 0) return
     const { id = '', refusal } = copy.head ?? {}
     if (refusal !== undefined) throw unavailable(new RedisFailure(refusal))
-    // Without an id, the scripts accept whichever store Redis has.
+    // An empty id disables the scripts' check that Redis still has the same store.
     const seen = { ...copy.seen, id: '' }
     if (how === 'write-back') {
       const writes = copy.missing.map(({ key, value }) => ({ key, value, expected: 0 }))
@@ -173,7 +176,8 @@ class Store implements RedisStore {
     try {
       this.#checkAvailable()
       const outcome = await retryUntil(deadlineMs, this.#closed.signal, () => this.#write(writes, name))
-      // Watchers learn of the write before the writer does. If that fails, the outcome still holds.
+      // Update the local copy first, so that watchers see the write before it is acknowledged. A failure does not
+      // change the outcome.
       await this.#catchUp(deadlineMs).catch(() => undefined)
       return outcome
     } catch (error) {
@@ -183,7 +187,10 @@ class Store implements RedisStore {
     }
   }
 
-  /** One attempt. Redis refuses it if it has another store than the copy, so no write can hide a loss. */
+  /**
+   * Makes one attempt to write. Redis rejects it if its store id differs from the copy's, so no write can hide a data
+   * loss.
+   */
   async #write(writes: readonly Write[], name: string): Promise<Outcome> {
     if (this.#copy.lost > 0) await this.#copy.catchUp()
     if (this.#copy.lost > 0) throw tokensLost()
@@ -217,10 +224,14 @@ class Store implements RedisStore {
     this.#saved?.review()
   }
 
-  /** Copies the writes of others until the store is closed, and notices when an outage begins and ends. */
+  /**
+   * Applies other writers' changes to the local copy until the store is closed, and detects the start and end of
+   * outages.
+   */
   async #follow(): Promise<void> {
     while (!this.#closed.signal.aborted) {
-      // The loop polls if only this connection fails, or if the stream does not continue the copy.
+      // Block until the next change. Poll instead if the blocking connection fails, or if Redis is down, behind or has
+      // lost data.
       if (this.#outage === undefined && this.#copy.lost === 0 && this.#copy.head?.isBehind === false)
         await this.#data.waitForChange(this.#state.version()).catch(() => pause(FOLLOW_RETRY_MS))
       else await pause(FOLLOW_RETRY_MS)

@@ -1,14 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { RedisFailure } from './redis-failure.ts'
 
-/** Attempts without a connection cost nothing, so they can be frequent. */
+/** The delay between attempts. It is short, because an attempt without a connection fails at no cost. */
 const RETRY_MS = 50
 
 /**
  * Repeats an attempt until it succeeds. No attempt begins after the deadline, but one that was sent may still take effect.
  *
  * @param deadlineMs on the clock of `performance.now()`
- * @throws {RedisFailure} the last one, when the time is over, the signal aborts, or only an operator can help
+ * @throws {RedisFailure} the last failure, if the deadline passes, the signal aborts, or an operator must act
  */
 export async function retryUntil<T>(deadlineMs: number, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
   for (;;) {

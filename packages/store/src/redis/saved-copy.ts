@@ -8,9 +8,12 @@ import type { LocalCopy, Origin } from './local-copy.ts'
 
 const PREFIX = 'redis-copy/'
 const ENTRIES = 'entries/'
-/** Every write ends with a compare-and-set of the head, so that two nodes cannot mix their copies. */
+/**
+ * The key of the copy's metadata. Every write includes a compare-and-set on it, so that two nodes cannot mix their
+ * copies.
+ */
 const HEAD = 'head'
-/** The pause after a save. Changes that come faster share one write. */
+/** The minimum interval between saves. Changes within it are batched into one write. */
 const SAVE_GAP_MS = 20
 /** Followers wait this long and then save what is still unsaved, because a leader of release 0.2.0 saves nothing. */
 const FOLLOWER_WAIT_MS = 1_000
@@ -26,7 +29,7 @@ export interface SavedCopyOptions {
 interface Parts extends SavedCopyOptions {
   readonly copy: LocalCopy
   readonly state: StoreState
-  /** The database and the key prefix. A copy that was saved for a different one is not comparable. */
+  /** Identifies the Redis database and key prefix. A copy that was saved for a different pair is not comparable. */
   readonly place: string
   readonly signal: AbortSignal
   readonly log: Logger
@@ -75,7 +78,7 @@ export class SavedCopy {
     })
   }
 
-  /** Brings the two copies into agreement in the background. It costs nothing if they agree. */
+  /** Reconciles the in-memory copy and the saved copy in the background. Does nothing if they already agree. */
   review(): void {
     const { copy, signal } = this.#parts
     if (this.#isBusy || signal.aborted) return
@@ -122,7 +125,8 @@ export class SavedCopy {
   async #save(): Promise<void> {
     const { own, copy, place } = this.#parts
     const { origin } = copy
-    // Until the last piece is written, the head claims no more than it did before.
+    // The head keeps its old origin until the last batch is written, so that a partial save is not mistaken for a
+    // complete one.
     const unfinished = this.#origin ?? { id: origin.id, version: 1 }
     const pieces = divideWrites(this.#findDifferences(), VALUE_BYTES_MAX)
     let expected = this.#mirror.find(HEAD)?.version ?? 0
@@ -145,7 +149,7 @@ export class SavedCopy {
         continue
       }
       const key = PREFIX + ENTRIES + entry.key
-      // No valid token has such a long name. Its entry must not keep the others from being saved.
+      // Skip a key that is too long to save, so that it does not block the others. No valid token has such a long name.
       if (Buffer.byteLength(key) <= KEY_BYTES_MAX)
         writes.push({ key, expected: stored?.version ?? 0, value: entry.value })
     }

@@ -10,27 +10,34 @@
 /** The version of this layout. */
 export const REDIS_FORMAT = 1
 
-/** The stream keeps this much. It is more than the largest write, so that one write alone causes no full reload. */
+/**
+ * The size limit of the change stream. It exceeds the largest write, so that a single write never forces a full reload.
+ */
 export const CHANGES_BYTES_MAX: number = 16 * 2 ** 20
-/** What Redis needs for a change besides its key and value. */
+/** The overhead of a change in Redis, in addition to its key and value. */
 const CHANGE_HEAD_BYTES = 32
-/** Limits of one reply. Other clients of Redis wait while a script runs. */
+/** The limits of one reply. They are small, because a running script blocks all other Redis clients. */
 const PAGE_BYTES = 2 ** 20
 const PAGE_CHANGES = 1_000
 const PAGE_ENTRIES = 32
-/** Redis remembers the outcome of a write for longer than TCP retransmits a request (about 15 minutes on Linux). */
+/**
+ * How long Redis keeps a write's outcome for retries. It exceeds TCP's retransmission time (about 15 minutes on Linux).
+ */
 const RECEIPT_SECONDS = 20 * 60
-/** A new epoch skips this many versions even if the clock is behind: more writes than a failover loses. */
+/**
+ * The minimum version jump at a new epoch, even if the clock is behind. It exceeds the writes that a failover can lose.
+ */
 const EPOCH_GAP = 1_000_000
 
 /**
- * Every script begins with this. A restart or a failover may have lost writes. A new epoch then begins: the version jumps
- * above all that were given out, and every entry counts as written at that version.
+ * The common prefix of all scripts. A restart or a failover may have lost writes. A new epoch then begins: the version
+ * jumps above all earlier versions, and every entry counts as written at that version.
  *
  * If Redis refuses to record the epoch, `refusal` has the reason. Reading continues in the old epoch, which is safe because
  * no write succeeds before the new one is recorded.
  *
- * The store gets an id with its first write, so an emptied Redis has another id or none. Release 0.2.0 writes no id.
+ * The store gets an id with its first write, so an emptied Redis has a different id or none. Release 0.2.0 writes no
+ * id.
  */
 const PRELUDE = `
 local data, changes = KEYS[1], KEYS[2]
@@ -106,7 +113,7 @@ export const READ_ENTRIES: string = `${PRELUDE}
 return { head(), redis.call('HSCAN', data, ARGV[4], 'MATCH', '/*', 'COUNT', ${PAGE_ENTRIES}) }
 `
 
-/** Marks the store as the one that an operator wants, if its id is still ARGV[4]. Returns 1 if it was. */
+/** Marks the store as confirmed by an operator, if its id is still ARGV[4]. Returns 1 on success. */
 export const CONFIRM: string = `${PRELUDE}
 if refusal then return redis.error_reply(refusal) end
 if id ~= ARGV[4] then return 0 end
