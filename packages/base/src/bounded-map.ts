@@ -11,16 +11,27 @@ export class BoundedMap<Key, Value> {
     return this.#entries.get(key)
   }
 
-  set(key: Key, value: Value): void {
-    if (this.#entries.size >= this.#sizeMax && !this.#entries.has(key)) {
-      const oldest = this.#entries.keys().next()
-      if (!oldest.done) this.#entries.delete(oldest.value)
-    }
-    this.#entries.set(key, value)
+  has(key: Key): boolean {
+    return this.#entries.has(key)
   }
 
-  delete(key: Key): void {
+  /** Sets a value. An existing key keeps its age. Returns the key that was evicted to make room, if any. */
+  set(key: Key, value: Value): Key | undefined {
+    this.#entries.set(key, value)
+    if (this.#entries.size <= this.#sizeMax) return undefined
+    const oldest = this.#entries.keys().next().value as Key
+    this.#entries.delete(oldest)
+    return oldest
+  }
+
+  /** Like `set`, but an existing key becomes the newest. */
+  setNewest(key: Key, value: Value): Key | undefined {
     this.#entries.delete(key)
+    return this.set(key, value)
+  }
+
+  delete(key: Key): boolean {
+    return this.#entries.delete(key)
   }
 
   clear(): void {
@@ -30,6 +41,14 @@ export class BoundedMap<Key, Value> {
   /** Returns the keys, oldest first. */
   keys(): IterableIterator<Key> {
     return this.#entries.keys()
+  }
+
+  values(): IterableIterator<Value> {
+    return this.#entries.values()
+  }
+
+  [Symbol.iterator](): IterableIterator<[Key, Value]> {
+    return this.#entries.entries()
   }
 
   get size(): number {

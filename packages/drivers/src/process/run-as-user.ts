@@ -1,4 +1,4 @@
-import type { Millis } from '@waiter/base'
+import { BoundedMap, type Millis } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import type { UserIdentity } from './accounts.ts'
 
@@ -35,7 +35,7 @@ interface Answer {
  */
 export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: RunAsUserOptions): FindIdentity {
   if (!isRoot) return async () => null
-  const answers = new Map<string, Answer>()
+  const answers = new BoundedMap<string, Answer>(ANSWERS_MAX)
   const lanes: Promise<unknown>[] = Array.from({ length: LANES }, () => Promise.resolve())
   let asked = 0
 
@@ -51,8 +51,7 @@ export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: Ru
     if (known !== undefined && nowMs() < known.untilMs) return known.account
     const account = ask(user)
     const answer = { account, untilMs: Number.POSITIVE_INFINITY }
-    answers.delete(user)
-    answers.set(user, answer)
+    answers.setNewest(user, answer)
     account.then(
       found => {
         answer.untilMs = nowMs() + (found === null ? UNKNOWN_MS_MAX : KNOWN_MS_MAX)
@@ -61,10 +60,6 @@ export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: Ru
         answer.untilMs = 0
       },
     )
-    for (const oldest of answers.keys()) {
-      if (answers.size <= ANSWERS_MAX) break
-      answers.delete(oldest)
-    }
     return account
   }
 

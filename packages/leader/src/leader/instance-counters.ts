@@ -1,4 +1,4 @@
-import { createDurations, recordDuration, type ServiceId } from '@waiter/base'
+import { BoundedMap, createDurations, recordDuration, type ServiceId } from '@waiter/base'
 import type { FailureReason, InstanceCounts, StartReason } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 
@@ -15,7 +15,7 @@ interface Counted extends InstanceCounts {
 
 /** Counts starts and failures of instances, for metrics. */
 export class InstanceCounters {
-  readonly #services = new Map<ServiceId, Counted>()
+  readonly #services = new BoundedMap<ServiceId, Counted>(COUNTED_SERVICES_MAX)
 
   /** @param known the instances of the service before this change */
   observe(record: InstanceRecord, known: Known): void {
@@ -43,9 +43,7 @@ export class InstanceCounters {
       startTimes: createDurations(START_SECONDS),
       unreplaced: 0,
     }
-    this.#services.delete(serviceId)
-    this.#services.set(serviceId, counted)
-    if (this.#services.size > COUNTED_SERVICES_MAX) this.#services.delete(this.#services.keys().next().value ?? '')
+    this.#services.setNewest(serviceId, counted)
     return counted
   }
 }

@@ -1,3 +1,4 @@
+import { BoundedMap } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
   joinTokenSets,
@@ -9,7 +10,7 @@ import {
 
 /** Records how requests have reached a service: through tokens, or on the fly (described by headers). */
 export class ServiceReferences {
-  readonly #sourceTokens = new Map<string, readonly SourceToken[]>()
+  readonly #sourceTokens = new BoundedMap<string, readonly SourceToken[]>(TOKEN_SETS_PER_SERVICE_MAX)
   #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
   #tokenNames: readonly string[] | undefined
   /** True if a request has reached the service without a token. */
@@ -44,8 +45,6 @@ export class ServiceReferences {
     }
     const key = JSON.stringify(tokens)
     if (this.#sourceTokens.has(key)) return false
-    if (this.#sourceTokens.size >= TOKEN_SETS_PER_SERVICE_MAX)
-      this.#sourceTokens.delete(this.#sourceTokens.keys().next().value ?? '')
     this.#sourceTokens.set(key, tokens)
     this.#sourceTokensNow = undefined
     this.#tokenNames = undefined

@@ -1,4 +1,4 @@
-import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
+import { BoundedMap, type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
 import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_MAX, stateOf } from '@waiter/protocol'
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
 import { DECISIONS_MAX } from '../services/decision-log.ts'
@@ -18,8 +18,8 @@ const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
 /** Reports the status of running and stopped services to routers. Statuses are computed only on demand. */
 export class StatusReporter {
   readonly #state: LeaderState
-  readonly #stopped = new Map<ServiceId, ServiceStatus>()
-  readonly #histories = new Map<ServiceId, ServiceHistory>()
+  readonly #stopped = new BoundedMap<ServiceId, ServiceStatus>(STOPPED_MAX)
+  readonly #histories = new BoundedMap<ServiceId, ServiceHistory>(STOPPED_HISTORIES_MAX)
   #feed: StatusFeed | undefined
   #feeds = 0
   #cancelDrop: () => void = () => undefined
@@ -85,8 +85,8 @@ export class StatusReporter {
       recent: { requests: 0, errors: 0, refused: 0, medianMs: null },
       successions: [],
     }
-    keep(this.#histories, service.id, this.#historyOf(service), STOPPED_HISTORIES_MAX)
-    const dropped = keep(this.#stopped, service.id, status, STOPPED_MAX)
+    this.#histories.setNewest(service.id, this.#historyOf(service))
+    const dropped = this.#stopped.setNewest(service.id, status)
     this.#feed?.mark(service.id)
     if (dropped !== undefined) this.#feed?.mark(dropped)
   }
@@ -132,14 +132,4 @@ export class StatusReporter {
       coldStarts: [...earlier.coldStarts, ...journal.coldStarts.list(clock)].slice(-COLD_STARTS_MAX),
     }
   }
-}
-
-/** Adds the newest entry. @returns the key that was dropped to make room */
-function keep<Value>(map: Map<ServiceId, Value>, id: ServiceId, value: Value, sizeMax: number): ServiceId | undefined {
-  map.delete(id)
-  map.set(id, value)
-  if (map.size <= sizeMax) return undefined
-  const [oldest = ''] = map.keys()
-  map.delete(oldest)
-  return oldest
 }

@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import { BoundedMap, type ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   findStatusPage,
@@ -30,7 +30,7 @@ export class StatusPages {
   readonly #knowledge: TokenKnowledge
   readonly #mirror: StoreMirror<StatusPageRecord>
   /** For each service that passed a health check under this leader: whether the status was 2xx. */
-  readonly #shown = new Map<ServiceId, boolean>()
+  readonly #shown = new BoundedMap<ServiceId, boolean>(SHOWN_MAX)
 
   constructor(state: LeaderState, commands: ServiceCommands, knowledge: TokenKnowledge, tracker: StalenessTracker) {
     this.#state = state
@@ -83,7 +83,6 @@ export class StatusPages {
     if (shown === true || shown === isFound) return
     if (isHealthCheckUrlChosen(service.definition.core, this.#state.options.services)) return
     this.#shown.set(service.id, isFound)
-    if (this.#shown.size > SHOWN_MAX) this.#shown.delete(this.#shown.keys().next().value ?? '')
     this.#state.later(LEARN_DELAY_MS, () => {
       this.remember(service)
       this.#commands.redefine(service.id)

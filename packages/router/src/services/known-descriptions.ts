@@ -1,4 +1,4 @@
-import type { Logger, ServiceId } from '@waiter/base'
+import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import { joinTokenSets, type ReferenceHistory, type ServiceDescription, type TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -28,7 +28,7 @@ export interface KnownDescriptionsOptions {
  */
 export class KnownDescriptions {
   readonly #options: KnownDescriptionsOptions
-  readonly #remembered = new Map<ServiceId, ServiceDescription>()
+  readonly #remembered = new BoundedMap<ServiceId, ServiceDescription>(REMEMBERED_MAX)
 
   constructor(options: KnownDescriptionsOptions) {
     this.#options = options
@@ -40,10 +40,7 @@ export class KnownDescriptions {
 
   remember(id: ServiceId, core: ServiceDescription, references: TokenSets = []): void {
     this.#options.history.add(id, references)
-    this.#remembered.delete(id)
-    if (this.#remembered.size >= REMEMBERED_MAX)
-      this.#remembered.delete(this.#remembered.keys().next().value as ServiceId)
-    this.#remembered.set(id, core)
+    this.#remembered.setNewest(id, core)
   }
 
   /** Collects the tokens through which any router reached a service. Without a leader, only this router counts. */

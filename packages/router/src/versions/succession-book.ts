@@ -21,7 +21,7 @@ interface Announced {
 export class SuccessionBook {
   readonly #leader: () => Pick<LeaderLink, 'leader' | 'wantSuccession'> | undefined
   readonly #nowMs: () => Millis
-  readonly #announced = new Map<string, Announced>()
+  readonly #announced = new BoundedMap<string, Announced>(SUCCESSIONS_MAX)
   /** By service: the versions of tokens for which it has taken over. */
   readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(SUCCESSIONS_MAX)
 
@@ -43,10 +43,10 @@ export class SuccessionBook {
     if (!isDue) return
     if (!isSame && isAnswered) {
       // Another router has asked already.
-      this.#remember(key, { request, firstAtMs: nowMs, atMs: nowMs - ANSWER_MS })
+      this.#announced.setNewest(key, { request, firstAtMs: nowMs, atMs: nowMs - ANSWER_MS })
       return
     }
-    this.#remember(key, { request, firstAtMs: isSame ? known.firstAtMs : nowMs, atMs: nowMs })
+    this.#announced.setNewest(key, { request, firstAtMs: isSame ? known.firstAtMs : nowMs, atMs: nowMs })
     this.#leader()?.wantSuccession(request)
   }
 
@@ -86,12 +86,6 @@ export class SuccessionBook {
     const sinceMs = this.#nowMs() - REMEMBERED_MS
     for (const [key, { firstAtMs }] of this.#announced) if (firstAtMs < sinceMs) this.#announced.delete(key)
     return [...this.#announced.values()].map(({ request }) => request)
-  }
-
-  #remember(key: string, announced: Announced): void {
-    this.#announced.delete(key)
-    this.#announced.set(key, announced)
-    if (this.#announced.size > SUCCESSIONS_MAX) this.#announced.delete(this.#announced.keys().next().value ?? '')
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
 
 /** How long a host is avoided after a service failed to start there. It doubles up to the maximum. */
 const AVOID_MS_FIRST = 10_000
@@ -13,17 +13,14 @@ interface Row {
 
 /** Remembers on which hosts services failed to start. */
 export class FailedStarts {
-  readonly #rows = new Map<string, Row>()
+  readonly #rows = new BoundedMap<string, Row>(PAIRS_MAX)
 
   /** Records a failed start. @returns the number of consecutive failures */
   note(serviceId: ServiceId, hostId: string, nowMs: Millis): number {
     const key = keyOf(serviceId, hostId)
     const failures = (this.#rows.get(key)?.failures ?? 0) + 1
     const avoidMs = Math.min(AVOID_MS_FIRST * 2 ** (failures - 1), AVOID_MS_MAX)
-    this.#rows.delete(key)
-    this.#rows.set(key, { failures, untilMs: nowMs + avoidMs })
-    const [oldest] = this.#rows.keys()
-    if (this.#rows.size > PAIRS_MAX && oldest !== undefined) this.#rows.delete(oldest)
+    this.#rows.setNewest(key, { failures, untilMs: nowMs + avoidMs })
     return failures
   }
 

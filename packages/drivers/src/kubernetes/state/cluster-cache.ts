@@ -1,4 +1,4 @@
-import type { Logger, Millis, ServiceId } from '@waiter/base'
+import { BoundedMap, type Logger, type Millis, type ServiceId } from '@waiter/base'
 import type { Timers } from '@waiter/schedulers'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
@@ -37,7 +37,7 @@ export class ClusterCache {
    * The deletion times of ReplicaSets, by `uid`. They keep a late event or response from restoring a deleted
    * ReplicaSet.
    */
-  readonly #tombstones = new Map<string, Millis>()
+  readonly #tombstones = new BoundedMap<string, Millis>(TOMBSTONES_MAX)
   #relisting: NodeJS.Immediate | undefined
 
   constructor(options: ClusterCacheOptions) {
@@ -78,7 +78,6 @@ export class ClusterCache {
    */
   removeSet(uid: string): void {
     this.#tombstones.set(uid, this.#options.timers.nowMs())
-    if (this.#tombstones.size > TOMBSTONES_MAX) this.#tombstones.delete(this.#tombstones.keys().next().value ?? '')
     const service = this.#serviceOfUid.get(uid)
     if (service === undefined) return
     this.#serviceOfUid.delete(uid)
