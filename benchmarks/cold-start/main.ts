@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { fastKitchenCommand, kitchenCommand } from '../../packages/testkit/src/index.ts'
 import { type DirectStart, startDirectly } from './direct-start.ts'
-import { computeSpread, median, type Spread } from './spread.ts'
+import { computeSpread, type Spread } from './spread.ts'
 import { type ColdStart, type MeasuredWaiter, startMeasuredWaiter } from './waiter-start.ts'
 
 /** Issue goals, p99 of each own share and p50 of the whole with the fastest backend. */
@@ -106,7 +106,7 @@ function createSeries(name: string, command: string): Series {
 
 function summarize({ waiter: starts, direct, firstWholeMs }: Series): Summary {
   // The backend's own answer and two hops are part of every request; a warm one shows how much that is.
-  const warmMs = median(starts.flatMap(start => start.warmMs))
+  const warmMs = computeSpread(starts.flatMap(start => start.warmMs)).p50
   const wholeMs = computeSpread(starts.map(start => start.wholeMs))
   const directMs = computeSpread(direct.map(start => start.wholeMs))
   return {

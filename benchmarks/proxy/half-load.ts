@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { medianOf } from '../load/percentile.ts'
 import { type Contestant, OTHER_CPU } from './contestant.ts'
 import { HOST } from './waiter-contestant.ts'
 
@@ -74,15 +75,4 @@ export function renderHalfLoad(requestsPerSecond: number, latencies: Readonly<Re
     lines.push(`  ${name.padEnd(36)}${figures.join('')}`)
   }
   return lines.join('\n')
-}
-
-function at(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))]!
-}
-
-function medianOf(values: readonly number[]): number {
-  return at(
-    [...values].sort((a, b) => a - b),
-    0.5,
-  )
 }

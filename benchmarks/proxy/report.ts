@@ -1,3 +1,4 @@
+import { medianOf } from '../load/percentile.ts'
 import type { Sample } from './measure.ts'
 
 /** A ratio over all rounds in which both sides have a value. */
@@ -73,12 +74,5 @@ function ratioOf(rounds: Rounds, contestant: string, figure: (sample: Sample) =>
 
 function medians(samples: readonly Sample[]): Figures {
   const names = Object.keys(samples[0]!) as (keyof Sample)[]
-  return Object.fromEntries(
-    names.map(name => [name, medianOf(samples.map(sample => sample[name]).sort((a, b) => a - b))]),
-  ) as Figures
-}
-
-function medianOf(sorted: readonly number[]): number {
-  const middle = sorted.length >> 1
-  return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2
+  return Object.fromEntries(names.map(name => [name, medianOf(samples.map(sample => sample[name]))])) as Figures
 }

@@ -1,3 +1,4 @@
+import { medianOf } from '../load/percentile.ts'
 import { Fate } from './ledger.ts'
 import { QUIET_STATES, type Sample, type SoakResult } from './run.ts'
 
@@ -101,11 +102,8 @@ export function judgeSoak(result: SoakResult, wantedRate: number): Check[] {
 function earlyAndLate(samples: readonly Sample[], name: keyof Sample): [number, number] {
   const warm = samples.slice(Math.floor(samples.length * WARM_UP_SHARE))
   const third = Math.max(1, Math.floor(warm.length / 3))
-  const median = (values: readonly Sample[]): number => {
-    const sorted = values.map(sample => Number(sample[name])).sort((one, other) => one - other)
-    return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN
-  }
-  return [median(warm.slice(0, third)), median(warm.slice(-third))]
+  const values = warm.map(sample => Number(sample[name]))
+  return [medianOf(values.slice(0, third)), medianOf(values.slice(-third))]
 }
 
 const mib = (bytes: number): string => `${(bytes / 1024 / 1024).toFixed(1)} MiB`
