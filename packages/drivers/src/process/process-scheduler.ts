@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { type InstanceId, type Logger, type ServiceId, WaiterError } from '@waiter/base'
+import type { InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
 import {
   EventHub,
   type Fence,
@@ -18,7 +18,7 @@ import {
   type ServiceRecord,
   type Timer,
 } from '@waiter/schedulers'
-import { computeStopGraceMs, isResting } from '@waiter/schedulers/driver'
+import { computeStopGraceMs, isResting, noteServiceUse } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { OutputCollector } from './output/output-collector.ts'
 import { adoptServices } from './adopt.ts'
@@ -26,7 +26,7 @@ import { assertRunnable } from './assert-runnable.ts'
 import { openCgroups } from './cgroups.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { InstanceShell } from './instance-shell.ts'
-import { launchInstance } from './launch-instance.ts'
+import { Launcher } from './launcher.ts'
 import { listLogs, readLogPiece } from './log-files.ts'
 import { Members } from './members.ts'
 import { startPeriodicChecks } from './periodic-checks.ts'
@@ -37,7 +37,6 @@ import {
   applyEnded,
   applyFailure,
   countActive,
-  countMissing,
   countRunning,
   countStarting,
   createServiceState,
@@ -50,9 +49,6 @@ import { Spawner } from './spawn/spawner.ts'
 import { StateFiles } from './state-files.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
 import { Turns } from './turns.ts'
-
-/** The delay before retrying a launch that failed on this machine, for example for lack of ports or disk space. */
-const LAUNCH_RETRY_MS = 1000
 
 /**
  * Opens a data directory and runs services as processes of this machine.
@@ -82,8 +78,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #ownership: DirectoryOwnership
   readonly #spawner: Spawner
   readonly #context: InstanceContext
-  readonly #launches = new Set<Promise<void>>()
-  readonly #waitingForLaunch = new Set<ServiceState>()
+  readonly #launcher: Launcher
   readonly #adoptedIds = new Set<InstanceId>()
   #services = new Map<ServiceId, ServiceState>()
   #periodicChecks: Timer = { cancel: () => undefined }
@@ -99,6 +94,12 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     this.#spawner = new Spawner(options.log, () => options.timers.nowMs())
     this.#context = this.#createContext()
+    this.#launcher = new Launcher(this.#context, options, {
+      isClosed: () => this.#isClosed,
+      isOwner: () => this.#checkOwner(),
+      onLaunched: (service, instance) => this.#onLaunched(service, instance),
+      onProblemChange: service => this.#publishService(service),
+    })
   }
 
   /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
@@ -115,7 +116,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       services: () => this.#services,
       isOwner: () => this.#checkOwner(),
     })
-    for (const service of services.values()) this.#reconcile(service)
+    for (const service of services.values()) this.#launcher.reconcile(service)
   }
 
   async #openOutput(adopted: readonly Instance[], lost: readonly InstanceRecord[]): Promise<void> {
@@ -156,7 +157,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#writeService(service, count)
     this.#services.set(definition.id, service)
     this.#publishService(service)
-    this.#reconcile(service)
+    this.#launcher.reconcile(service)
   }
 
   async scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
@@ -166,7 +167,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#writeService(service, to)
     service.usedAtMs = this.#options.timers.nowMs()
     this.#request(service, to)
-    this.#reconcile(service)
+    this.#launcher.reconcile(service)
   }
 
   async lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
@@ -226,16 +227,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const service = this.#services.get(id)
     if (service === undefined) return
     const nowMs = this.#options.timers.nowMs()
-    const wasResting = isResting(service, nowMs)
     const wasDown = staysDown(service, nowMs)
-    service.usedAtMs = nowMs
-    if (wasDown) {
-      service.startsFromMs = nowMs
-      this.#reconcile(service)
-    }
-    if (!wasResting) return
-    let place = 0
-    for (const instance of service.running.values()) instance.noteUse(place++)
+    noteServiceUse(service, nowMs)
+    if (!wasDown) return
+    service.startsFromMs = nowMs
+    this.#launcher.reconcile(service)
   }
 
   noteBusy({ serviceId, instanceId }: InstanceRef, forMs: number): void {
@@ -283,7 +279,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       }
       this.#hub.close()
     }
-    await Promise.all(this.#launches)
+    await this.#launcher.settled()
     this.#spawner.close()
   }
 
@@ -434,85 +430,12 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#publishService(service)
     const killAll = () => [...service.running.values()].map(instance => instance.kill(reason, graceMs))
     const kills = killAll()
-    await Promise.all(this.#launches) // one of them may have spawned a moment ago
+    await this.#launcher.settled() // one of them may have spawned a moment ago
     await Promise.all([...kills, ...killAll()])
     if (failure !== undefined) throw failure
     if (this.#isClosed) return
     this.#services.delete(id)
     this.#hub.publish({ kind: 'service-removed', serviceId: id })
-  }
-
-  /** Starts the missing instances, now or after the back-off. */
-  #reconcile(service: ServiceState): void {
-    if (this.#isClosed || service.deletion !== undefined) return
-    const missing = countMissing(service, this.#options.network === undefined)
-    if (missing === 0) return
-    const waitMs = service.startsFromMs - this.#options.timers.nowMs()
-    if (waitMs > 0) {
-      service.retryTimer?.cancel()
-      service.retryTimer = this.#options.timers.setTimer(waitMs, () => this.#reconcile(service))
-      return
-    }
-    if (staysDown(service, this.#options.timers.nowMs())) return
-    const free = this.#options.startsMax - this.#launches.size
-    if (free < missing) this.#waitingForLaunch.add(service)
-    for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service)
-  }
-
-  #launch(service: ServiceState): void {
-    service.pending += 1
-    const launch = this.#tryLaunch(service).finally(() => {
-      this.#launches.delete(launch)
-      this.#launchWaiting()
-    })
-    this.#launches.add(launch)
-  }
-
-  #launchWaiting(): void {
-    for (const service of this.#waitingForLaunch) {
-      if (this.#launches.size >= this.#options.startsMax) return
-      this.#waitingForLaunch.delete(service)
-      this.#reconcile(service)
-    }
-  }
-
-  async #tryLaunch(service: ServiceState): Promise<void> {
-    let isPending = true
-    const settle = (): void => {
-      if (isPending) service.pending -= 1
-      isPending = false
-    }
-    try {
-      const instance = await launchInstance({
-        context: this.#context,
-        options: this.#options,
-        definition: service.definition,
-        streak: service.streak,
-        isStillWanted: () => {
-          // Remove this launch from the pending count immediately. Otherwise the next launch would count it and be
-          // dropped too.
-          if (!this.#isStillWanted(service)) settle()
-          return isPending
-        },
-      })
-      settle()
-      if (instance === null) return
-      const wasInTrouble = service.problem !== null
-      service.problem = null
-      if (wasInTrouble && !this.#isClosed) this.#publishService(service)
-      this.#onLaunched(service, instance)
-    } catch (cause) {
-      settle()
-      this.#onLaunchFailed(service, cause)
-    }
-  }
-
-  /** Whether the service still needs this launch, which is already included in `service.pending`. */
-  #isStillWanted(service: ServiceState): boolean {
-    if (!this.#checkOwner() || service.deletion !== undefined) return false
-    let active = service.pending
-    for (const instance of service.running.values()) if (instance.isActive) active += 1
-    return active <= service.requested
   }
 
   #onLaunched(service: ServiceState, instance: Instance): void {
@@ -524,23 +447,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     instance.start()
-  }
-
-  #onLaunchFailed(service: ServiceState, cause: unknown): void {
-    const error = cause instanceof WaiterError ? cause : schedulerError('WTR_START_FAILED', String(cause), cause)
-    const isNews = service.problem?.code !== error.code
-    service.problem = error
-    if (this.#isClosed) return
-    // Log each problem once per service. A thousand services without a port would flood the log every second.
-    if (isNews) {
-      this.#publishService(service)
-      this.#log.warn(
-        { serviceId: service.definition.id, code: error.code, cause: String(error.cause ?? '') },
-        `${error.message} Trying again every ${LAUNCH_RETRY_MS} ms.`,
-      )
-    }
-    service.startsFromMs = Math.max(service.startsFromMs, this.#options.timers.nowMs() + LAUNCH_RETRY_MS)
-    this.#reconcile(service)
   }
 
   #onChange(instance: Instance): void {
@@ -559,14 +465,14 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const service = this.#services.get(instance.record.serviceId)
     if (service === undefined || this.#isClosed) return
     applyFailure(service, instance, this.#options.timers.nowMs())
-    this.#reconcile(service)
+    this.#launcher.reconcile(service)
   }
 
   /** Handles the end of an instance's last process, which makes room for another instance. */
   #onFinish({ record }: Instance): void {
     this.#output?.finish(record)
     const service = this.#services.get(record.serviceId)
-    if (service?.running.delete(record.instanceId)) this.#reconcile(service)
+    if (service?.running.delete(record.instanceId)) this.#launcher.reconcile(service)
   }
 
   #list(): readonly ServiceRecord[] {

@@ -13,3 +13,18 @@ export function isResting(service: { definition: ServiceDefinition; usedAtMs: Mi
   const isIntervalChosen = core[key] !== undefined || effective[key] !== DEFAULT_HEALTH_CHECK_INTERVAL_SECS
   return !isIntervalChosen && nowMs - service.usedAtMs >= REST_AFTER_MS
 }
+
+interface UsedService {
+  readonly definition: ServiceDefinition
+  readonly running: ReadonlyMap<unknown, { noteUse(place: number): void }>
+  usedAtMs: Millis
+}
+
+/** Records a use of the service. If it was resting, its instances return to their normal check interval. */
+export function noteServiceUse(service: UsedService, nowMs: Millis): void {
+  const wasResting = isResting(service, nowMs)
+  service.usedAtMs = nowMs
+  if (!wasResting) return
+  let place = 0
+  for (const instance of service.running.values()) instance.noteUse(place++)
+}

@@ -4,7 +4,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from '../ended-records.ts'
 import { schedulerError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
-import { isResting } from '../health/resting.ts'
+import { isResting, noteServiceUse } from '../health/resting.ts'
 import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import type { Timers } from '../timers.ts'
 import { Conditions } from './conditions.ts'
@@ -152,13 +152,7 @@ export class Inventory {
 
   noteUse(id: ServiceId): void {
     const service = this.#services.get(id)
-    if (service === undefined) return
-    const nowMs = this.#options.timers.nowMs()
-    const wasResting = isResting(service, nowMs)
-    service.usedAtMs = nowMs
-    if (!wasResting) return
-    let place = 0
-    for (const instance of service.running.values()) instance.noteUse(place++)
+    if (service !== undefined) noteServiceUse(service, this.#options.timers.nowMs())
   }
 
   noteBusy(ref: InstanceRef, forMs: number): void {

@@ -8,11 +8,11 @@
 import assert from 'node:assert/strict'
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { Fence, Scheduler } from '@waiter/schedulers'
-import { SchedulerView } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
+import { SchedulerView } from './scheduler-view.ts'
 
 export { createExampleDefinition } from './example-definition.ts'
-export { SchedulerView } from '@waiter/schedulers/driver'
+export { SchedulerView }
 
 /**
  * What an instance of a test service does:

@@ -1,12 +1,17 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
-import type { InstanceRecord, Scheduler, SchedulerEvent, ServiceRecord } from './scheduler.ts'
+import type { InstanceRecord, Scheduler, SchedulerEvent, ServiceRecord } from '@waiter/schedulers'
 
 /** How long {@link SchedulerView.until} waits: far more than a loaded test machine needs. */
 const UNTIL_MS_MAX = 30_000
 /** Events remembered for the message of a failed wait. */
 const HISTORY_EVENTS_MAX = 200
 
-/** Follows a scheduler's watch and keeps its state, so that tests can wait for a condition instead of sleeping. */
+/**
+ * Follows a scheduler's watch and keeps its state, so that tests can wait for a condition instead of sleeping.
+ *
+ * The view keeps records exactly as they were reported. `SchedulerMirror` would hide mistakes from the tests, because it
+ * drops old instances and fills in missing fields.
+ */
 export class SchedulerView implements AsyncDisposable {
   readonly services: Map<ServiceId, ServiceRecord> = new Map()
   /** Every version of every instance record that was reported, in order; bounded. */

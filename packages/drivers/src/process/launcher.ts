@@ -1,0 +1,127 @@
+import { WaiterError } from '@waiter/base'
+import { schedulerError } from '@waiter/schedulers'
+import type { Instance, InstanceContext } from './instance.ts'
+import { launchInstance } from './launch-instance.ts'
+import type { ResolvedProcessOptions } from './process-options.ts'
+import { countActive, countMissing, type ServiceState, staysDown } from './service-state.ts'
+
+/** The delay before retrying a launch that failed on this machine, for example for lack of ports or disk space. */
+const LAUNCH_RETRY_MS = 1000
+
+export interface LauncherHooks {
+  /** Whether the scheduler has stopped. */
+  isClosed(): boolean
+  /** Whether the scheduler still owns the data directory. */
+  isOwner(): boolean
+  onLaunched(service: ServiceState, instance: Instance): void
+  /** Called when a service gets a new launch problem, or loses its problem. */
+  onProblemChange(service: ServiceState): void
+}
+
+/** Launches the missing instances of services, at most `startsMax` at a time, and retries failed launches. */
+export class Launcher {
+  readonly #context: InstanceContext
+  readonly #options: ResolvedProcessOptions
+  readonly #hooks: LauncherHooks
+  readonly #launches = new Set<Promise<void>>()
+  readonly #waitingForLaunch = new Set<ServiceState>()
+
+  constructor(context: InstanceContext, options: ResolvedProcessOptions, hooks: LauncherHooks) {
+    this.#context = context
+    this.#options = options
+    this.#hooks = hooks
+  }
+
+  /** Resolves when the launches that are in progress at the time of the call have ended. */
+  settled(): Promise<unknown> {
+    return Promise.all(this.#launches)
+  }
+
+  /** Starts the missing instances, now or after the back-off. */
+  reconcile(service: ServiceState): void {
+    if (this.#hooks.isClosed() || service.deletion !== undefined) return
+    const missing = countMissing(service, this.#options.network === undefined)
+    if (missing === 0) return
+    const waitMs = service.startsFromMs - this.#options.timers.nowMs()
+    if (waitMs > 0) {
+      service.retryTimer?.cancel()
+      service.retryTimer = this.#options.timers.setTimer(waitMs, () => this.reconcile(service))
+      return
+    }
+    if (staysDown(service, this.#options.timers.nowMs())) return
+    const free = this.#options.startsMax - this.#launches.size
+    if (free < missing) this.#waitingForLaunch.add(service)
+    for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service)
+  }
+
+  #launch(service: ServiceState): void {
+    service.pending += 1
+    const launch = this.#tryLaunch(service).finally(() => {
+      this.#launches.delete(launch)
+      this.#launchWaiting()
+    })
+    this.#launches.add(launch)
+  }
+
+  #launchWaiting(): void {
+    for (const service of this.#waitingForLaunch) {
+      if (this.#launches.size >= this.#options.startsMax) return
+      this.#waitingForLaunch.delete(service)
+      this.reconcile(service)
+    }
+  }
+
+  async #tryLaunch(service: ServiceState): Promise<void> {
+    let isPending = true
+    const settle = (): void => {
+      if (isPending) service.pending -= 1
+      isPending = false
+    }
+    try {
+      const instance = await launchInstance({
+        context: this.#context,
+        options: this.#options,
+        definition: service.definition,
+        streak: service.streak,
+        isStillWanted: () => {
+          // Remove this launch from the pending count immediately. Otherwise the next launch would count it and be
+          // dropped too.
+          if (!this.#isStillWanted(service)) settle()
+          return isPending
+        },
+      })
+      settle()
+      if (instance === null) return
+      const wasInTrouble = service.problem !== null
+      service.problem = null
+      if (wasInTrouble && !this.#hooks.isClosed()) this.#hooks.onProblemChange(service)
+      this.#hooks.onLaunched(service, instance)
+    } catch (cause) {
+      settle()
+      this.#onLaunchFailed(service, cause)
+    }
+  }
+
+  /** Whether the service still needs this launch, which is already included in `service.pending`. */
+  #isStillWanted(service: ServiceState): boolean {
+    if (!this.#hooks.isOwner() || service.deletion !== undefined) return false
+    return service.pending + countActive(service) <= service.requested
+  }
+
+  #onLaunchFailed(service: ServiceState, cause: unknown): void {
+    const error = cause instanceof WaiterError ? cause : schedulerError('WTR_START_FAILED', String(cause), cause)
+    const isNews = service.problem?.code !== error.code
+    service.problem = error
+    if (this.#hooks.isClosed()) return
+    // Log each problem once per service. A thousand services without a port would flood the log every second.
+    if (isNews) {
+      this.#hooks.onProblemChange(service)
+      this.#options.log.warn(
+        { serviceId: service.definition.id, code: error.code, cause: String(error.cause ?? '') },
+        `${error.message} Trying again every ${LAUNCH_RETRY_MS} ms.`,
+      )
+    }
+    service.startsFromMs = Math.max(service.startsFromMs, this.#options.timers.nowMs() + LAUNCH_RETRY_MS)
+    this.reconcile(service)
+  }
+}
