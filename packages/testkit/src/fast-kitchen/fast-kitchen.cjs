@@ -1,4 +1,4 @@
-// The same as fast-kitchen.pl where there is neither Perl nor Python. CommonJS and JavaScript on purpose: it starts
+// The same as fast-kitchen.pl where there is no Perl or no Linux. CommonJS and JavaScript on purpose: it starts
 // twice as fast as a typed module. Usage: node fast-kitchen.cjs PORT
 const HEAD_BYTES_MAX = 65536
 

@@ -13,18 +13,12 @@ export interface FastKitchen {
 /** All ways, quickest start first (measured: see README.md and `measure.ts`). */
 export function listFastKitchens(): readonly FastKitchen[] {
   const perl = firstExisting(['/usr/bin/perl', '/usr/local/bin/perl'])
-  const python = firstExisting(['/usr/bin/python3', '/usr/local/bin/python3'])
   return [
     // The script's socket constants are Linux's.
     {
       name: 'perl',
       command: `exec ${perl} ${script('fast-kitchen.pl')} $PORT0`,
       isAvailable: perl !== undefined && process.platform === 'linux',
-    },
-    {
-      name: 'python',
-      command: `exec ${python} -I -S ${script('fast-kitchen.py')} $PORT0`,
-      isAvailable: python !== undefined,
     },
     {
       name: 'node',
