@@ -40,13 +40,3 @@ export {
   startWaiter,
   type WaiterRun,
 } from './waiter/start-waiter.ts'
-export { connectWebSocket, type TestWebSocket, type WebSocketTarget } from './web-socket/client.ts'
-export { encodeFrame, type FrameParts, OPCODE } from './web-socket/frames.ts'
-export {
-  CLOSE_CODE,
-  computeAcceptKey,
-  createMessageReader,
-  encodeClose,
-  type MessageLimits,
-  type WebSocketMessage,
-} from './web-socket/messages.ts'

@@ -191,5 +191,5 @@ function upgrade(context: Context, request: IncomingMessage, socket: Socket, hea
   socket.once('close', () => counts.pendingWs--)
   socket.on('error', () => undefined)
   context.log(() => `${request.method} ${request.url} websocket cid=${request.headers['x-cid'] ?? ''}`)
-  serveWebSocket(context, { request, socket, head })
+  void serveWebSocket(context, { request, socket, head })
 }
