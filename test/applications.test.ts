@@ -138,7 +138,7 @@ t.test('applications', { skip }, async t => {
     t.equal(await curl('--etag-compare', etags, '--write-out', '%{http_code}', `${url}/`), '304')
   })
 
-  t.test('nginx in its default mode goes to the background: the error says so, and nothing stays', async t => {
+  t.test('nginx in its default mode daemonizes: the error says so, and no process is left', async t => {
     await postToken(waiter, 'background', {
       cmd: `${nginx} -g "pid $PWD/nginx.pid;"`,
       cpus: 0.5,
@@ -165,7 +165,7 @@ t.test('applications', { skip }, async t => {
     t.equal(await curl('--form', `photo=@${large};filename=me.jpg`, url), 'me.jpg: 1500000 bytes\n')
   })
 
-  t.test('Java: an upload of unknown length, and an answer of unknown length', async t => {
+  t.test('Java: an upload and a response of unknown length', async t => {
     const text = 'hello '.repeat(100_000)
     const { code, stdout } = await runProgram(
       'curl',
@@ -176,7 +176,7 @@ t.test('applications', { skip }, async t => {
     t.equal(stdout, text.toUpperCase())
   })
 
-  t.test('git: a push of unknown length by who may, and a clone', async t => {
+  t.test('git: an authorized push of unknown length, and a clone', async t => {
     const url = addressOf('git').replace('//', '//anna:secret@')
     // Nothing of the user who runs this; no questions.
     const git = `export GIT_CONFIG_GLOBAL=/dev/null GIT_TERMINAL_PROMPT=0; git`
@@ -190,7 +190,7 @@ t.test('applications', { skip }, async t => {
     await shell(`${git} clone -q ${addressOf('git')}/demo.git clone; cmp work/data clone/data`)
   })
 
-  t.test('gunicorn: workers that share what was preloaded', async t => {
+  t.test('gunicorn: workers that share a preloaded application', async t => {
     const answers = await Promise.all(Array.from({ length: 12 }, () => curl(addressOf('gunicorn'))))
     t.ok(
       answers.every(answer => answer.startsWith('100 MiB read by worker')),

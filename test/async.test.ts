@@ -41,7 +41,7 @@ const nothingLeft = (id: string, port: number): Promise<true> =>
     return (outstanding === 0 && async === 0) || undefined
   }, `nothing of ${id} to be counted at port ${port}`)
 
-t.test('accepted by one router, fetched through the other; the slot is in use until then, and not longer', async t => {
+t.test('a request accepted by one router is fetched through another, and holds its slot until then', async t => {
   const { token, id } = await kitchen('fetched')
   const { url } = await accept(t, token, first, { 'x-kitchen-delay-ms': '1500', 'x-kitchen-request-id': 'mine' })
   t.match(url, /^\/waiter-async\/v2\/status\/[\w-]+\/v1\.[\w.-]+\/async\/status\?request-id=mine$/)
@@ -61,7 +61,7 @@ t.test('accepted by one router, fetched through the other; the slot is in use un
   for (const port of [first, second]) await nothingLeft(id, port)
 })
 
-t.test('cancelled through the other router', async t => {
+t.test('a request is cancelled through another router', async t => {
   const { token, id } = await kitchen('cancelled')
   const { url } = await accept(t, token, second)
   t.equal((await ask(url, first, 'DELETE')).status, 204)
@@ -69,7 +69,7 @@ t.test('cancelled through the other router', async t => {
   t.equal((await ask(url, first)).status, 410)
 })
 
-t.test('an instance that works is not stopped when the service shrinks', async t => {
+t.test('a busy instance is not stopped when the service scales down', async t => {
   const changes = { 'max-instances': 2, 'scale-up-factor': 0.9, 'scale-down-factor': 0.9, 'jitter-threshold': 0.1 }
   const { token, id } = await kitchen('shrinking', changes)
   const works = await Promise.all([accept(t, token, first), accept(t, token, second)])
@@ -95,7 +95,7 @@ t.test('an instance that works is not stopped when the service shrinks', async t
   t.equal((await ask(kept!.url, second, 'DELETE')).status, 204)
 })
 
-t.test('kill -9 of the router that accepted it: the other one answers for it, and takes its slot over', async t => {
+t.test('after kill -9 of the accepting router, the other one takes over the request and its slot', async t => {
   const { token, id } = await kitchen('survives')
   const { url, instanceId } = await accept(t, token, second)
   // The second node is a router and nothing else.

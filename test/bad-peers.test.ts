@@ -61,7 +61,7 @@ t.test('backends that break the protocol', async t => {
   }
 
   for (const path of ['/closes-mid-body', '/closes-mid-chunk']) {
-    await t.test(`break off in the body: ${path}`, async t => {
+    await t.test(`the body is cut off: ${path}`, async t => {
       const { headers, serviceId } = await rudeService(path.slice(1))
       t.equal((await waiter.request({ headers })).text, 'hello')
       await t.rejects(waiter.request({ path, headers }), 'the client can see that something is missing')
@@ -71,7 +71,7 @@ t.test('backends that break the protocol', async t => {
     })
   }
 
-  await t.test('never answer: x-waiter-timeout ends it with 504', async t => {
+  await t.test('no response: x-waiter-timeout ends the request with 504', async t => {
     const { headers, serviceId } = await rudeService('never-answers')
     t.equal((await waiter.request({ headers })).text, 'hello')
     const startedMs = performance.now()
@@ -93,7 +93,7 @@ async function begin(on: StartedWaiter, path: string, token: string, more = '') 
   return connection
 }
 
-t.test('clients that vanish', async t => {
+t.test('clients that disconnect', async t => {
   const rows: [story: string, leave: 'destroy' | 'reset'][] = [
     ['with a clean end', 'destroy'],
     ['with a reset', 'reset'],
@@ -138,7 +138,7 @@ t.test('clients that vanish', async t => {
       await expectAllReleased(t, serviceId)
     })
 
-    await t.test(`in the middle of an answer, ${story}`, async t => {
+    await t.test(`in the middle of a response, ${story}`, async t => {
       const { headers, serviceId } = await rudeService(`mid-answer-${leave}`)
       t.equal((await waiter.request({ headers })).status, 200)
       const connection = await begin(waiter, '/never-ends', `mid-answer-${leave}`)
@@ -165,11 +165,11 @@ t.test('clients that vanish', async t => {
   }
 })
 
-t.test('limits of waiting', async t => {
+t.test('queue limits', async t => {
   const never = (name: string) =>
     describeService('exec sleep 300', { name, 'grace-period-secs': 0, 'max-queue-length': 3, 'max-instances': 1 })
 
-  await t.test('x-waiter-queue-timeout: 503 that says how long, and where to look', async t => {
+  await t.test('x-waiter-queue-timeout gives a 503 with the wait time and a hint', async t => {
     const headers = { ...onTheFly(never('too-late')), accept: 'application/json', 'x-waiter-queue-timeout': '1000' }
     const startedMs = performance.now()
     const answer = await waiter.request({ headers })
@@ -192,14 +192,14 @@ t.test('limits of waiting', async t => {
     await expectAllReleased(t, error['service-id'])
   })
 
-  await t.test('a token can bring its own queue timeout', async t => {
+  await t.test('a token can set its own queue timeout', async t => {
     await postToken(waiter, 'token-late', { ...never('token-late'), 'queue-timeout-ms': 700 })
     const answer = await waiter.request({ headers: { 'x-waiter-token': 'token-late', accept: 'application/json' } })
     t.equal(answer.status, 503)
     t.match(errorOf(answer).message, /no instance available to handle request/)
   })
 
-  await t.test('max-queue-length: who comes when the queue is full is told at once', async t => {
+  await t.test('max-queue-length rejects a request immediately when the queue is full', async t => {
     const headers = { ...onTheFly(never('full')), accept: 'application/json' }
     const serviceId = await serviceIdOf(waiter, headers)
     const patient = Array.from({ length: 3 }, () =>

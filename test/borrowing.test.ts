@@ -31,7 +31,7 @@ async function totals(): Promise<{ lent: number; served: number; now: number }> 
   return sum
 }
 
-t.test('one slot, three routers: whoever is asked borrows it, nobody waits for the leader', async t => {
+t.test('three routers borrow one slot from each other without waiting for the leader', async t => {
   const { reportFile, headers } = await single('alone')
   const before = await totals()
   for (let round = 0; round < 10; round++)

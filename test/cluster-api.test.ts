@@ -15,7 +15,7 @@ await postToken(waiter, 'everywhere', helloService('everywhere', { cmd: `echo st
 const id = await serviceIdOf(waiter, hello)
 const details = (port = first) => waiter.api(`/apps/${id}`, port)
 
-t.test('a ping says what all routers agree on', async t => {
+t.test('a ping reports the state that all routers agree on', async t => {
   const ping = await waiter.request({ port: third, path: '/waiter-ping', headers: hello })
   t.match(JSON.parse(ping.text), {
     'ping-response': { result: 'received-response', status: 200 },
@@ -27,7 +27,7 @@ t.test('a ping says what all routers agree on', async t => {
   }, 'a router that had no request to know it as well')
 })
 
-t.test('the id alone names a service, also on a router that never heard of it', async t => {
+t.test('a service id works as a token, even on a router that has never seen it', async t => {
   const headers = { 'x-waiter-token': `^SERVICE-ID#${id}` }
   t.equal(await serviceIdOf(waiter, headers), id)
   t.equal((await waiter.request({ port: second, headers })).status, 200)
@@ -48,7 +48,7 @@ t.test('the id alone names a service, also on a router that never heard of it', 
   t.equal(absent.status, 404)
 })
 
-t.test('overrides hold everywhere, and what they change happens', async t => {
+t.test('overrides take effect on all routers', async t => {
   const path = `/apps/${id}/override`
   const body = JSON.stringify({ 'min-instances': 2 })
   t.equal((await waiter.request({ port: second, method: 'POST', path, headers: json, body })).status, 200)
@@ -164,7 +164,7 @@ t.test('every router shows the external metrics that one of them got', async t =
   t.strictSame((await waiter.api('/state/router-metrics', third)).state['external-metrics'], reports)
 })
 
-t.test('the starting page ends for all routers at once', async t => {
+t.test('the interstitial page ends on all routers at once', async t => {
   const user = (await waiter.request({ path: '/waiter-auth' })).text
   await postToken(
     waiter,

@@ -77,7 +77,7 @@ t.test('a leading control process hangs, is replaced, and comes back', async t =
   await expectNoOrphans(t, waiter)
 })
 
-t.test('without a majority traffic goes on, and token writes say why they cannot', async t => {
+t.test('without a majority, traffic continues and token writes fail with the reason', async t => {
   await untilWhole(t)
   const { leaderId, term } = await untilLed(waiter)
   const others = waiter.nodes.filter(({ id }) => id !== leaderId).map(({ id }) => controlPidOf(waiter, id))
@@ -128,7 +128,7 @@ t.test('kill -9 of the leading control process under traffic', async t => {
   await expectNoOrphans(t, waiter)
 })
 
-t.test('writes that begin while nobody leads wait for the next leader', async t => {
+t.test('writes that begin without a leader wait for the next one', async t => {
   await untilWhole(t)
   const { leaderId, term } = await untilLed(waiter)
   process.kill(controlPidOf(waiter, leaderId), 'SIGKILL')

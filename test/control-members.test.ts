@@ -23,7 +23,7 @@ function createDirectory(t: Test): string {
   return directory
 }
 
-t.test('everything is killed and started again; then with fewer nodes, then with more', async t => {
+t.test('the cluster restarts after all processes are killed, then with fewer and more nodes', async t => {
   const directory = createDirectory(t)
   const first = await startOn(t, directory, 3)
   await postToken(first, 'one', helloService('one'))
@@ -65,7 +65,7 @@ t.test('everything is killed and started again; then with fewer nodes, then with
   await expectNoOrphans(t, fourth)
 })
 
-t.test('a control node whose log is gone comes back as another member', async t => {
+t.test('a control node that lost its log rejoins as a new member', async t => {
   const directory = createDirectory(t)
   const first = await startOn(t, directory, 3)
   await postToken(first, 'one', helloService('one'))

@@ -3,7 +3,7 @@ import t from 'tap'
 import { expectNoOrphans, hello, pidsOf, start, startAgain } from './support/lives.ts'
 import { helloService, postToken } from './support/services.ts'
 
-t.test('kill -9 of the whole node: tokens are there, instances are adopted and serve, none is orphaned', async t => {
+t.test('kill -9 of the whole node: tokens survive, and all instances are adopted and serve', async t => {
   const dead = await start(t)
   const posted = await postToken(dead, 'one', helloService('one', { 'min-instances': 2 }))
   await postToken(dead, 'two', helloService('two', { 'concurrency-level': 5 }))
@@ -57,7 +57,7 @@ t.test('kill -9 of the launcher alone takes router and control process with it, 
     pids.filter(pid => pid !== mortal),
   )
 
-  await t.test('an instance that died while Waiter was dead is replaced when it is asked for', async t => {
+  await t.test('an instance that died while Waiter was down is replaced on the next request', async t => {
     const after = await hello(waiter, 'mortal')
     t.equal(after.status, 200)
     t.not(after.headers['x-waiter-backend-id'], before.headers['x-waiter-backend-id'])

@@ -23,7 +23,7 @@ const use = (token: string) => waiter.request({ headers: { ...as('alice'), 'x-wa
 const versionOf = async (token: string) =>
   JSON.parse((await waiter.request({ path: `/token?token=${token}`, headers: as('alice') })).text).version
 
-t.test('the document and its files', async t => {
+t.test('serves the HTML page and its assets', async t => {
   const login = await waiter.request({ path: '/?service=%22%3E%3Cb%3E', headers: HTML })
   t.match(login, { status: 200, text: 'href="/dashboard/login?service=%22%3E%3Cb%3E"' })
   t.notMatch(login.text, '<script')
@@ -47,7 +47,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
   await page.call('Page.addScriptToEvaluateOnNewDocument', { source })
   await page.call('Network.enable', {})
 
-  await t.test('a login leads back to the view, and the cookie is enough afterwards', async t => {
+  await t.test('a login returns to the view, and the cookie suffices afterwards', async t => {
     await page.call('Network.setExtraHTTPHeaders', { headers: as('alice') })
     await page.follow(`document.querySelector('a').click()`)
     await page.call('Network.setExtraHTTPHeaders', { headers: {} })
@@ -67,7 +67,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     await page.evaluate('history.back()')
   })
 
-  await t.test('the keyboard finds a service, whose page shows all text as text', async t => {
+  await t.test('a service can be found by keyboard, and its page escapes all text', async t => {
     await sees('.services', 'broken')
     await press('/')
     await page.call('Input.insertText', { text: 'APP' })
@@ -82,7 +82,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     t.equal(await page.evaluate(`document.querySelectorAll('img, #injected').length`), 0)
   })
 
-  await t.test('a rollback takes two clicks, unless the token has changed or the page is foreign', async t => {
+  await t.test('a rollback takes two clicks, and fails for a changed token or a foreign page', async t => {
     await write('app', { version: 'second' })
     await click('td button', 'Roll back')
     await write('app', { version: 'third' })

@@ -20,7 +20,7 @@ const IS_RUN = /^(?:curl|waiter) /
 const BIN = resolve('packages/cli/bin/waiter.mjs')
 
 for (const file of ['README.md', 'docs/services.md', 'docs/api.md', 'docs/cli.md']) {
-  t.test(`the examples of ${file} do what it says`, async t => {
+  t.test(`the examples of ${file} work as documented`, async t => {
     const examples = readExamples(readFileSync(file, 'utf8')).filter(example => IS_RUN.test(example.command))
     t.ok(examples.length > 0, 'there are examples')
     const waiter = await startWaiter()
@@ -38,7 +38,7 @@ for (const file of ['README.md', 'docs/services.md', 'docs/api.md', 'docs/cli.md
   })
 }
 
-t.test('links of the documents lead somewhere', t => {
+t.test('all links in the documents resolve', t => {
   const pages = globSync(['*.md', 'docs/**/*.md', 'packages/*/*.md', 'benchmarks/*/README.md'])
   t.ok(pages.length > 20)
   for (const page of pages) {

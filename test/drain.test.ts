@@ -2,7 +2,7 @@ import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { helloService, postToken, serviceIdOf } from './support/services.ts'
 
-t.test('a node that drains is left out, and serves what comes all the same', async t => {
+t.test('a draining node is taken out of rotation, but still serves requests', async t => {
   const waiter = await startWaiter({ args: ['--nodes', '2', '--workers', '1'] })
   t.teardown(() => waiter.stop())
   const [first = 0, second = 0] = waiter.ports

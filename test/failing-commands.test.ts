@@ -195,7 +195,7 @@ async function expectNothingLeft(t: Test, serviceId: string): Promise<void> {
   t.notOk(isLeft(), 'nothing of it runs after it was deleted')
 }
 
-t.test('the failure ends the wait, not the queue time-out', async t => {
+t.test('a failed start ends the wait before the queue timeout', async t => {
   const service = describeService('echo broken >&2; exit 9', { name: 'patient' })
   const answer = await waiter.request({
     headers: { ...onTheFly(service), accept: 'application/json', 'x-waiter-queue-timeout': '300000' },
@@ -203,7 +203,7 @@ t.test('the failure ends the wait, not the queue time-out', async t => {
   t.strictSame(errorOf(answer).details.stderr, ['broken'])
 })
 
-t.test('the reason comes in the form that the client wants', async t => {
+t.test('the reason is rendered in the format that the client accepts', async t => {
   const headers = onTheFly(describeService('echo "a <b>bold</b> reason" >&2; exit 5', { name: 'forms' }))
   const ask = (more: Record<string, string>): Promise<TestResponse> =>
     waiter.request({ headers: { ...headers, ...more } })
@@ -225,7 +225,7 @@ t.test('the reason comes in the form that the client wants', async t => {
   }
 })
 
-t.test('a command that ends with code 0 instead of listening is told as well', async t => {
+t.test('a command that exits with code 0 instead of listening is reported too', async t => {
   const answer = await waiter.request({
     headers: {
       ...onTheFly(describeService('echo "went to the background" >&2; exit 0', { name: 'zero' })),
@@ -245,7 +245,7 @@ t.test('a command that listens late is waited for', async t => {
   t.equal(answer.text, 'Hello World')
 })
 
-t.test('a service that takes too much memory while it serves is replaced', async t => {
+t.test('an instance that exceeds its memory limit while serving is replaced', async t => {
   const headers = onTheFly(describeService(kitchenCommand('--oom-bytes 300000000'), { name: 'hungry', mem: 200 }))
   const before = await waiter.request({ headers: { ...headers, 'x-waiter-debug': '1' } })
   t.equal(before.status, 200)
@@ -267,7 +267,7 @@ t.test('a service that takes too much memory while it serves is replaced', async
   t.match(post, { status: 502, text: /An instance was killed for memory: \d+ of 200 MiB\./ }, 'who is cut is told')
 })
 
-t.test('a service that was mended is served without waiting for the idle timeout', async t => {
+t.test('a fixed service is served without waiting for the idle timeout', async t => {
   const flag = join(scratch, 'mended')
   const cmd = `[ -e ${flag} ] || { echo "not yet" >&2; exit 6; }; ${kitchenCommand()}`
   const headers = { ...onTheFly(describeService(cmd, { name: 'mended' })), accept: 'application/json' }
@@ -280,7 +280,7 @@ t.test('a service that was mended is served without waiting for the idle timeout
   t.equal(mended.text, 'Hello World')
 })
 
-t.test('one instance runs and all others fail: it serves, the reason is told, and nobody goes on asking', async t => {
+t.test('if all but one instance fail, that one serves, the reason is reported, and scale-up stops', async t => {
   const script = join(scratch, 'metrics.cjs')
   writeFileSync(
     script,
@@ -308,7 +308,7 @@ createServer().listen(${ports.first + 1}, '127.0.0.1')`,
   await eventually(async () => (await requested()) === 1 || undefined, 'the request to return to what runs')
 })
 
-t.test('no port left: whoever waits in vain is told, and so is who looks at the service', async t => {
+t.test("when no port is left, waiting requests and the service's status give the reason", async t => {
   const { first: port } = await claimPorts()
   const range = [port, port]
   const small = await startWaiter({ config: { 'scheduler-config': { process: { 'port-range': range } } } })

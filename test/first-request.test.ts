@@ -46,7 +46,7 @@ t.test('the first request starts the service and is served', async t => {
     t.match(answer.text, 'Directory listing for /')
   })
 
-  t.test('a request with a body, that waits for the start, arrives whole', async t => {
+  t.test('a request body that waits for the start arrives intact', async t => {
     await postToken(waiter, 'echo', describeService(kitchenCommand(), { name: 'echo' }))
     const body = 'x'.repeat(300_000)
     const answer = await waiter.request({
@@ -59,7 +59,7 @@ t.test('the first request starts the service and is served', async t => {
     t.ok(answer.text === body, 'the same bytes came back')
   })
 
-  t.test('the correlation id of the client reaches backend and answer; without one, Waiter makes one', async t => {
+  t.test("the client's correlation id reaches the backend and the response, or Waiter generates one", async t => {
     const headers = { 'x-waiter-token': 'echo', 'x-cid': 'my-id-1' }
     const given = await waiter.request({ path: '/request-info', headers })
     t.equal(given.headers['x-cid'], 'my-id-1')
@@ -69,7 +69,7 @@ t.test('the first request starts the service and is served', async t => {
     t.equal(made.headers['x-cid'], JSON.parse(made.text).headers['x-cid'])
   })
 
-  t.test('x-waiter-debug tells what happened; without it nothing is told', async t => {
+  t.test('debug headers are added only with x-waiter-debug', async t => {
     const headers = { 'x-waiter-token': 'echo', 'x-waiter-debug': '1' }
     const answer = await waiter.request({ path: '/request-info', headers })
     const serviceId = await serviceIdOf(waiter, headers)
@@ -114,7 +114,7 @@ t.test('the first request starts the service and is served', async t => {
     })
   })
 
-  t.test('a new description for a token is served by a new service as soon as that is there', async t => {
+  t.test('an updated token is served by its new service as soon as that is ready', async t => {
     await postToken(waiter, 'renewed', helloService('renewed', { version: '1' }))
     const headers = { 'x-waiter-token': 'renewed', 'x-waiter-debug': '1' }
     const before = await waiter.request({ headers })
@@ -129,7 +129,7 @@ t.test('the first request starts the service and is served', async t => {
     }, 'the new service to serve')
   })
 
-  t.test('names that nobody registered are refused with the reason', async t => {
+  t.test('unknown names are refused with the reason', async t => {
     const byHeader = await waiter.request({ headers: { 'x-waiter-token': 'nobody-knows' } })
     t.equal(byHeader.status, 404)
     t.match(byHeader.text, 'nobody-knows')

@@ -71,7 +71,7 @@ function call(message: Buffer | string, metadata = metadataFor('grpc'), deadline
   })
 }
 
-t.test('unary: the service starts, answers, and its trailers arrive', async t => {
+t.test('unary: the service starts and responds, and its trailers arrive', async t => {
   const { error, bytes, headers, trailers } = await call('hello', metadataFor('grpc', { 'x-waiter-debug': 'true' }))
   t.equal(error, null)
   t.equal(String(bytes), 'hello')
@@ -89,7 +89,7 @@ t.test('unary: a large message', async t => {
   t.ok(bytes?.equals(message))
 })
 
-t.test('an error of the service arrives as it is, with its metadata', async t => {
+t.test('an error of the service arrives unchanged, with its metadata', async t => {
   const { error, trailers } = await call(`fail ${status.ABORTED}`)
   t.equal(error?.code, status.ABORTED)
   t.equal(error?.details, 'as you wish')
@@ -136,7 +136,7 @@ t.test('client streaming', async t => {
   t.equal(String(await promise), '3000000')
 })
 
-t.test('both ways at once: each message comes back before the next is sent', async t => {
+t.test('bidirectional streaming: each message is echoed before the next is sent', async t => {
   const stream = client.makeBidiStreamRequest(
     both.path,
     both.requestSerialize,
@@ -190,7 +190,7 @@ async function occupyNarrow() {
   return slow
 }
 
-t.test('a call that waited is forwarded with what is left of its deadline', async t => {
+t.test('a queued call is forwarded with its remaining deadline', async t => {
   const DEADLINE_MS = 50_000
   const slow = await occupyNarrow()
   const reply = call('deadline', metadataFor('narrow'), DEADLINE_MS)

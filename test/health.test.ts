@@ -21,7 +21,7 @@ async function instancesOf(token: string): Promise<{ active: any[]; failed: any[
   return { active: instances['active-instances'], failed: instances['failed-instances'] }
 }
 
-t.test('applications without a page /status serve as they are', async t => {
+t.test('applications without a /status page serve unmodified', async t => {
   for (const [story, body] of [
     ['not found, as Express says', 'r.statusCode=q.url==="/"?200:404;r.end("hello")'],
     ['a redirection to a login', 'if(q.url!=="/")r.writeHead(302,{location:"/login"});r.end("hello")'],
@@ -33,7 +33,7 @@ t.test('applications without a page /status serve as they are', async t => {
   }
 })
 
-t.test('an instance that hangs after it has served is replaced, and others are not started beside it', async t => {
+t.test('an instance that hangs after serving is replaced, without extra instances starting', async t => {
   await postToken(waiter, 'hangs', describeService(serve('r.end("hello")'), { ...STRICT, 'max-instances': 1 }))
   const first = await hello(waiter, 'hangs')
   t.equal(first.status, 200)
@@ -67,7 +67,7 @@ t.test('an instance whose health page fails gets no requests until it passes aga
   t.match(await waiting, { status: 200, headers: { 'x-waiter-backend-id': first.headers['x-waiter-backend-id'] } })
 })
 
-t.test('a server that does one thing at a time is not replaced while it works', async t => {
+t.test('a single-threaded server is not replaced while it is busy', async t => {
   const work = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)),0,0,20000)'
   const cmd = serve(`if(q.url==="/work")${work};r.end("done")`)
   await postToken(waiter, 'busy', describeService(cmd, { ...STRICT, 'grace-period-secs': 5 }))

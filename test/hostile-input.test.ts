@@ -281,7 +281,7 @@ t.test('deep, wide and long JSON', async t => {
   )
 })
 
-t.test('afterwards everything is as it was', async t => {
+t.test('Waiter is unaffected afterwards', async t => {
   t.strictSame(await readHonest(waiter), before)
   t.equal((await waiter.request({ headers: { 'x-waiter-token': 'honest' } })).status, 200)
   t.equal((await waiter.request({ path: '/status' })).status, 200)

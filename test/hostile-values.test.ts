@@ -94,7 +94,7 @@ t.test('hostile tokens, hosts, paths and parameters', async t => {
   }
 })
 
-t.test('tokens whose texts hold line breaks', async t => {
+t.test('tokens whose values contain line breaks', async t => {
   const evil = 'soon\r\nX-Evil: 1\r\n\r\nHTTP/1.1 200 OK\r\n\u010d\u010aX-Evil: 2'
   const posted = await request({
     port: waiter.port,

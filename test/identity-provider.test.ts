@@ -63,7 +63,7 @@ const cookiesOf = (answer: TestResponse): string =>
     .join('; ')
 const toldOf = (answer: TestResponse): Record<string, string> => JSON.parse(answer.text).headers
 
-t.test('a program with a web token uses the API and a service, which gets to see it', async t => {
+t.test('a program with a web token uses the API and a service, which receives the token', async t => {
   const description = describeService(kitchenCommand(), { 'run-as-user': 'alice', 'permitted-user': '*' })
   const posted = await send(
     'waiter.example',
@@ -99,7 +99,7 @@ t.test('a person with a browser logs in', async t => {
   t.notMatch(toldOf(served).cookie ?? '', 'x-waiter-auth')
 })
 
-t.test('a name with signs of shells, URLs and markup stays text', async t => {
+t.test('a name with shell, URL and HTML metacharacters stays plain text', async t => {
   const user = "o'neil+$HOME`id`&%41#{x}|~"
   const sub = `${user}@example.com`
   const as = (host: string) => ({ authorization: `Bearer ${provider.token(host, { claims: { sub } })}` })

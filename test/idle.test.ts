@@ -5,7 +5,7 @@ import { helloService, postToken } from './support/services.ts'
 /** The shortest timeout there is. */
 const IDLE_MS = 60_000
 
-t.test('after its idle timeout nothing of a service runs; the next request starts it again', async t => {
+t.test('a service stops after its idle timeout, and the next request restarts it', async t => {
   const waiter = await startWaiter()
   t.teardown(() => waiter.stop())
   await postToken(waiter, 'lasting', helloService('lasting', { 'idle-timeout-mins': 0 }))

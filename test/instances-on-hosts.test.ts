@@ -31,7 +31,7 @@ const idsOf = (instances: readonly Instance[]): string[] => instances.map(({ id 
 const statusOf = async (waiter: StartedWaiter, headers = TOKEN): Promise<number> =>
   (await waiter.request({ headers })).status
 
-t.test('instances run on all hosts, outlive changes of the leader, and the loss of a host', async t => {
+t.test('instances run on all hosts, and survive leader changes and the loss of a host', async t => {
   const hosts = createHosts(t)
   const config = join(hosts.root, 'config.yaml')
   writeFileSync(config, 'scheduler-config: { hosts: { lost-after-ms: 1500, given-up-after-ms: 5000 } }')

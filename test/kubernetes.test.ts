@@ -14,7 +14,7 @@ t.teardown(async () => {
   await waiter.stop().finally(() => cluster[Symbol.asyncDispose]())
 })
 
-t.test('a token runs in a granted namespace, and its pod goes with its service', async t => {
+t.test('a token runs in a granted namespace, and its pod is deleted with its service', async t => {
   await admin.call('POST', '/api/v1/namespaces/team/secrets', { metadata: { name: 'db' } })
   const token = { image: 'web', cpus: 0.1, mem: 64, version: '1', namespace: 'team', secrets: [{ name: 'db' }] }
   const post = (body: object) =>
@@ -66,7 +66,7 @@ t.test('a service recovers when somebody deletes its ReplicaSet', async t => {
   t.equal(await askPod(waiter, 'deleted'), metadata.name)
 })
 
-t.test('without the API, running services answer and others say why', async t => {
+t.test('without the API, running services respond and others give the reason', async t => {
   const result = await runOutage({ cluster, waiter }, 0, 20)
   t.match(result, { failed: 0, podsLost: 0, coldAnswer: /Kubernetes did not answer/ })
   t.ok(result.requests > 0)

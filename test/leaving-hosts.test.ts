@@ -5,7 +5,7 @@ import t from 'tap'
 import { createHosts, membersOf, untilVoters } from './support/several-hosts.ts'
 import { helloService, postToken } from './support/services.ts'
 
-t.test('who may not join is told why, and how to mend it', async t => {
+t.test('a host that may not join gets the reason and a fix', async t => {
   const hosts = createHosts(t)
   const a = await hosts.start('a')
   const seed = a.nodes[0]?.grpc ?? ''
@@ -35,7 +35,7 @@ t.test('who may not join is told why, and how to mend it', async t => {
   t.equal((await membersOf(a)).length, 1, 'nobody was taken in')
 })
 
-t.test('a host leaves, its Waiter ends, and it does not come back by itself', async t => {
+t.test('a host that leaves stops its Waiter and does not rejoin by itself', async t => {
   const hosts = createHosts(t)
   const a = await hosts.start('a')
   const b = await hosts.start('b', [a])

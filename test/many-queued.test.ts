@@ -14,7 +14,7 @@ const QUEUED_REQUEST_BYTES_MAX = 32 * 1024
 const OTHER_GROWTH_BYTES_MAX = 64 * MIB
 
 for (const requests of process.env.TEST_LONG ? [2_000, 10_000] : [10_000]) {
-  t.test(`${requests} requests queue for a service that cannot start: each hears why`, async t => {
+  t.test(`${requests} requests queue for a service that cannot start, and each gets the reason`, async t => {
     const scratch = mkdtempSync(join(tmpdir(), 'waiter-many-'))
     t.teardown(() => rmSync(scratch, { recursive: true, force: true }))
     const waiter = await startWaiter({ config: { log: { level: 'warn' } } })

@@ -8,14 +8,14 @@ import { missing } from './support/programs.ts'
 const COUNT = 600
 const SEED = 20_261_223
 
-t.test('other readers of HTTP', { skip: missing('haproxy', 'nginx') }, async t => {
-  t.test('Node, nginx and HAProxy find the same messages in what Waiter forwards of mutations', async t => {
+t.test('other HTTP parsers', { skip: missing('haproxy', 'nginx') }, async t => {
+  t.test("Node, nginx and HAProxy parse Waiter's forwarded mutations into the same messages", async t => {
     const result = await runMutations({ seed: SEED, first: 0, count: COUNT })
     t.strictSame(result.failures, [])
     t.ok(result.requests > COUNT / 4 && result.responses > COUNT / 4, renderMutationResult(result, SEED))
   })
 
-  t.test('they notice messages that can be read in two ways', async t => {
+  t.test('the parsers detect ambiguous messages', async t => {
     const judgement = await Judgement.start()
     t.teardown(() => judgement.stop())
     const get = 'GET / HTTP/1.1\r\nHost: a'

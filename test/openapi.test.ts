@@ -72,7 +72,7 @@ t.test('the document itself', async t => {
   t.equal(new Set(ids).size, ids.length, 'every operation has an id of its own')
 })
 
-t.test('pages, operations, who is asking', async t => {
+t.test('pages, operations and authentication', async t => {
   for (const path of [
     '/',
     '/status?include=request-info&include=server-info',
@@ -186,7 +186,7 @@ t.test('a service from its start to its end', async t => {
   await check(t, { method: 'DELETE', path: `/apps/${id}`, status: 404 })
 })
 
-t.test('asynchronous requests: addresses that nobody was given; real ones are in async.test.ts', async t => {
+t.test('asynchronous requests with unknown URLs (async.test.ts covers valid ones)', async t => {
   for (const method of ['GET', 'DELETE']) await check(t, { method, path: '/waiter-async/v2/status/x', status: 404 })
   for (const method of ['GET', 'POST', 'PUT', 'DELETE', 'PATCH'])
     await check(t, { method, path: '/waiter-async/v2/result/x', status: 404 })
@@ -200,7 +200,7 @@ t.test('status and deployments', async t => {
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
 })
 
-t.test('at the end of a node', async t => {
+t.test('cluster maintenance and draining', async t => {
   await check(t, { method: 'POST', path: '/cluster/transfer-leader?node=node-1' })
   const { text: snapshot } = await check(t, { path: '/cluster/snapshot' })
   await check(t, { method: 'POST', path: '/cluster/restore?force=true', body: snapshot })
@@ -218,7 +218,7 @@ t.test('at the end of a node', async t => {
   t.equal((await waiter.request({ path: '/status', port: waiter.ports[1] as number })).status, 200, 'the other is not')
 })
 
-t.test('nothing that is described was left out here', async t => {
+t.test('every documented operation is covered by this test', async t => {
   const described = Object.values(paths).flatMap(operations => Object.values(operations).map(one => one.operationId))
   t.strictSame(
     described.filter(id => !seen.has(id)),

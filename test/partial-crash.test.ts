@@ -4,7 +4,7 @@ import { keepAsking } from './support/control-nodes.ts'
 import { expectNoOrphans, hello, pidsOf, start } from './support/lives.ts'
 import { helloService, postToken } from './support/services.ts'
 
-t.test('kill -9 of the control process: no request fails, and scaling goes on afterwards', async t => {
+t.test('kill -9 of the control process: no request fails, and scaling resumes afterwards', async t => {
   const waiter = await start(t)
   await postToken(waiter, 'one', helloService('one', { 'concurrency-level': 5 }))
   await postToken(waiter, 'later', helloService('later'))

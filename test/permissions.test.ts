@@ -140,13 +140,13 @@ async function checkAll(t: Test, users: readonly (User | undefined)[], wanted: r
 
 const aboutOthers = operations.filter(({ pattern }) => !IS_OF_NOBODY.test(pattern))
 
-t.test('others', async t => {
+t.test('other users', async t => {
   t.ok(operations.length > 50 && operations.every(({ permission }) => permission !== undefined))
   await checkAll(t, [undefined, 'bob', 'carol'], aboutOthers)
   t.equal((await waiter.request({ headers: { ...as('alice'), ...of('hers') } })).status, 200, 'all is as it was')
 })
 
-t.test('what a failed start wrote', async t => {
+t.test('the output of a failed start', async t => {
   t.match(failed.text, SECRET, 'its owner is told at once')
   const paths = [
     `/apps/${failingId}`,
@@ -164,7 +164,7 @@ t.test('what a failed start wrote', async t => {
   t.notMatch(text, SECRET)
 })
 
-t.test('what others run on top of her token', async t => {
+t.test("services that other users build on the owner's token", async t => {
   const open = { ...hers, 'permitted-user': '*' }
   t.equal((await post('open', open)).status, 200)
   const print = { 'x-waiter-cmd': 'env >&2; exit 3' }
@@ -175,7 +175,7 @@ t.test('what others run on top of her token', async t => {
   t.notMatch(others.text, SECRET)
 })
 
-t.test('its owner and administrators', async t => {
+t.test('the owner and administrators', async t => {
   const isLast = ({ method, pattern }: Operation): boolean => method === 'DELETE' || /kill|suspend|drain/.test(pattern)
   const reads = aboutOthers.filter(operation => !isLast(operation))
   await checkAll(t, ['alice', 'root'], reads)

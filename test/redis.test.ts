@@ -83,7 +83,7 @@ t.test('two clusters keep their tokens in one Redis', { skip: missingRedis() }, 
     await alone.stop()
   })
 
-  await t.test('Redis is away for ten seconds under traffic, and returns without its last write', async t => {
+  await t.test('Redis is down for ten seconds under traffic, and returns without its last write', async t => {
     await redis.call('SAVE')
     await postToken(east, 'lost', helloService('shop'))
     for (const waiter of [east, west]) t.equal(await statusOf(waiter, 'lost'), 200)

@@ -4,7 +4,7 @@ import { kitchenCommand, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { describeService, postToken } from './support/services.ts'
 
-t.test('what a backend is told of a request, and what it is not', async t => {
+t.test('forwards the right request headers to a backend, and drops the others', async t => {
   const waiter = await startWaiter()
   t.teardown(() => waiter.stop())
   await postToken(waiter, 'told', describeService(kitchenCommand(), { name: 'told' }))
@@ -23,7 +23,7 @@ t.test('what a backend is told of a request, and what it is not', async t => {
     return { answer, told: JSON.parse(answer.text) as { cookies: string[]; headers: Record<string, string> } }
   }
 
-  t.test('a backend hears who asks, and that Waiter asks for him', async t => {
+  t.test("a backend receives the user's identity and Waiter's credentials", async t => {
     const { told } = await ask({ authorization: 'Bearer of-the-client', 'x-cid': 'cid-1' })
     t.match(told.headers, {
       // The kitchen tells the beginnings.
@@ -48,14 +48,14 @@ t.test('what a backend is told of a request, and what it is not', async t => {
     t.equal((await ask()).told.headers.via, `1.1 ${routerId} (${product})`)
   })
 
-  t.test('via says by which protocol a request came', async t => {
+  t.test('via names the protocol of the request', async t => {
     const session = connect(`http://127.0.0.1:${waiter.port}`)
     t.teardown(() => session.destroy())
     const stream = session.request({ ':path': '/request-info', 'x-waiter-token': 'told' })
     t.equal(JSON.parse(await text(stream)).headers.via, `2.0 ${routerId} (${product})`)
   })
 
-  t.test('a backend hears where a request came from', async t => {
+  t.test('a backend receives the origin of a request in forwarding headers', async t => {
     const { told } = await ask()
     const host = `127.0.0.1:${waiter.port}`
     const own = { 'x-forwarded-for': '127.0.0.1', 'x-forwarded-proto': 'http', 'x-forwarded-host': host }
@@ -64,7 +64,7 @@ t.test('what a backend is told of a request, and what it is not', async t => {
     t.match((await ask(proxy)).told.headers, { ...proxy, 'x-forwarded-for': '203.0.113.9, 127.0.0.1' })
   })
 
-  t.test('own cookies do not reach a backend, others do', async t => {
+  t.test("Waiter's cookies do not reach a backend, but others do", async t => {
     const own = ['x-waiter-auth=a', 'x-auth-expires-at=1', 'x-waiter-oidc-challenge-0123=c', 'x-waiter-consent=k']
     const { told } = await ask({ cookie: ['first=1', ...own, 'last=2'].join('; ') })
     t.strictSame(told.cookies, ['first=1', 'last=2'])

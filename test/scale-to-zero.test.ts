@@ -8,7 +8,7 @@ t.teardown(() => waiter.stop())
 const ask = (token: string) =>
   waiter.request({ path: '/hello', headers: { 'x-waiter-token': token, 'x-waiter-debug': '1' } })
 
-t.test('by default a new token scales to zero and back; one with a time-out keeps its instance', async t => {
+t.test('a new token scales to zero and back by default; one with an idle timeout keeps its instance', async t => {
   await postToken(waiter, 'tuned', helloService('tuned', { 'idle-timeout-mins': 30 }))
   // Cheap starts make the test short.
   await postToken(waiter, 'new', helloService('new', { price: 1, wear: 0 }))

@@ -7,7 +7,7 @@ import { helloService, postToken } from './support/services.ts'
 const namesOfToken = async (waiter: StartedWaiter, token: string): Promise<string> =>
   (await waiter.api(`/token?token=${token}`)).name
 
-t.test('three hosts become one cluster, lose the leading one, go on, and have it back', async t => {
+t.test('three hosts form a cluster, survive the loss of the leader, and take it back in', async t => {
   const hosts = createHosts(t)
   const a = await hosts.start('a')
   await postToken(a, 'early', helloService('early'))

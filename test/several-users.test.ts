@@ -45,7 +45,7 @@ async function post(token: string, changes: Record<string, unknown>): Promise<vo
   t.equal(answer.status, 200, answer.text)
 }
 
-t.test('users start what is theirs, and nobody else does', async t => {
+t.test('users can call permitted services and run their own, but not manage those of others', async t => {
   await post('shared', { 'run-as-user': 'alice', 'permitted-user': '*', 'concurrency-level': 10 })
   await post('hers', { 'run-as-user': 'alice', 'permitted-user': 'alice' })
   t.equal((await first.request({ headers: { host: 'shared' } })).status, 401)
@@ -65,7 +65,7 @@ t.test('users start what is theirs, and nobody else does', async t => {
   t.equal(forbidden.status, 403)
 })
 
-t.test('a login lasts, through any router', async t => {
+t.test('a login stays valid on every router', async t => {
   const login = await first.request({ path: '/waiter-auth', headers: as('bob') })
   cookie = cookieOf(login)
   for (const port of first.ports)
@@ -74,7 +74,7 @@ t.test('a login lasts, through any router', async t => {
   t.equal((await first.request({ headers: { host: 'shared', cookie: forged } })).status, 401)
 })
 
-t.test('whoever comes to a token without a user is asked first', async t => {
+t.test('a token without a run-as-user asks the visitor for consent first', async t => {
   await post('asks', { 'run-as-user': '*', 'permitted-user': '*' })
   const host = 'asks'
   const asked = await first.request({ path: '/x?y', headers: { host, cookie } })
@@ -126,7 +126,7 @@ t.test('settings show no secret', async t => {
   t.match(malformed, { status: 400, headers: { server: /^waiter\//, 'x-cid': /./ } })
 })
 
-t.test('the secret is exchanged: logins from before go on', async t => {
+t.test('existing logins stay valid after the secret is rotated', async t => {
   const { dataDirectory } = first
   await first.kill9()
   const second = await startWaiter({ dataDirectory, config: configOf([newSecret ?? '', oldSecret ?? '']) })

@@ -20,7 +20,7 @@ for (const [program, unwanted] of [
   })
 }
 
-t.test('the waiter command keeps a compile cache without being told to', async t => {
+t.test('the waiter command uses a compile cache by default', async t => {
   const env = { NODE_DEBUG_NATIVE: 'COMPILE_CACHE' }
   const { stderr } = spawnSync(process.execPath, ['packages/cli/bin/waiter.mjs', '--version'], {
     env,

@@ -20,7 +20,7 @@ async function expectRefusal(t: Test, args: readonly string[], line: RegExp): Pr
   t.match(forPeople[0], line)
 }
 
-t.test('--json prints one line on stdout, with what a program needs', async t => {
+t.test('--json prints one machine-readable line on stdout', async t => {
   for (const viaNpm of [false, true]) {
     await t.test(viaNpm ? 'through npm start --' : 'through node scripts/start.mjs', async t => {
       const waiter = await startWaiter({ viaNpm })
@@ -51,7 +51,7 @@ t.test('--json prints one line on stdout, with what a program needs', async t =>
   }
 })
 
-t.test('a port in use is named, with the mend', async t => {
+t.test('a port in use is reported with a fix', async t => {
   const server = createServer()
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => server.close())
@@ -60,7 +60,7 @@ t.test('a port in use is named, with the mend', async t => {
   await expectRefusal(t, args, new RegExp(`^waiter: port ${port} on 127\\.0\\.0\\.1 is in use: .*--port`))
 })
 
-t.test('a data directory that cannot be made is named, with the mend', async t => {
+t.test('a data directory that cannot be created is reported with a fix', async t => {
   const file = join(scratch, 'a-file')
   writeFileSync(file, '')
   const directory = join(file, 'data')
@@ -71,7 +71,7 @@ t.test('a data directory that cannot be made is named, with the mend', async t =
   )
 })
 
-t.test('a data directory that another Waiter uses is refused, and that Waiter goes on', async t => {
+t.test('a data directory in use is refused, and the Waiter that uses it keeps running', async t => {
   const waiter = await startWaiter()
   t.teardown(() => waiter.stop())
   await expectRefusal(
@@ -82,7 +82,7 @@ t.test('a data directory that another Waiter uses is refused, and that Waiter go
   t.equal((await waiter.request({ path: '/status' })).status, 200)
 })
 
-t.test('locks of a process that has ended are no obstacle, also while nobody has reaped it', async t => {
+t.test('the locks of an exited process do not block a start, even if it is a zombie', async t => {
   const zombie = await makeZombie()
   t.teardown(() => zombie.bury())
   const dataDirectory = join(scratch, 'zombie')
@@ -96,7 +96,7 @@ t.test('locks of a process that has ended are no obstacle, also while nobody has
   t.equal((await waiter.request({ path: '/status' })).status, 200)
 })
 
-t.test('a configuration that is not right is refused with file, line and key', async t => {
+t.test('an invalid configuration is refused with file, line and key', async t => {
   const rows: [story: string, yaml: string, line: number, text: RegExp][] = [
     ['an unknown key', 'port: 0\nprot: 1\n', 2, /prot: no such key/],
     [
@@ -129,14 +129,14 @@ t.test('a configuration that is not right is refused with file, line and key', a
       await expectRefusal(t, args, new RegExp(`^waiter: ${file}:${line}: .*${text.source}`, text.flags))
     })
   }
-  await t.test('a file that is not there', async t => {
+  await t.test('a missing file is reported', async t => {
     const file = join(scratch, 'missing.yaml')
     const args = ['--json', '--port', '0', '--data-dir', join(scratch, 'bad-config'), '--config', file]
     await expectRefusal(t, args, new RegExp(`^waiter: .*${file}`))
   })
 })
 
-t.test('a certificate that is not there is named, and nothing else is printed', async t => {
+t.test('a missing certificate is reported, and nothing else is printed', async t => {
   const file = join(scratch, 'no-certificate.yaml')
   writeFileSync(file, 'server-options: {ssl-port: 0, certificates: [{cert: /no/such.pem, key: /no/such.key}]}\n')
   const args = [
@@ -188,7 +188,7 @@ t.test('a public address without logins is refused at first, unless it is allowe
   t.match(printed.stderr, /^\nWARNING: anyone who can reach this Waiter .*\n.*\n {2}- .*authenticator-config\.kind/)
 })
 
-t.test('before it installs anything, a start looks whether its port is free', async t => {
+t.test('a start checks that its port is free before it installs anything', async t => {
   const server = createServer()
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => server.close())
@@ -211,7 +211,7 @@ t.test('before it installs anything, a start looks whether its port is free', as
   t.match(run(['--port', '0']), { status: 1, stderr: /^waiter: installing \d+ packages/ })
 })
 
-t.test('options that are not right are refused', async t => {
+t.test('invalid options are refused', async t => {
   for (const args of [['--nodes', '0'], ['--nodes', 'many'], ['--port', '70000'], ['--port']]) {
     const { code, stdout, stderr } = await runWaiter(args)
     t.equal(code, 2, args.join(' '))

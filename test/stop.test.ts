@@ -20,7 +20,7 @@ t.test('Ctrl-C lets a running request finish, then stops everything', async t =>
   t.strictSame(pidsOf(waiter), [])
 })
 
-t.test('a request that waits for an instance is told to come again when Waiter stops, or its router', async t => {
+t.test('a queued request is asked to retry when Waiter or its router stops', async t => {
   const waiter = await startWaiter({ config: { 'shutdown-grace-ms': 500 } })
   t.teardown(() => waiter.stop())
   await postToken(waiter, 'silent', describeService('exec sleep 300', { name: 'silent', 'grace-period-secs': 0 }))
@@ -56,7 +56,7 @@ t.test('Ctrl-C does not wait for an instance that ignores SIGTERM, nor leave its
   t.strictSame(pidsOf(waiter), [])
 })
 
-t.test('Ctrl-C gives a service the time that it asks for, beyond that of Waiter', async t => {
+t.test("Ctrl-C gives a service its own grace period, even if it exceeds Waiter's", async t => {
   const waiter = await startWaiter({ config: { 'shutdown-grace-ms': 1 } })
   t.teardown(() => waiter.stop())
   const saved = `${waiter.dataDirectory}/saved`

@@ -82,7 +82,7 @@ t.test('every event reaches the client before the next is sent', async t => {
   }
 })
 
-t.test('a response that breaks off ends with RST_STREAM and an error', async t => {
+t.test('an aborted response ends with RST_STREAM and an error', async t => {
   for (const framing of ['chunked', 'length', 'close']) {
     for (const how of ['fin', 'reset']) {
       if (framing === 'close' && how === 'fin') continue
@@ -110,7 +110,7 @@ t.test('1xx responses and trailers pass', async t => {
   t.match(trailers, { 'x-sum': '42' })
 })
 
-t.test('an answer that comes before the body is through', async t => {
+t.test('a response can arrive before the request body is complete', async t => {
   const reading = begin('/early', { ':method': 'POST' }, false)
   reading.stream.write('abc')
   await reading.until('early')
@@ -122,7 +122,7 @@ const MIB = 1024 * 1024
 const HELD_BYTES_MAX = 32 * MIB
 const FLOOD_BYTES = 96 * MIB
 
-t.test('a stream that is not read holds up its backend and no other stream', async t => {
+t.test('an unread stream applies backpressure to its backend, and blocks no other stream', async t => {
   const { stream } = begin(`/flood?bytes=${FLOOD_BYTES}`)
   stream.pause()
   let last = -1

@@ -61,7 +61,7 @@ t.test('every event reaches the client before the next is sent', async t => {
   }
 })
 
-t.test('a response that breaks off looks broken to the client', async t => {
+t.test('the client can detect an aborted response', async t => {
   for (const framing of ['chunked', 'length', 'close']) {
     for (const how of ['fin', 'reset']) {
       // A body that ends with the connection has no other end: FIN is a proper one.
@@ -121,7 +121,7 @@ t.test('trailers pass', async t => {
   await client.until('\r\n0\r\nx-sum: 42\r\n\r\n')
 })
 
-t.test('Expect: 100-continue is the backend’s to decide', async t => {
+t.test('the backend decides on Expect: 100-continue', async t => {
   const willing = await begin(t, 'POST', '/continues', 'content-length: 5\r\nexpect: 100-continue\r\n')
   await willing.until('HTTP/1.1 100 Continue\r\n\r\n')
   willing.write('12345')
@@ -133,7 +133,7 @@ t.test('Expect: 100-continue is the backend’s to decide', async t => {
   await expectAllReleased(t)
 })
 
-t.test('an answer that comes before the body is through', async t => {
+t.test('a response can arrive before the request body is complete', async t => {
   const head = 'transfer-encoding: chunked\r\n'
   for (const path of ['/early', '/early-close']) {
     await t.test(path, async t => {
@@ -163,7 +163,7 @@ const MIB = 1024 * 1024
 const HELD_BYTES_MAX = 48 * MIB
 const FLOOD_BYTES = 192 * MIB
 
-t.test('a client that does not read holds up the backend, not the router’s memory', async t => {
+t.test('a client that does not read slows the backend, without buffering in the router', async t => {
   const before = routerBytes()
   const client = await begin(t, 'GET', `/flood?bytes=${FLOOD_BYTES}`)
   client.socket.pause()
@@ -194,7 +194,7 @@ t.test('a client that does not read holds up the backend, not the router’s mem
   await expectAllReleased(t)
 })
 
-t.test('a backend that does not read holds up the client, not the router’s memory', async t => {
+t.test('a backend that does not read slows the client, without buffering in the router', async t => {
   const before = routerBytes()
   const head = `x-waiter-streaming-timeout: 1500\r\ncontent-length: ${FLOOD_BYTES}\r\n`
   const [client, patient] = [await begin(t, 'POST', '/deaf', head), await begin(t, 'POST', '/deaf', head)]

@@ -114,7 +114,7 @@ t.test('curl checks the certificate of the name that it asks for', async t => {
   t.match(await namesFor('elsewhere.example'), 'DNS:waiter.example', 'the first is for all other names')
 })
 
-t.test('a service is told that its client came by HTTPS', async t => {
+t.test('a service learns that its client used HTTPS', async t => {
   await postToken(waiter, 'kitchen', describeService(kitchenCommand(), { 'health-check-url': '/status', mem: 512 }))
   const headers = { 'x-waiter-token': 'kitchen', 'x-waiter-debug': 'true' }
   const secure = await plainRequest({ port, tls: true, path: '/request-info', headers })
@@ -129,7 +129,7 @@ t.test('a service is told that its client came by HTTPS', async t => {
   t.match(plain.headers['x-waiter-request-id'], /-http$/)
 })
 
-t.test('a token for https only is sent on to our own port for it', async t => {
+t.test("an HTTPS-only token redirects to Waiter's own HTTPS port", async t => {
   await postToken(waiter, 'secure-only', { ...describeService(kitchenCommand()), 'https-redirect': true })
   const headers = { 'x-waiter-token': 'secure-only', host: 'app.example:80' }
   for (const [method, status] of [
@@ -156,7 +156,7 @@ t.test('a session begun with one worker is resumed by both', async t => {
   }
 })
 
-t.test('changed files are taken on without a restart; broken ones are not, and that is said', async t => {
+t.test('changed certificate files are reloaded without a restart; invalid ones are reported and ignored', async t => {
   const before = await shakeHands()
   install('first', await makeCertificate({ names: ['renewed.example'], days: 60 }))
   await bothAgree('the new certificate', async () => (await namesFor('x')).includes('renewed'))
@@ -185,7 +185,7 @@ async function bothAgree(what: string, ask: () => Promise<boolean>): Promise<voi
   }, what)
 }
 
-t.test('no part of a key is anywhere to be seen', async t => {
+t.test('no part of a private key is exposed', async t => {
   const settings = await waiter.api('/settings')
   t.equal(settings['server-options'].certificates[0].key, fileOf('first').key, 'where it is, is no secret')
   const commands = (await run('ps', ['-eo', 'args'], { maxBuffer: 64 * 1024 * 1024 })).stdout
@@ -195,7 +195,7 @@ t.test('no part of a key is anywhere to be seen', async t => {
   t.notOk(seen.includes(readFileSync(fileOf('second').key, 'utf8')))
 })
 
-t.test('what cannot be served is said at the start', async t => {
+t.test('an unusable TLS configuration is reported at startup', async t => {
   const start = async (certificate: object): Promise<string> => {
     const file = join(directory, 'bad.yaml')
     writeFileSync(file, JSON.stringify({ 'server-options': { 'ssl-port': 0, certificates: [certificate] } }))

@@ -12,7 +12,7 @@ const good = helloService('good')
 const bodyWith = (changes: Record<string, unknown>): string => JSON.stringify({ ...good, ...changes })
 const nested = (depth: number): string => `${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`
 
-t.test('token bodies that are not right are refused with the reason, and never with a 5xx', async t => {
+t.test('invalid token bodies are refused with the reason, and never with a 5xx', async t => {
   const rows: [story: string, body: string | Uint8Array, status: number, text: RegExp][] = [
     ['no body', '', 400, /Invalid JSON payload/],
     ['not JSON', 'cmd=ls', 400, /not valid JSON/],
@@ -63,7 +63,7 @@ t.test('token bodies that are not right are refused with the reason, and never w
   t.strictSame(await waiter.api('/tokens'), [])
 })
 
-t.test('token names that are not right are refused', async t => {
+t.test('invalid token names are refused', async t => {
   const rows: [story: string, path: string, status: number][] = [
     ['none', '/token', 400],
     ['empty', '/token?token=', 400],
@@ -82,7 +82,7 @@ t.test('token names that are not right are refused', async t => {
   t.equal((await waiter.request({ method: 'PUT', path: '/token?token=a' })).status, 405)
 })
 
-t.test('the life of a token: create, no change, update, stale update, delete', async t => {
+t.test('token lifecycle: create, no change, update, stale update, delete', async t => {
   const body = helloService('life')
   const created = await postToken(waiter, 'life', body)
   t.equal(created.headers['x-waiter-operation-result'], 'token-created')
@@ -127,7 +127,7 @@ t.test('the life of a token: create, no change, update, stale update, delete', a
   t.equal((await waiter.request({ method: 'DELETE', path: '/token?token=life' })).status, 404)
 })
 
-t.test('of many writers who have read the same version one wins', async t => {
+t.test('only one of many writers with the same etag succeeds', async t => {
   const { headers } = await postToken(waiter, 'race', helloService('race'))
   const answers = await Promise.all(
     Array.from({ length: 20 }, (_, index) =>
@@ -159,7 +159,7 @@ t.test('descriptions in headers are checked like those of tokens', async t => {
   }
 })
 
-t.test('tokens survive kill -9, one by one as they were acknowledged', async t => {
+t.test('every acknowledged token write survives kill -9', async t => {
   const dead = await startWaiter()
   t.teardown(() => dead.stop())
   const etags = new Map<string, unknown>()

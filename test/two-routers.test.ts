@@ -46,7 +46,7 @@ t.test('requests through both routers are all served, never more at once than co
   t.ok(report.started.length <= 3)
 })
 
-t.test('with concurrency-level 3 as well, and the level is used', async t => {
+t.test('concurrency-level 3 is respected and fully used', async t => {
   const reportFile = join(waiter.dataDirectory, 'three')
   await postToken(waiter, 'three', witnessService('three', reportFile, { 'concurrency-level': 3, 'max-instances': 1 }))
   const headers = { 'x-waiter-token': 'three', 'x-delay-ms': '60' }
@@ -84,7 +84,7 @@ t.test('a router without a slot gets one while the other is busy, and keeps gett
   t.equal((await waiter.request({ port: second, headers })).status, 200, 'the idle router hands the slot over')
 })
 
-t.test('a service without traffic at one router is known there by its state', async t => {
+t.test('a router knows the state of a service for which it has no traffic', async t => {
   const apps = await Promise.all(waiter.ports.map(async port => await waiter.api('/apps', port)))
   const ids = apps.map(list => list.map((app: Record<string, string>) => app['service-id']).sort())
   t.strictSame(ids[0], ids[1], 'both routers tell the same about the cluster')

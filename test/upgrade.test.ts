@@ -80,7 +80,7 @@ for (const release of RELEASES) {
     await expectAnswers(t, waiter, answers)
   })
 
-  t.test(`${release} is killed, and today's programs take over its services`, async t => {
+  t.test(`${release} is killed, and the current release takes over its services`, async t => {
     const programs = unpackPrograms(release)
     t.teardown(() => programs.remove())
     const dataDirectory = mkdtempSync(join(tmpdir(), 'waiter-upgrade-test-'))

@@ -9,7 +9,7 @@ import { describeService, errorOf, helloService, postToken, witnessService } fro
 
 const HOUR_MS = 3_600_000
 
-t.test('a wall clock that is set, back and ahead, changes nothing', async t => {
+t.test('setting the wall clock back or forward has no effect', async t => {
   const scratch = mkdtempSync(join(tmpdir(), 'waiter-clock-'))
   t.teardown(() => rmSync(scratch, { recursive: true, force: true }))
   const clockFile = join(scratch, 'clock')

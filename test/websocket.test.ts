@@ -36,7 +36,7 @@ t.test('a WebSocket starts its service, and its messages pass', async t => {
   t.match(await closed, /^1000/)
 })
 
-t.test('over HTTP/2 the log says what the client saw: 200', async t => {
+t.test('over HTTP/2 the log has the status that the client saw: 200', async t => {
   const session = connect(`http://127.0.0.1:${waiter.port}`)
   t.teardown(() => session.close())
   await once(session, 'remoteSettings')
@@ -61,7 +61,7 @@ t.test('over HTTP/2 the log says what the client saw: 200', async t => {
   ])
 })
 
-t.test('an instance that is stopped under a WebSocket says goodbye first, when its time is over', async t => {
+t.test('stopping an instance closes its WebSockets cleanly when its time is up', async t => {
   const sockets = [await open(), await open()]
   const [{ 'service-id': id }] = await waiter.api('/apps')
   const closes = sockets.map(closeOf)
@@ -72,14 +72,14 @@ t.test('an instance that is stopped under a WebSocket says goodbye first, when i
   t.strictSame(await Promise.all(closes), ['1001 Going away', '1001 Going away'])
 })
 
-t.test('an instance that dies is an abnormal closure', async t => {
+t.test('an instance that dies causes an abnormal closure', async t => {
   const socket = await open()
   const closed = closeOf(socket)
   for (const { pid } of waiter.instanceProcesses()) process.kill(pid, 'SIGKILL')
   t.equal(await closed, '1006')
 })
 
-t.test('stopping Waiter says goodbye to every WebSocket, at once', async t => {
+t.test('stopping Waiter immediately sends a close frame on every WebSocket', async t => {
   const sockets = [await open(), await open()]
   await eventually(() => waiter.instanceProcesses().length > 0 || undefined, 'an instance')
   const closes = sockets.map(closeOf)

@@ -8,7 +8,7 @@ import { readWitnessReport } from './support/witness-report.ts'
 const waiter = await startWaiter({ args: ['--workers', '2'] })
 t.teardown(() => waiter.stop())
 
-t.test('one node, one port, two router processes, each a router of its own', async t => {
+t.test('one node runs two independent router processes on one port', async t => {
   t.match(waiter.nodes, [{ roles: ['control', 'router'], workers: 2 }])
   t.equal(waiter.ready.routers.length, 1)
   t.equal(waiter.processes('router').length, 2)
@@ -27,7 +27,7 @@ t.test('connections are spread over both', async t => {
   t.equal(ids.size, 2)
 })
 
-t.test('the port belongs to this Waiter: another one is told so', async t => {
+t.test('another Waiter is refused the same port', async t => {
   const run = await runWaiter([
     ...['--json', '--workers', '2', '--port', String(waiter.port)],
     ...['--data-dir', join(waiter.dataDirectory, 'another')],
@@ -36,7 +36,7 @@ t.test('the port belongs to this Waiter: another one is told so', async t => {
   t.match(run.stderr, `port ${waiter.port} on 127.0.0.1 is in use`)
 })
 
-t.test('every worker tells the same about the cluster', async t => {
+t.test('every worker reports the same cluster state', async t => {
   await postToken(waiter, 'same', helloService('same'))
   const connections = await connectToEach(waiter)
   t.teardown(() => close(connections))
@@ -48,7 +48,7 @@ t.test('every worker tells the same about the cluster', async t => {
   }
 })
 
-t.test('whichever worker is scraped tells what all of them measured, each series once', async t => {
+t.test('a scrape of any worker returns the metrics of all workers, each series once', async t => {
   await postToken(waiter, 'scraped', helloService('scraped'))
   const connections = await connectToEach(waiter)
   t.teardown(() => close(connections))
@@ -67,7 +67,7 @@ t.test('whichever worker is scraped tells what all of them measured, each series
   }
 })
 
-t.test('a worker that hangs does not keep the others from telling', async t => {
+t.test('a hung worker does not block the metrics of the others', async t => {
   const connections = await connectToEach(waiter)
   t.teardown(() => close(connections))
   const { pid } = waiter.processes('router')[0] as { pid: number }
@@ -82,7 +82,7 @@ t.test('a worker that hangs does not keep the others from telling', async t => {
   t.equal((await Promise.all(answers)).length, 2, 'and tells later')
 })
 
-t.test('a service of one slot: whichever worker is asked, nobody waits for ever', async t => {
+t.test('with a single slot, no request starves on either worker', async t => {
   const reportFile = join(waiter.dataDirectory, 'single')
   await postToken(
     waiter,
@@ -157,7 +157,7 @@ t.test('kill -9 of a worker under load: only its own connections fail, and it is
   t.equal((await waiter.request({ headers: { 'x-waiter-token': 'load' } })).status, 200)
 })
 
-t.test('a port that somebody else has is not shared with them', async t => {
+t.test('a port that another process uses is not shared', async t => {
   const server = createServer()
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => server.close())
@@ -170,38 +170,35 @@ t.test('a port that somebody else has is not shared with them', async t => {
   t.match(run.stderr, `port ${port} on 127.0.0.1 is in use`)
 })
 
-t.test(
-  'drain with crash: every worker of the node finishes what runs, ends, and is replaced by a fresh one',
-  async t => {
-    const reportFile = join(waiter.dataDirectory, 'drained')
-    await postToken(
-      waiter,
-      'drained',
-      witnessService('drained', reportFile, { 'concurrency-level': 10, 'max-instances': 1 }),
-    )
-    const connections = await connectToEach(waiter)
-    t.teardown(() => close(connections))
-    const pids = waiter.processes('router').map(({ pid }) => pid)
-    // Each has a slot of its own before both are asked at once.
-    for (const connection of connections) t.equal((await ask(connection, '/', 'x-waiter-token: drained')).status, 200)
-    const slow = connections.map(connection => ask(connection, '/', 'x-waiter-token: drained', 'x-delay-ms: 3000'))
-    await eventually(() => readWitnessReport(reportFile).servedMost === 2 || undefined, 'both requests at the backend')
-    const path = '/drain?crash=true&drain-timeout-secs=0'
-    const drained = await waiter.request({ method: 'POST', path })
-    t.match(JSON.parse(drained.text), { 'drain-mode?': true })
-    for (const { status } of await Promise.all(slow)) t.equal(status, 200, 'what ran was finished')
-    await eventually(() => {
-      const now = waiter.processes('router').map(({ pid }) => pid)
-      return (now.length === 2 && now.every(pid => !pids.includes(pid))) || undefined
-    }, 'two other processes')
-    const status = await eventually(
-      () => waiter.request({ path: '/status' }).catch(() => undefined),
-      'a fresh router to answer',
-    )
-    t.equal(status.status, 200, 'which is not draining')
-    t.equal((await waiter.request({ headers: { 'x-waiter-token': 'drained' } })).status, 200)
-  },
-)
+t.test('drain with crash: every worker finishes its requests, exits and is replaced', async t => {
+  const reportFile = join(waiter.dataDirectory, 'drained')
+  await postToken(
+    waiter,
+    'drained',
+    witnessService('drained', reportFile, { 'concurrency-level': 10, 'max-instances': 1 }),
+  )
+  const connections = await connectToEach(waiter)
+  t.teardown(() => close(connections))
+  const pids = waiter.processes('router').map(({ pid }) => pid)
+  // Each has a slot of its own before both are asked at once.
+  for (const connection of connections) t.equal((await ask(connection, '/', 'x-waiter-token: drained')).status, 200)
+  const slow = connections.map(connection => ask(connection, '/', 'x-waiter-token: drained', 'x-delay-ms: 3000'))
+  await eventually(() => readWitnessReport(reportFile).servedMost === 2 || undefined, 'both requests at the backend')
+  const path = '/drain?crash=true&drain-timeout-secs=0'
+  const drained = await waiter.request({ method: 'POST', path })
+  t.match(JSON.parse(drained.text), { 'drain-mode?': true })
+  for (const { status } of await Promise.all(slow)) t.equal(status, 200, 'what ran was finished')
+  await eventually(() => {
+    const now = waiter.processes('router').map(({ pid }) => pid)
+    return (now.length === 2 && now.every(pid => !pids.includes(pid))) || undefined
+  }, 'two other processes')
+  const status = await eventually(
+    () => waiter.request({ path: '/status' }).catch(() => undefined),
+    'a fresh router to answer',
+  )
+  t.equal(status.status, 200, 'which is not draining')
+  t.equal((await waiter.request({ headers: { 'x-waiter-token': 'drained' } })).status, 200)
+})
 
 /** Connections to both workers, `each` to one. */
 async function connectToEach({ port }: StartedWaiter, each = 1): Promise<RawConnection[]> {

@@ -57,7 +57,7 @@ t.test('`ws` talks through Waiter', async t => {
     t.strictSame([code, String(reason)], [1000, 'done'], 'the close comes back')
   })
 
-  await t.test('the first of several subprotocols that the backend takes', async t => {
+  await t.test('negotiates the first subprotocol that the backend accepts', async t => {
     const { socket } = await open(t, '/', ['chat.v2', 'chat.v1'])
     t.equal(socket.protocol, 'chat.v2')
   })
@@ -69,7 +69,7 @@ t.test('`ws` talks through Waiter', async t => {
     t.strictSame((await once(socket, 'close')).map(String), ['4321', 'of my own'])
   })
 
-  await t.test('ten at once do not mix', async t => {
+  await t.test('ten concurrent connections stay separate', async t => {
     const clients = await Promise.all(Array.from({ length: 10 }, () => open(t)))
     await Promise.all(clients.map(({ next }) => next()))
     for (const [index, { socket }] of clients.entries()) socket.send(`to ${index}`)

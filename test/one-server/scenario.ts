@@ -86,7 +86,7 @@ t.test('an ACME client can prove the name and install its certificate', { timeou
   t.match(await eventually(() => shell(curl), 'the new certificate', { everyMs: 500 }), /^waiter \d+$/)
 })
 
-t.test('a reload that fails loses no request, and the old Waiter goes on', { timeout }, async t => {
+t.test('a failed reload loses no request, and the old Waiter keeps running', { timeout }, async t => {
   await shell(`${ADMIN} update ${SITE} --https-redirect false`)
   await eventually(async () => (await visit()).status === 200 || undefined, 'the site without redirect')
   const instance = (await visit()).text

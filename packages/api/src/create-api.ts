@@ -205,7 +205,7 @@ function isSamePath(one: string, other: string): boolean {
   try {
     return decodeURI(one) === decodeURI(other)
   } catch {
-    return false // percent signs that encode nothing
+    return false // The path has an invalid percent-encoding.
   }
 }
 

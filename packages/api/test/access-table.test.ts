@@ -56,7 +56,7 @@ const keys = USERS.map(principal => ({
 }))
 const withKeys = await start({ kind: 'api-keys', keys })
 
-t.test('who may name a token in which way, and whose process gets its env', async t => {
+t.test('checks who may name a token in each way, and which process gets its env', async t => {
   // Alice owns these tokens, eve edits them, and root is an administrator.
   for (const [token, users] of Object.entries({
     private: { 'run-as-user': 'alice', 'permitted-user': 'carol' },
@@ -182,7 +182,7 @@ const unbound = cookieOf(
   await withKeys.call({ path: '/waiter-auth', headers: { ...basic('alice'), host: 'site.localhost' } }),
 )
 
-t.test('what browsers and programs may name under which host', async t => {
+t.test('limits what browsers and programs may name on each kind of host', async t => {
   for (const [login, router, credential, hasKey] of [
     ['a password', withKeys, basic('alice'), true],
     ['a cookie', withKeys, unbound, true],

@@ -2,7 +2,7 @@ import t from 'tap'
 import { accessOf } from '../src/api-access.ts'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 
-t.test('who may call a path is what its description says', async t => {
+t.test('each path requires the access that its specification declares', async t => {
   const { call } = await startTestRouter(t)
   const { paths } = JSON.parse((await call({ path: '/openapi.json' })).text)
   t.ok(Object.keys(paths).length > 60)
@@ -13,7 +13,7 @@ t.test('who may call a path is what its description says', async t => {
     }
 })
 
-t.test('nobody is let in by a path that looks like an open one', async t => {
+t.test('a path that resembles a public one is not public', async t => {
   for (const path of [
     '/status/x',
     '/images/a/b',

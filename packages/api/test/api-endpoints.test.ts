@@ -79,7 +79,7 @@ const NAMED: Readonly<Record<string, Record<string, string>>> = {
   '/waiter-interstitial/x': { 'x-waiter-token': 'hello' },
 }
 
-t.test('every endpoint takes the methods that it has, and no other; and whom it should', async t => {
+t.test('every endpoint accepts only its declared methods and users', async t => {
   const router = await startTestRouter(t, { authentication, entitlements: createSimpleEntitlements(['alice']) })
   router.link.services = [exampleView(ID)]
   router.router.table.open(exampleView(ID).definition)
@@ -108,13 +108,13 @@ t.test('every endpoint takes the methods that it has, and no other; and whom it 
   }
 })
 
-t.test('what the original has and we have not is not found', async t => {
+t.test('unsupported endpoints of the original Waiter return 404', async t => {
   const { call } = await startTestRouter(t)
   for (const path of ['/sim', '/work-stealing', `/waiter-kill-instance/${ID}`, '/waiter-router-metrics', '/blacklist'])
     t.equal((await call({ path })).status, 404, path)
 })
 
-t.test('errors of the API come as JSON, a page or text', async t => {
+t.test('API errors are rendered as JSON, HTML or text', async t => {
   const { call } = await startTestRouter(t)
   for (const [headers, type] of [
     [{ accept: 'application/json' }, 'application/json'],
@@ -146,7 +146,7 @@ t.test('an error names the token that the call was about', async t => {
   t.notOk('waiter-token' in other['waiter-error'])
 })
 
-t.test('administrators see a service with the eyes of another user', async t => {
+t.test('administrators can view a service as another user', async t => {
   for (const isAdministrator of [true, false]) {
     const { call, link } = await startTestRouter(t, {
       entitlements: createSimpleEntitlements(isAdministrator ? ['alice'] : []),
@@ -168,7 +168,7 @@ t.test('administrators see a service with the eyes of another user', async t => 
   }
 })
 
-t.test('what the client speaks is what a known proxy in front says', async t => {
+t.test("a trusted proxy determines the client's protocol", async t => {
   const said = { 'x-forwarded-proto': 'https', 'x-forwarded-proto-version': 'http/2' }
   for (const [trustedProxies, expected] of [
     [['127.0.0.1'], { scheme: 'https', 'client-protocol': 'HTTP/2.0', 'internal-protocol': 'HTTP/1.1' }],

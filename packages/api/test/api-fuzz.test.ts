@@ -42,7 +42,7 @@ function maybeEncoded(prng: ReturnType<typeof createPrng>, text: string): string
   return prng.below(10) === 0 || /^[%\w.~-]*$/.test(text) ? text : encodeURIComponent(text)
 }
 
-t.test('hostile paths, queries and bodies never give a 5xx, a stack, or no answer', async t => {
+t.test('hostile paths, queries and bodies never cause a 5xx, a stack trace or a hang', async t => {
   const { link, port } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   const statuses = new Map<number, number>()

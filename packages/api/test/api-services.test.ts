@@ -49,7 +49,7 @@ t.test('instances: expire, kill, force', async t => {
   t.equal((await post(`/apps/${ID}/instance/${instance}/kill?timeout=soon`)).status, 400)
 })
 
-t.test('files', async t => {
+t.test('serves the files of an instance', async t => {
   const { call, link } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   const path = `/apps/${ID}/logs?instance-id=${ID}.1&host=127.0.0.8&file=stdout`
@@ -71,7 +71,7 @@ t.test('files', async t => {
   t.equal((await call({ path })).text, '')
 })
 
-t.test('suspension: refused on this router, with who and when; back after the resumption', async t => {
+t.test('a suspended service is refused with user and time, and serves again when resumed', async t => {
   const { json: get, link, router } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   router.table.open(exampleView(ID).definition)
@@ -88,7 +88,7 @@ t.test('suspension: refused on this router, with who and when; back after the re
   t.match((await get({ path: `/apps/${ID}` }))['service-suspended-state'], { suspended: false })
 })
 
-t.test('a page of another origin cannot suspend anything, though the original takes a GET for it', async t => {
+t.test('a cross-origin page cannot suspend a service, even with GET', async t => {
   const { call, link } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   for (const headers of [
@@ -121,7 +121,7 @@ t.test('overrides', async t => {
   t.equal((await call({ path: '/apps/absent/override' })).status, 404)
 })
 
-t.test('reports of load from outside', async t => {
+t.test('accepts external load reports', async t => {
   const { call, link } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   const time = '2026-11-25T10:00:00.000Z'
@@ -160,7 +160,7 @@ t.test('reports of load from outside', async t => {
   t.match([get.status, messageOf(get)], [400, 'Invalid request method. Only POST is supported.'])
 })
 
-t.test('healthy instances as they come and go', async t => {
+t.test('streams changes of healthy instances', async t => {
   const { link, port } = await startTestRouter(t)
   const { definition, instances } = exampleView(ID)
   const [first, second] = instances
@@ -203,7 +203,7 @@ t.test('healthy instances as they come and go', async t => {
   t.equal(second?.state, 'starting', 'the example has one that is not healthy, which is never told')
 })
 
-t.test('drain: load balancers are told, users are served', async t => {
+t.test('a draining router fails load balancer checks, but serves users', async t => {
   const { call, json: get } = await startTestRouter(t)
   t.match(await get({ path: '/drain' }), { 'drain-mode?': false })
   t.match(await get({ method: 'POST', path: '/drain?drain-timeout-secs=1' }), { 'drain-mode?': true })
@@ -212,7 +212,7 @@ t.test('drain: load balancers are told, users are served', async t => {
   t.equal((await call({ path: '/apps' })).status, 200)
 })
 
-t.test('drain with crash: the process ends when its time is over, unless a later call thinks otherwise', async t => {
+t.test('drain with crash exits after the timeout, unless a later call cancels it', async t => {
   const { promise: ended, resolve: endProcess } = Promise.withResolvers<string>()
   const { json: get, link } = await startTestRouter(t, { endProcess: () => endProcess('ended') })
   const post = (query: string) => get({ method: 'POST', path: `/drain?${query}` })
@@ -226,7 +226,7 @@ t.test('drain with crash: the process ends when its time is over, unless a later
   t.match(other.link.questions.at(-1), { argument: { timeoutMs: 0, isCrash: false } })
 })
 
-t.test('a path that reads differently as a URL gets no gate of another path', async t => {
+t.test('a path that changes under URL normalization cannot bypass access checks', async t => {
   const { call } = await startTestRouter(t)
   for (const path of [
     '/.well-known/../settings',
@@ -239,13 +239,13 @@ t.test('a path that reads differently as a URL gets no gate of another path', as
     t.equal((await call({ path })).status, 404, path)
 })
 
-t.test('characters that URLs write in another way are no reason to refuse a path', async t => {
+t.test('accepts paths that differ only in percent-encoding', async t => {
   const { call } = await startTestRouter(t)
   for (const path of ['/waiter-interstitial/a^b', '/waiter-interstitial/%E2%82%AC', '/waiter-interstitial/a%zz'])
     t.equal((await call({ path })).status, 200, path)
 })
 
-t.test('what the document calls public is what the gate lets in', async t => {
+t.test('the public endpoints in the OpenAPI document match the access checks', async t => {
   const { json: get } = await startTestRouter(t)
   const { paths } = await get({ path: '/openapi.json' })
   for (const [path, operations] of Object.entries<Record<string, { description: string }>>(paths))
@@ -255,7 +255,7 @@ t.test('what the document calls public is what the gate lets in', async t => {
     }
 })
 
-t.test('no answer tells a secret', async t => {
+t.test('no response reveals a secret', async t => {
   const { call, link, json: get } = await startTestRouter(t)
   link.services = [exampleView(ID), strangersView(`${ID}-bobs`)]
   const { details } = await get({ path: '/state' })
@@ -292,7 +292,7 @@ t.test('metrics for Prometheus', async t => {
   t.notMatch(text, `${ID}-unused`, 'nothing of a service that was never asked for here')
 })
 
-t.test('who does not manage a service changes nothing of it and sees none of its secrets', async t => {
+t.test('a user who does not manage a service cannot change it or see its secrets', async t => {
   const { call, json: get, link, router } = await startTestRouter(t, { entitlements: createSimpleEntitlements([]) })
   const bobs = `${ID}-bobs`
   link.services = [exampleView(ID), strangersView(bobs)]

@@ -12,7 +12,7 @@ const ERROR_KEYS = [
   ...['service-id', 'status', 'support-info', 'timestamp', 'title', 'uri'],
 ]
 
-t.test('the small ones', async t => {
+t.test('basic endpoints', async t => {
   const { call, json: get } = await startTestRouter(t)
   await t.test('GET /', async t => {
     const page = await get({ path: '/', headers: { accept: 'application/json' } })
@@ -46,7 +46,7 @@ t.test('the small ones', async t => {
   })
 })
 
-t.test('a correlation id is on every answer: the own, or a new one', async t => {
+t.test("every response has the client's correlation id, or a new one", async t => {
   const { call } = await startTestRouter(t)
   t.equal((await call({ path: '/status', headers: { 'x-cid': 'mine-1' } })).headers['x-cid'], 'mine-1')
   t.equal((await call({ path: '/nothing', headers: { 'x-cid': 'mine-2' } })).headers['x-cid'], 'mine-2')
@@ -56,7 +56,7 @@ t.test('a correlation id is on every answer: the own, or a new one', async t => 
   t.match((await call({ path: '/status', headers: { 'x-cid': 'a b' } })).headers['x-cid'], /^[0-9a-f]+-/)
 })
 
-t.test('what is not there, and what may not be done', async t => {
+t.test('rejects unknown paths and disallowed requests', async t => {
   const { call, port } = await startTestRouter(t)
   const rows: [method: string, path: string, status: number, message: string][] = [
     ['GET', '/nothing', 404, 'Not found'],
@@ -93,7 +93,7 @@ t.test('what is not there, and what may not be done', async t => {
   t.equal(head.text, '')
 })
 
-t.test('pages of other origins', async t => {
+t.test('cross-origin requests', async t => {
   const { call, link, port } = await startTestRouter(t)
   link.services = [exampleView(ID)]
   const evil = { origin: 'https://evil.example.com', accept: 'application/json' }
@@ -324,7 +324,7 @@ t.test('services', async t => {
   })
 })
 
-t.test('the state', async t => {
+t.test('the state endpoints', async t => {
   const { json: get, link, call } = await startTestRouter(t)
   const index = await get({ path: '/state' })
   t.strictSame(keys(index), ['details', 'router-id', 'routers'])
@@ -356,7 +356,7 @@ t.test('the state', async t => {
   t.strictSame((await get({ path: '/state' })).routers, {}, 'without a leader, what this router knows')
 })
 
-t.test('which service a request means', async t => {
+t.test('resolves a request to its service id', async t => {
   const { call, json: get, store, link, watch } = await startTestRouter(t)
   await call({
     method: 'POST',

@@ -43,13 +43,13 @@ for (const [story, query, wanted] of [
 ] as const)
   t.equal(selects(query), wanted, story)
 
-t.test('what nobody can mean is refused', async t => {
+t.test('rejects invalid filters', async t => {
   t.throws(() => selects('colour=red'), { status: 400, message: /Unsupported query parameter: colour/ })
   t.throws(() => selects('__proto__=x'), { status: 400, message: /Unsupported query parameter: __proto__/ })
   t.throws(() => selects('star-mode=some'), { status: 400, message: 'star-mode must be all or literal' })
 })
 
-t.test('a filter cannot find out a variable that whoever asks may not see', async t => {
+t.test('a filter cannot reveal a variable that the requester may not see', async t => {
   t.equal(selects('env.COLOUR=red', false), false)
   t.equal(selects('env.COLOUR=r.*', false), false)
   t.strictSame(visibleDescription({ env: { SECRET: 'x' }, name: 'a' }, false), {
@@ -58,7 +58,7 @@ t.test('a filter cannot find out a variable that whoever asks may not see', asyn
   })
 })
 
-t.test('parts of a file', async t => {
+t.test('parses byte ranges', async t => {
   for (const [header, wanted] of [
     [undefined, { kind: 'whole' }],
     ['bytes=0-3', { kind: 'part', from: 0, to: 4 }],

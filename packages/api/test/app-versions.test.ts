@@ -7,7 +7,7 @@ import { exampleView, startTestRouter } from '../../router/test/support/started-
 const ID = 'waiter-service-hello-1'
 const TOKEN = { cmd: 'serve', cpus: 1, mem: 256, name: 'hello', 'run-as-user': 'alice' }
 
-t.test('what answers in place of a service that is not healthy is shown on request', async t => {
+t.test('shows the fallback of an unhealthy service on request', async t => {
   const { call, json: get, link } = await startTestRouter(t)
   const ids: string[] = []
   for (const version of ['1', '2']) {
@@ -27,7 +27,7 @@ t.test('what answers in place of a service that is not healthy is shown on reque
   t.notOk('token-fallback' in (await get({ path: `/apps/${latest}` })), 'only on request')
 })
 
-t.test('a ping with debug says the service id in its head', async t => {
+t.test('a ping with debug returns the service id in a header', async t => {
   const { call, json: get } = await startTestRouter(t)
   await call({ method: 'POST', path: '/token?token=app', body: JSON.stringify({ ...TOKEN, version: '1' }) })
   const named = { 'x-waiter-token': 'app', 'x-waiter-timeout': '1' }
@@ -42,7 +42,7 @@ t.test('a ping with debug says the service id in its head', async t => {
   })
 })
 
-t.test('ejecting by hand: an instance rests, unless it is unknown or in use', async t => {
+t.test('ejects an instance on request, unless it is unknown or in use', async t => {
   const { call, json: get, router } = await startTestRouter(t)
   const { definition, summary } = exampleView(ID)
   const lease = (name: string, port: number) => ({
@@ -80,7 +80,7 @@ t.test('ejecting by hand: an instance rests, unless it is unknown or in use', as
   if (slot !== undefined) router.table.get(ID)?.release(slot, 'success')
 })
 
-t.test('requests that an older version serves are counted at both', async t => {
+t.test('fallback requests are counted for both versions', async t => {
   const backend = createServer((_, response) => response.end('from the older one')).listen(0, '127.0.0.1')
   await once(backend, 'listening')
   t.teardown(() => backend.close())
@@ -116,7 +116,7 @@ t.test('requests that an older version serves are counted at both', async t => {
   t.match(await counts(latest), { fallback: { source: 1, target: 0 }, successful: 0 })
 })
 
-t.test('a service that does not run can be looked at and overridden once somebody has asked for its id', async t => {
+t.test('an inactive service can be read and overridden once its id has been requested', async t => {
   const { call, json: get } = await startTestRouter(t)
   await call({ method: 'POST', path: '/token?token=app', body: JSON.stringify({ ...TOKEN, version: '1' }) })
   const id = (await call({ path: '/service-id', headers: { 'x-waiter-token': 'app' } })).text

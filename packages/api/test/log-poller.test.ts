@@ -14,7 +14,7 @@ async function poll(logs, probe) {
 
 const onlyBSpeaks = queries => queries.map(query => (query === 'b' ? null : 'nothing'))
 
-t.test('silent logs share one call, and clients of one log share a read', async t => {
+t.test('idle logs share one call, and clients of one log share a read', async t => {
   t.strictSame(await poll(['a', 'b', 'c', 'b'], onlyBSpeaks), {
     calls: ['probe 3', 'read b'],
     answers: ['nothing', 'lines of b', 'nothing', 'lines of b'],

@@ -26,7 +26,7 @@ t.test('quantiles of a histogram are at most an eighth above the real ones, and 
   t.equal(empty.countBelowPowerOfTwo(10), 0)
 })
 
-t.test('a histogram counts what is below a power of two exactly', async t => {
+t.test('a histogram counts the values below a power of two exactly', async t => {
   fc.assert(
     fc.property(fc.array(fc.nat(1_000_000)), fc.integer({ min: 0, max: 30 }), (values, exponent) => {
       const histogram = new LogHistogram()
@@ -54,7 +54,7 @@ t.test('a meter follows the rate over about a minute', async t => {
   t.equal(meter.count, 6_001)
 })
 
-t.test('metrics of several routers', async t => {
+t.test('aggregates the metrics of several routers', async t => {
   const one = {
     counters: { total: 1, 'instance-counts': { healthy: 2 }, 'response-status': { 200: 1 } },
     timers: { process: { count: 1, value: { '0.0': 2, '0.5': 2, '1.0': 2 } } },
@@ -74,7 +74,7 @@ t.test('metrics of several routers', async t => {
   t.strictSame(aggregateMetrics([{ timers: { process: { count: 0, value: {} } } }, one]).timers, one.timers)
 })
 
-t.test('metrics by a part of their name', async t => {
+t.test('filters metrics by part of their name', async t => {
   const tree = { services: { a: { counters: { total: 1 } }, b: {} }, waiter: { core: { total: 2, other: 3 } } }
   t.strictSame(keepMatching(tree, 'total'), {
     services: { a: { counters: { total: 1 } } },

@@ -21,7 +21,7 @@ function setUp(store: KeyValueStore = createMemoryStore()) {
   return { store, mirror, service, merge }
 }
 
-t.test('overrides are merged over what is stored, and known at once', async t => {
+t.test('overrides are merged into the stored ones, and are visible immediately', async t => {
   const { mirror, service, merge } = setUp()
   t.equal(await service.read('s'), undefined)
   await merge({ 'min-instances': 2 })
@@ -34,7 +34,7 @@ t.test('overrides are merged over what is stored, and known at once', async t =>
   t.equal(mirror.find('s'), undefined)
 })
 
-t.test('what the rules refuse is a 400 with their sentence', async t => {
+t.test('invalid overrides give a 400 with the validation message', async t => {
   const { service, merge } = setUp()
   await t.rejects(merge({ cmd: 'other' }), {
     status: 400,
@@ -44,13 +44,13 @@ t.test('what the rules refuse is a 400 with their sentence', async t => {
   t.equal(await service.read('s'), undefined)
 })
 
-t.test('two writers at once both get through', async t => {
+t.test('two concurrent writers both succeed', async t => {
   const { service, merge } = setUp()
   await Promise.all([merge({ 'min-instances': 2 }), merge({ 'max-instances': 7 }), merge({ 'scale-factor': 0.5 })])
   t.strictSame((await service.read('s'))?.overrides, { 'max-instances': 7, 'min-instances': 2, 'scale-factor': 0.5 })
 })
 
-t.test('a writer who never gets through is told to try again', async t => {
+t.test('a writer that keeps conflicting is asked to retry', async t => {
   const inner = createMemoryStore()
   const store: KeyValueStore = { ...inner, compareAndSet: async () => ({ kind: 'conflict', current: undefined }) }
   await t.rejects(setUp(store).merge({ 'min-instances': 2 }), { status: 503, code: 'WTR_OVERRIDES_BUSY' })

@@ -107,7 +107,7 @@ async function checkTable(t: Test, way: Way, roles: readonly Role[]): Promise<vo
 
 const ROLES = ['stranger', ...Object.keys(USERS)] as Role[]
 
-t.test('every cell of the table of permissions holds', async t => {
+t.test('every cell of the permission table is enforced', async t => {
   await t.test('with keys', async t => {
     const keys = Object.values(USERS).map(principal => ({
       principal,

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 
-t.test('/ready fails with a contact problem or a drain, and /status only with a drain', async t => {
+t.test('/ready fails on lost contact or a drain, and /status only on a drain', async t => {
   let problem: string | undefined
   const { call, router } = await startTestRouter(t, { findContactProblem: () => problem })
   const check = async () => [(await call({ path: '/ready' })).status, (await call({ path: '/status' })).status]
@@ -14,7 +14,7 @@ t.test('/ready fails with a contact problem or a drain, and /status only with a 
   t.strictSame(await check(), [503, 503])
 })
 
-t.test('/ready belongs to Waiter under its own names and under addresses, and otherwise to the service', async t => {
+t.test('Waiter serves /ready on its own names and on IP addresses, and forwards it otherwise', async t => {
   const { call, link } = await startTestRouter(t)
   const body = JSON.stringify({ cmd: 'serve', cpus: 1, mem: 1, version: '1', 'queue-timeout-ms': 1 })
   await call({ method: 'POST', path: '/token?token=shop', body })

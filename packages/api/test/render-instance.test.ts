@@ -23,7 +23,7 @@ const record: InstanceRecord = {
 
 const VIEW = { isInsider: true, baseUrl: 'http://localhost' }
 
-t.test('an instance shows when it was spawned and when it was first healthy, to the fraction', async t => {
+t.test('an instance shows its spawn and first healthy times with sub-millisecond precision', async t => {
   t.match(renderInstance(record, VIEW), { 'spawned-at-ms': 1_001.5, 'healthy-at-ms': 1_012.75 })
 })
 
@@ -31,7 +31,7 @@ t.test('an instance that never passed a health check shows null', async t => {
   t.equal(renderInstance({ ...record, state: 'starting', healthyAtMs: null }, VIEW)['healthy-at-ms'], null)
 })
 
-t.test('only who manages the service sees where its files are, and what it wrote', async t => {
+t.test("only a manager of the service sees an instance's directory and output", async t => {
   const findings = { stdoutTail: 'secret trouble, too' }
   const failed = { ...record, state: 'failed' as const, stderrTail: 'secret trouble', findings }
   const stranger = renderInstance(failed, { ...VIEW, isInsider: false })

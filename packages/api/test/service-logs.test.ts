@@ -58,7 +58,7 @@ t.test('an incomplete version does not hide the logs of earlier ones', async t =
   t.strictSame(await read('bob'), [id])
 })
 
-t.test('a version that is written during a read is part of the answer', async t => {
+t.test('a version that is written during a read is included in the response', async t => {
   const { link, write, read } = await world(t)
   const ids = [await write(BASE)]
   const { readOutput } = link

@@ -41,7 +41,7 @@ async function contentOf(store: KeyValueStore): Promise<Record<string, string>> 
   return found
 }
 
-t.test('a snapshot has what people have told, and goes into an empty cluster', async t => {
+t.test('a snapshot contains the user data, and restores into an empty cluster', async t => {
   const told = { 'tokens/a': '1', 'overrides/s': '2', 'suspensions/s': '3', 'withdrawals/a': '4' }
   const bytes = await takeSnapshot(await storeWith({ ...told, 'members/1': 'x', 'routers/n/1': 'y' }), header)
   const empty = await storeWith({ 'members/7': 'z' })
@@ -49,7 +49,7 @@ t.test('a snapshot has what people have told, and goes into an empty cluster', a
   t.strictSame(await contentOf(empty), { ...told, 'members/7': 'z' }, 'who the members are is its own')
 })
 
-t.test('what is there is replaced only by force', async t => {
+t.test('existing data is replaced only with force', async t => {
   const bytes = await takeSnapshot(await storeWith({ 'tokens/a': 'new', 'tokens/b': 'same' }), header)
   const before = { 'tokens/a': 'old', 'tokens/b': 'same', 'tokens/c': 'more', 'members/1': 'x' }
   const store = await storeWith(before)
@@ -85,7 +85,7 @@ t.test('only a forced restore makes other clusters drop the tokens that Redis ha
   }
 })
 
-t.test('a damaged one changes nothing; one that is disturbed says so', async t => {
+t.test('a corrupt snapshot changes nothing, and a concurrent write fails the restore', async t => {
   const bytes = await takeSnapshot(await storeWith({ 'tokens/a': '1' }), header)
   const store = await storeWith({})
   await t.rejects(restoreSnapshot(store, bytes.subarray(1), true), { code: 'WTR_SNAPSHOT_CORRUPT', status: 400 })
@@ -125,7 +125,7 @@ function dyingAt(store: KeyValueStore, after: number, hasHappened: boolean): Key
   }
 }
 
-t.test('whenever whoever restores dies, the cluster has what it had, or all of the snapshot', async t => {
+t.test('a crash during a restore leaves either the old data or the whole snapshot', async t => {
   const bytes = await takeSnapshot(await storeWith(NEW), header)
   const seen = new Set<string>()
   for (const hasHappened of [false, true]) {
@@ -147,7 +147,7 @@ t.test('whenever whoever restores dies, the cluster has what it had, or all of t
   t.strictSame([...seen].sort(), ['new', 'old'])
 })
 
-t.test('what is too much for one write goes in small pieces; a store that writes single keys gets those', async t => {
+t.test('a large restore uses batches, or single keys if the store has no batches', async t => {
   const MEBIBYTE = 'x'.repeat(2 ** 20 - 100)
   const large = Object.fromEntries(Array.from({ length: 13 }, (_, at) => [`tokens/${at}`, MEBIBYTE]))
   const bytes = await takeSnapshot(await storeWith(large), header)
@@ -160,7 +160,7 @@ t.test('what is too much for one write goes in small pieces; a store that writes
   t.strictSame(await contentOf(single), { 'tokens/a': '1', 'tokens/b': '2' })
 })
 
-t.test('a large restoration that breaks off leaves each key old or new, and can be repeated', async t => {
+t.test('an interrupted large restore leaves each key old or new, and can be repeated', async t => {
   const content = (what: string) =>
     Object.fromEntries(Array.from({ length: 14 }, (_, at) => [`tokens/${at}`, what.padEnd(2 ** 20 - 100)]))
   const [before, after] = [content('old'), content('new')]
@@ -178,7 +178,7 @@ t.test('a large restoration that breaks off leaves each key old or new, and can 
   t.strictSame(await contentOf(store), after)
 })
 
-t.test('a control node that is away for a moment breaks nothing off, whatever became of the write', async t => {
+t.test('a restore survives a brief control node outage, whether or not the write was applied', async t => {
   const bytes = await takeSnapshot(await storeWith(NEW), header)
   for (const hasHappened of [false, true]) {
     const store = await storeWith(OLD)
@@ -199,7 +199,7 @@ t.test('a control node that is away for a moment breaks nothing off, whatever be
   }
 })
 
-t.test('where nothing can wait on the disk, that is said', async t => {
+t.test('reports an error if the snapshot cannot be spooled to disk', async t => {
   const nowhere = `${directory}/nowhere`
   const refusal = { code: 'WTR_NO_SPACE', status: 507, message: /is kept in .*nowhere while/ }
   await t.rejects(takeStreamed(await storeWith(OLD), header, nowhere), refusal)

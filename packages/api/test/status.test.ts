@@ -86,7 +86,7 @@ t.test('without a leader, and with one of the previous release', async t => {
   t.equal((await call({ path: '/explain' })).status, 400)
 })
 
-t.test('a rollback skips withdrawn and equal versions, and keeps who controls the token', async t => {
+t.test("a rollback skips withdrawn and equal versions, and keeps the token's owner and editor", async t => {
   const { write, withdraw, post, json, call } = await world(t)
   await write('1', { editor: 'eve', 'traffic-split': { percent: 10 } })
   t.equal((await post('/token-rollback?token=shop')).status, 409)

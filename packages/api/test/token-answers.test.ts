@@ -45,7 +45,7 @@ async function start(t: Test) {
 
 const errorOf = (answer: TestResponse) => JSON.parse(answer.text)['waiter-error']
 
-t.test('what is refused of a token, with which words', async t => {
+t.test('invalid token requests get the expected error messages', async t => {
   const ask = await start(t)
   const created = await ask({ body: { ...TOKEN, editor: 'bob' } })
   t.equal(created.status, 200)
@@ -123,7 +123,7 @@ t.test('what is refused of a token, with which words', async t => {
   t.equal((await ask({ body: { ...TOKEN, version: '2', editor: 'bob' } })).status, 200, 'old ones may still change')
 })
 
-t.test('what is done to a token, and how that is said', async t => {
+t.test('token operations return the expected responses', async t => {
   const ask = await start(t)
   const result = (answer: TestResponse) => [
     answer.status,

@@ -30,7 +30,7 @@ async function watch(t: Test, router: StartedRouter, query = '') {
 }
 
 t.test('a watch of tokens', async t => {
-  await t.test('begins with what there is and goes on with what changes', async t => {
+  await t.test('sends the existing tokens, then their changes', async t => {
     const router = await startTestRouter(t)
     await post(router, 'first')
     const documents = await watch(t, router)
@@ -52,7 +52,7 @@ t.test('a watch of tokens', async t => {
     t.match(await documents.next(), { object: [{ type: 'UPDATE', object: { token: 'second', maintenance: true } }] })
   })
 
-  await t.test('tells of a soft deletion, also to those who do not want to see deleted tokens', async t => {
+  await t.test('reports a soft deletion, even to watchers that exclude deleted tokens', async t => {
     const router = await startTestRouter(t)
     await post(router, 'app')
     const [plain, deleted] = [await watch(t, router), await watch(t, router, '&include=deleted&include=metadata')]
@@ -67,7 +67,7 @@ t.test('a watch of tokens', async t => {
     t.match(await plain.next(), { object: [{ type: 'UPDATE', object: { token: 'other' } }] }, 'not told twice')
   })
 
-  await t.test('filters events as it filters the listing; what leaves the filter is gone for that watcher', async t => {
+  await t.test('filters events like the listing, and removes tokens that stop matching', async t => {
     const router = await startTestRouter(t)
     await post(router, 'app', { ...TOKEN, maintenance: { message: 'back soon' } })
     const documents = await watch(t, router, '&maintenance=true&parameters=version')
@@ -84,7 +84,7 @@ t.test('a watch of tokens', async t => {
     t.equal(await documents.next(), undefined)
   })
 
-  await t.test('passes on what is told of references, to those who ask', async t => {
+  await t.test('forwards reference updates to watchers that request them', async t => {
     const router = await startTestRouter(t)
     const documents = await watch(t, router, '&reference-updates=true')
     await documents.next()
@@ -100,7 +100,7 @@ t.test('a watch of tokens', async t => {
     t.equal(bad.status, 400)
   })
 
-  await t.test('sends a listing that is larger than what the engine buffers', async t => {
+  await t.test("sends a listing that is larger than the engine's buffer", async t => {
     const router = await startTestRouter(t)
     await post(router, 'model')
     const model = JSON.parse((await router.store.get('tokens/model'))?.value ?? '{}')
@@ -116,14 +116,14 @@ t.test('a watch of tokens', async t => {
     t.equal((await documents.next()).object.length, TOKENS + 1)
   })
 
-  await t.test('says what is wrong with its query', async t => {
+  await t.test('rejects an invalid query with the reason', async t => {
     const router = await startTestRouter(t)
     for (const query of ['streaming-timeout=soon', 'watch=perhaps', 'reference-updates=1'])
       t.equal((await router.call({ path: `/tokens?${query}` })).status, 400, query)
   })
 })
 
-t.test('watchers are bounded in number, and slow ones in what waits for them', async t => {
+t.test('limits the number of watchers, and the backlog of a slow one', async t => {
   const tokens = new TokenReplica(createMemoryStore(), silentLogger)
   const context = { config: createServicesConfig(), entitlements: createSimpleEntitlements() }
   const watchers = new TokenWatchers({ tokens, context, nextId: () => '1' })
@@ -159,7 +159,7 @@ t.test('watchers are bounded in number, and slow ones in what waits for them', a
   t.ok(received < WRITES, `cut off after ${received} of ${WRITES} messages`)
 })
 
-t.test('what to include may be said at once or one by one', async t => {
+t.test('include accepts a list or repeated parameters', async t => {
   const router = await startTestRouter(t)
   await post(router, 'app')
   await remove(router, 'app')
@@ -176,7 +176,7 @@ t.test('what to include may be said at once or one by one', async t => {
   t.equal(created.status, 200, 'an empty if-match, as the original command line sends it')
 })
 
-t.test('the small endpoints', async t => {
+t.test('auxiliary token endpoints', async t => {
   const router = await startTestRouter(t)
   await post(router, 'app')
   await post(router, 'bobs&update-mode=admin', { ...TOKEN, owner: 'bob', 'run-as-user': 'bob' })
@@ -201,7 +201,7 @@ t.test('the small endpoints', async t => {
     t.equal((await refresh('{}')).status, 400)
     t.equal((await refresh('no json')).status, 400)
   })
-  await t.test('a wrong method is told so', async t => {
+  await t.test('rejects a wrong method', async t => {
     for (const path of ['/tokens/owners', '/token-history'])
       t.equal((await router.call({ method: 'POST', path })).status, 405, path)
     for (const path of ['/tokens/reindex', '/tokens/refresh', '/reference/notify'])

@@ -107,7 +107,7 @@ t.test('a replica', async t => {
     t.equal(replica.size, 1)
   })
 
-  await t.test('keeps what it knows while the store is away, and then forgets what is gone', async t => {
+  await t.test('keeps its cache while the store is down, and then drops deleted tokens', async t => {
     const { replica, watch } = follow(t)
     const first = await watch(0)
     for (const change of [put('kept', 1), put('gone', 2), synced(2)]) first.push(change)
@@ -127,7 +127,7 @@ t.test('a replica', async t => {
     t.ok(third, 'a watch that ends without an error is opened anew as well')
   })
 
-  await t.test('does not go back to an older state, whatever comes late', async t => {
+  await t.test('ignores late events for older states', async t => {
     const { replica, watch } = follow(t)
     const first = await watch(0)
     for (const change of [put('a', 1), put('b', 2), synced(2)]) first.push(change)
@@ -145,7 +145,7 @@ t.test('a replica', async t => {
     t.ok(replica.find('b'), 'written anew')
   })
 
-  await t.test('what we deleted stays deleted, although the watch still tells of earlier writes', async t => {
+  await t.test('a deleted token stays deleted when the watch delivers earlier writes', async t => {
     const { replica, watch } = follow(t)
     const first = await watch(0)
     for (const change of [put('a', 1), synced(1)]) first.push(change)
@@ -160,7 +160,7 @@ t.test('a replica', async t => {
     t.ok(replica.find('a'), 'a later write counts')
   })
 
-  await t.test('a value that cannot be read does not keep the others from being known', async t => {
+  await t.test('an unreadable value does not hide the other tokens', async t => {
     const log = createTestLogger()
     const { replica, watch } = follow(t, log)
     const first = await watch(0)
@@ -171,7 +171,7 @@ t.test('a replica', async t => {
     t.match(await log.records.waitFor(({ level }) => level === 'error'), { fields: { key: 'tokens/broken' } })
   })
 
-  await t.test('counts generations: with every change, and only then', async t => {
+  await t.test('increments the generation on every change, and only then', async t => {
     const { replica, watch } = follow(t)
     const first = await watch(0)
     for (const change of [put('a', 1), synced(1)]) first.push(change)
@@ -222,7 +222,7 @@ t.test('the descriptor cache', async t => {
       }
   })
 
-  await t.test('x-waiter-forward-authorization holds for its own request only', async t => {
+  await t.test('x-waiter-forward-authorization applies only to its own request', async t => {
     const { cache } = setUp()
     const modes = ['true', undefined, 'false', 'true'].map(value => {
       const headers = new Map([['token', '^SERVICE-ID#x']])
@@ -233,7 +233,7 @@ t.test('the descriptor cache', async t => {
     t.strictSame(modes, ['client', 'client-or-waiter', 'waiter', 'client'])
   })
 
-  await t.test('remembers a selection until any token changes', async t => {
+  await t.test('caches a selection until any token changes', async t => {
     const { replica, find } = setUp()
     replica.learn('app', text(), 1)
     const first = find('app')
@@ -246,7 +246,7 @@ t.test('the descriptor cache', async t => {
     t.match(find('app'), { ok: false, error: { status: 404 } })
   })
 
-  await t.test('does not mix users, nor hosts and headers', async t => {
+  await t.test('keeps users, hosts and headers separate', async t => {
     const { replica, cache, find } = setUp()
     replica.learn('app', text(), 1)
     t.equal(find('app').ok, true)
@@ -255,7 +255,7 @@ t.test('the descriptor cache', async t => {
     t.not(find('app', 'bob'), find('app', 'alice'))
   })
 
-  await t.test('does not remember failures', async t => {
+  await t.test('does not cache failures', async t => {
     const { replica, find } = setUp()
     t.match(find('app'), { ok: false, error: { status: 404, kind: 'token-not-found' } })
     const { generation } = replica
@@ -263,7 +263,7 @@ t.test('the descriptor cache', async t => {
     t.equal(replica.generation, generation)
   })
 
-  await t.test('requests with a description of their own are worked out each time', async t => {
+  await t.test('does not cache requests with description headers', async t => {
     const { replica, cache } = setUp()
     replica.learn('app', text(), 1)
     const headers = new Map([
@@ -288,7 +288,7 @@ t.test('the descriptor cache', async t => {
     t.not(find('app', 'user-0'), first, 'all were forgotten')
   })
 
-  await t.test('a token down for maintenance is no plain selection', async t => {
+  await t.test('a token in maintenance is not cached as a plain selection', async t => {
     const { replica, cache } = setUp()
     const select = () => cache.select(headOf({ headers: { host: 'app' } }), undefined)
     replica.learn('app', text(), 1)
@@ -301,7 +301,7 @@ t.test('the descriptor cache', async t => {
     })
   })
 
-  await t.test('a service that was agreed to is another than one that was not', async t => {
+  await t.test('requests with and without consent are cached separately', async t => {
     const replica = new TokenReplica(createMemoryStore(), silentLogger)
     const isOneUser = false
     const cache = new DescriptorCache({
@@ -343,7 +343,7 @@ t.test('the token service', async t => {
     return { fake, replica, tokens, post, remove }
   }
 
-  await t.test('this router works with what was written from then on', async t => {
+  await t.test('the router sees its own write immediately', async t => {
     const { replica, tokens, post, remove } = setUp()
     t.match(await post('1'), { operationResult: 'token-created' })
     t.equal(replica.find('app')?.record.version, '1')
@@ -360,7 +360,7 @@ t.test('the token service', async t => {
     t.strictSame(await tokens.read('app'), { record: undefined, version: 0 })
   })
 
-  await t.test('when somebody else was quicker, it decides anew on what is there now', async t => {
+  await t.test('decides again on the current value after a conflict', async t => {
     const { fake, tokens, post } = setUp()
     await post('1')
     fake.conflicts = 3
@@ -370,7 +370,7 @@ t.test('the token service', async t => {
     t.equal(record?.previous?.version, 'other-0', 'the history has what the other wrote')
   })
 
-  await t.test('but not for ever', async t => {
+  await t.test('gives up after too many conflicts', async t => {
     const { fake, post } = setUp()
     await post('1')
     fake.conflicts = 10
@@ -378,7 +378,7 @@ t.test('the token service', async t => {
     t.equal(fake.conflicts, 0)
   })
 
-  await t.test('a condition that no longer holds is not overrun by a retry', async t => {
+  await t.test('a retry does not bypass a precondition that no longer holds', async t => {
     const { fake, replica, post } = setUp()
     await post('1')
     const etag = replica.find('app')?.etag
@@ -386,14 +386,14 @@ t.test('the token service', async t => {
     await t.rejects(post('2', etag), { code: 'WTR_TOKEN_REFUSED', status: 412 })
   })
 
-  await t.test('refusals of the rules', async t => {
+  await t.test('reports the errors of the token rules', async t => {
     const { remove, post } = setUp()
     await t.rejects(remove(false), { code: 'WTR_TOKEN_REFUSED', status: 404 })
     await t.rejects(post('x'.repeat(2_000)), { status: 400, code: 'WTR_TOKEN_REFUSED' })
   })
 })
 
-t.test('what one owner stores is bounded, and a token can always be deleted', async t => {
+t.test("an owner's stored bytes are limited, and a token can always be deleted", async t => {
   const document = (variables: number, more: object = {}) => ({
     cmd: 'serve',
     cpus: 1,
@@ -427,7 +427,7 @@ t.test('what one owner stores is bounded, and a token can always be deleted', as
     t.match(replica.find('large'), { record: { deleted: true, version: '8', previous: { version: '8' } } })
   })
 
-  await t.test('beyond the limit tokens can be changed, shrink and go, but not grow', async t => {
+  await t.test('at the limit, tokens can be changed, shrunk and deleted, but cannot grow', async t => {
     const { replica, post, remove } = setUp(280_000)
     await post('one', document(90))
     await post('two', document(90))
@@ -451,7 +451,7 @@ t.test('what one owner stores is bounded, and a token can always be deleted', as
     await post('three', document(90))
   })
 
-  await t.test('who has more already, since the limit was lowered, can do the same', async t => {
+  await t.test('the same applies to an owner who exceeds a lowered limit', async t => {
     const before = setUp(100_000_000)
     for (const token of ['one', 'two']) await before.post(token, document(90))
     const { replica, post, remove } = setUp(1_000, before.store)

@@ -43,7 +43,7 @@ const post = (version: string) =>
 await post('0')
 await post('1')
 
-t.test('values of env are for who manages the token', async t => {
+t.test('only managers of a token see its env values', async t => {
   for (const path of [
     '/token?token=app',
     '/token?token=app&include=metadata',
@@ -59,7 +59,7 @@ t.test('values of env are for who manages the token', async t => {
   }
 })
 
-t.test('a filter does not find out what is hidden', async t => {
+t.test('a filter does not reveal hidden values', async t => {
   const count = async (user: string, query: string): Promise<number> =>
     (await router.json({ path: `/tokens?${query}`, headers: as(user) })).length
   t.equal(await count('alice', 'env.PASSWORD=hunt.*'), 1)
@@ -68,7 +68,7 @@ t.test('a filter does not find out what is hidden', async t => {
   t.equal(await count('bob', 'version=1'), 1)
 })
 
-t.test('a watch shows each watcher what he may see', async t => {
+t.test('a watch shows each watcher only the permitted values', async t => {
   for (const [user, value] of [['alice', SECRET] as const, ['bob', '<hidden>'] as const]) {
     const path = '/tokens?watch=true&parameters=env.PASSWORD&parameters=version'
     const { documents } = await openDocuments(router.port, path, as(user))
@@ -79,7 +79,7 @@ t.test('a watch shows each watcher what he may see', async t => {
   }
 })
 
-t.test('whose a token is, is told to users only', async t => {
+t.test("only authenticated users learn a token's owner", async t => {
   for (const headers of [{ host: 'app' }, { 'x-waiter-token': 'app' }, {}]) {
     const stranger = await router.call({
       path: '/token?token=app',

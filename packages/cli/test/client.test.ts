@@ -31,7 +31,7 @@ type Tap = { teardown(end: () => void): void }
 
 const waiterError = (message: string, details = {}) => JSON.stringify({ 'waiter-error': { message, details } })
 
-t.test('every request says who sends it', async t => {
+t.test('every request identifies its sender', async t => {
   const seen: IncomingMessage['headers'][] = []
   const credentials = { kind: 'basic', user: 'älice', pass: 's3cret' } as const
   const { api, lines } = await start(
@@ -55,7 +55,7 @@ t.test('every request says who sends it', async t => {
   t.notMatch(lines.join(), /s3cret|Basic|authorization/i)
 })
 
-t.test('a read is repeated while the leader is away, a write is not', async t => {
+t.test('retries a read while there is no leader, but not a write', async t => {
   const refuse: Handler = (request, response, count) => {
     response.statusCode = count < 3 && request.method !== 'DELETE' ? 503 : 200
     response.end(count < 3 ? waiterError('no leader') : '[]')
@@ -71,13 +71,13 @@ t.test('a read is repeated while the leader is away, a write is not', async t =>
   t.equal(writing.requests(), 1)
 })
 
-t.test('a ping waits long enough: it is asked once', async t => {
+t.test('does not retry a ping, which has its own long timeout', async t => {
   const { api, requests } = await start(t, request => void request.socket.destroy())
   await t.rejects(api.ping('x', 1_000), { code: 'WTR_CLI_UNREACHABLE' })
   t.equal(requests(), 1)
 })
 
-t.test('a connection that breaks: reads are repeated, writes only when they never left', async t => {
+t.test('after a broken connection, retries reads, and writes only if they were never sent', async t => {
   const reset: Handler = request => void request.socket.destroy()
   const { api, requests } = await start(t, reset)
   await t.rejects(api.listTokens({}), {
@@ -111,7 +111,7 @@ t.test('time-outs are bounded', async t => {
   server.close()
 })
 
-t.test('what is refused is said in Waiter’s words', async t => {
+t.test('a refusal shows Waiter’s error message', async t => {
   const answers: [number, string, Record<string, string>, { code?: string; message: RegExp }][] = [
     [401, 'x', {}, { code: 'WTR_CLI_AUTHENTICATION', message: /^Authentication failed on test \(http:.*http\.auth/ }],
     [
@@ -134,7 +134,7 @@ t.test('what is refused is said in Waiter’s words', async t => {
   t.equal(await absent.api.readToken('hello'), undefined)
 })
 
-t.test('pieces of files', async t => {
+t.test('reads ranges of files', async t => {
   const { api } = await start(t, (request, response) => {
     const { range } = request.headers
     if (range === 'bytes=-4') response.writeHead(206, { 'content-range': 'bytes 6-9/10' }).end('6789')

@@ -5,7 +5,7 @@ import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from './support/command-line.ts'
 
-t.test('control nodes are listed, and another one leads when it is told to', async t => {
+t.test('lists control nodes and transfers leadership', async t => {
   const waiter = await startWaiter({ args: ['--nodes', '3'] })
   const { runHere: run, remove } = createCommandLine(waiter.url)
   t.teardown(async () => {

@@ -11,7 +11,7 @@ const commandLine = createCommandLine(waiter.url)
 const { run: runApart, runHere: run, file } = commandLine
 t.teardown(() => commandLine.remove())
 
-t.test('a token’s life: apply, tokens, ping, show, logs, delete', async t => {
+t.test('token lifecycle: apply, tokens, ping, show, logs, delete', async t => {
   const hello = file('hello.json', { token: 'hello', ...HELLO })
   const dry = await run(['apply', '-f', hello, '--dry-run'])
   t.match(dry, { code: 0, stdout: /^hello: would be created in http/, stderr: '' })
@@ -93,7 +93,7 @@ t.test('a token’s life: apply, tokens, ping, show, logs, delete', async t => {
   t.match(await run(['delete', 'hello', '--force', '--json']), { code: 0, stdout: /"result": "deleted"/ })
 })
 
-t.test('several tokens: all checked before the first is written', async t => {
+t.test('validates all tokens before it writes the first', async t => {
   const many = 'token: first\ncpus: 0.1\n---\ntoken: second\ncpus: -1\nversion: 2\n'
   const refused = await runApart(['apply', '-f', '-'], { stdin: many })
   t.match(refused, { code: 1, stdout: '' })
@@ -128,7 +128,7 @@ t.test('several tokens: all checked before the first is written', async t => {
   for (const token of ['first', 'third']) t.equal((await run(['delete', token])).code, 0)
 })
 
-t.test('import makes what apply takes', async t => {
+t.test('apply accepts the output of import', async t => {
   const service = `
 apiVersion: serving.knative.dev/v1
 kind: Service
@@ -142,7 +142,7 @@ spec: {template: {spec: {containers: [{image: example.com/a:1, command: [ls], en
   t.equal((await run(['delete', 'imported'])).code, 0)
 })
 
-t.test('WAITER_URL names a Waiter where no flag does', async t => {
+t.test('WAITER_URL selects the cluster if no flag does', async t => {
   const env = { WAITER_URL: waiter.url }
   t.match(await run(['cluster', 'members'], { url: '', env }), { code: 0, stdout: waiter.url })
   t.match(await run(['tokens'], { url: 'http://127.0.0.1:1', env }), { code: 1, stderr: /ECONNREFUSED/ })
@@ -158,7 +158,7 @@ t.test('WAITER_URL names a Waiter where no flag does', async t => {
   t.match(await run(onlyHttp, { url: '', env: { WAITER_URL: 'ftp://x' } }), { code: 2, stderr: /WAITER_URL must/ })
 })
 
-t.test('cluster logs: what Waiter itself logs, as text', async t => {
+t.test("cluster logs prints Waiter's own logs as text", async t => {
   const logs = join(commandLine.directory, 'data', 'logs')
   mkdirSync(logs, { recursive: true })
   const line = (level: number, time: number, msg: string): string =>
@@ -181,7 +181,7 @@ t.test('cluster logs: what Waiter itself logs, as text', async t => {
   t.match(piped, { code: 0, stdout: /^not Waiter’s\n\d{4}-.* info {3}node-1-router {2}x\n$/ })
 })
 
-t.test('what cannot be understood is 2, what does not work is 1', async t => {
+t.test('exits with 2 for invalid usage, and 1 for a failure', async t => {
   const rows: [string, string[], number, RegExp][] = [
     ['an unknown command', ['aply'], 2, /unknown command 'aply'\n\(Did you mean apply\?\)/],
     ['an unknown flag', ['tokens', '--jsn'], 2, /unknown option '--jsn'/],

@@ -21,7 +21,7 @@ function createPlace(name: string, files: Record<string, unknown> = {}) {
   return { workingDirectory, homeDirectory, environment: {}, err: (text: string) => void errors.push(text), errors }
 }
 
-t.test('without a configuration: the Waiter of this machine', async t => {
+t.test('uses the local Waiter without a configuration', async t => {
   const config = await loadConfig(undefined, createPlace('none'))
   t.match(config, {
     http: { retries: 2, connectTimeoutMs: 3_050, readTimeoutMs: 20_000 },
@@ -29,7 +29,7 @@ t.test('without a configuration: the Waiter of this machine', async t => {
   })
 })
 
-t.test('--config, then here, then home', async t => {
+t.test("reads --config, else the working directory's file, else the home directory's", async t => {
   const clustersOf = (name: string) => ({ clusters: [{ name, url: 'h' }] })
   const files = { 'home/.waiter.json': clustersOf('home'), 'here/other.json': clustersOf('other') }
   const nameOf = async (place: ReturnType<typeof createPlace>, wanted?: string) =>
@@ -41,7 +41,7 @@ t.test('--config, then here, then home', async t => {
   await t.rejects(nameOf(place, 'missing.json'), { message: /cannot read the configuration .*missing.json/ })
 })
 
-t.test('what a configuration says', async t => {
+t.test('parses the configuration', async t => {
   const place = createPlace('full', {
     'here/.waiter.json': {
       http: {
@@ -87,7 +87,7 @@ t.test('what a configuration says', async t => {
   t.match(place.errors, [/chmod 600/], 'a password that others may read')
 })
 
-t.test('files of editors that begin with a byte-order mark, and all mistakes at once', async t => {
+t.test('accepts a byte-order mark, and reports all errors at once', async t => {
   const marked = `\uFEFF${JSON.stringify({ clusters: [{ name: 'a', url: 'b' }] })}`
   t.match((await loadConfig(undefined, createPlace('marked', { 'here/.waiter.json': marked }))).clusters, [
     { name: 'a' },
@@ -98,7 +98,7 @@ t.test('files of editors that begin with a byte-order mark, and all mistakes at 
   })
 })
 
-t.test('mistakes are named, passwords are not', async t => {
+t.test('errors name the invalid key, but never a password', async t => {
   const auth = (pass: unknown) => ({ type: 'basic', basic: { user: 'u', pass } })
   const rows: [string, unknown, RegExp][] = [
     ['no JSON', '{\n"http": {"auth": {"pass": "s3cret}}\n', /\.waiter\.json(:\d)?: not valid JSON/],
@@ -131,7 +131,7 @@ t.test('mistakes are named, passwords are not', async t => {
   }
 })
 
-t.test('URLs as people write them', async t => {
+t.test('accepts common spellings of URLs', async t => {
   t.strictSame(parseClusterUrl('HTTP://Host:80/'), { ok: true, value: 'http://host' })
   t.strictSame(parseClusterUrl('[::1]:9091'), { ok: true, value: 'http://[::1]:9091' })
   for (const bad of ['', 'http://', 'a b', 'h?x=1', 'h#x', 'file:///etc/passwd']) t.notOk(parseClusterUrl(bad).ok, bad)

@@ -30,7 +30,7 @@ function codes(readings: Record<string, Reading>): Record<string, string> {
   return Object.fromEntries([...steps].map(([cluster, step]) => [cluster, `${step.kind} ${step.code}`]))
 }
 
-t.test('what becomes of a token', async t => {
+t.test('chooses the sync action for each cluster', async t => {
   const write = 'write success/sync-update'
   const rows: readonly (readonly [story: string, readings: Record<string, Reading>, steps: Record<string, string>])[] =
     [
@@ -70,7 +70,7 @@ t.test('what becomes of a token', async t => {
   for (const [story, readings, steps] of rows) t.strictSame(codes(readings), steps, story)
 })
 
-t.test('a write replaces what was read, and nothing else', async t => {
+t.test('a write replaces only the version that was read', async t => {
   const before = copy(1) as { copy: Copy }
   const steps = decideSync(
     new Map([
@@ -84,7 +84,7 @@ t.test('a write replaces what was read, and nothing else', async t => {
   t.match(steps.get('c'), { etag: '', body: { cmd: 'y' } })
 })
 
-t.test('once done there is nothing left to do', async () => {
+t.test('a second sync has nothing to do', async () => {
   const reading = fc.oneof(
     {
       weight: 4,

@@ -37,7 +37,7 @@ t.test('one token or many, YAML or JSON', async t => {
   }
 })
 
-t.test('what cannot be read says where and why', async t => {
+t.test('a parse error gives its position and cause', async t => {
   const rows: [string, string, string | undefined, RegExp][] = [
     ['nothing', '', undefined, /^f.yaml:1: there is no token/],
     ['only comments', '# nothing\n---\n', undefined, /^f.yaml:1: there is no token/],
@@ -71,7 +71,7 @@ function bomb(): string {
   return levels.join('\n')
 }
 
-t.test('what is wrong with a token is known before a Waiter is asked', async t => {
+t.test('validates a token without calling Waiter', async t => {
   const head = 'token: hello\n'
   const rows: [string, string, RegExp][] = [
     ['a misspelt key', 'concurency-level: 3\n', /^f.yaml:2: concurency-level: .*did you mean concurrency-level\?$/],

@@ -69,7 +69,7 @@ const GREETER = {
   'socket-timeout-ms': 300_000,
 }
 
-t.test('import prints tokens, and says what is left out', async t => {
+t.test('import prints tokens, and reports unconverted fields', async t => {
   const printed = await commandLine.runHere(['import', commandLine.file('ksvc.yaml', PRINTED)])
   t.match(printed, { code: 0, stderr: 'waiter: 1 other object is left out: only Services of Knative are converted\n' })
   t.strictSame(parse(printed.stdout), GREETER)
@@ -88,7 +88,7 @@ t.test('import prints tokens, and says what is left out', async t => {
   t.match(both.stderr, /^standard input:7: hello: cpu: there is none; `cpus` is 0.1$/m)
 })
 
-t.test('import refuses what it cannot read, and prints nothing then', async t => {
+t.test('import rejects invalid input, and prints no tokens', async t => {
   const rows: [string, string, RegExp][] = [
     ['nothing of Knative', 'apiVersion: v1\nkind: Service\n', /there is no Service of serving.knative.dev/],
     ['broken YAML', 'a: [', /^waiter: standard input:1: /],
@@ -118,7 +118,7 @@ spec:
 
 const SIZE = 'resources: {limits: {cpu: 1, memory: 64Mi}}'
 
-t.test('what Knative says, and what it becomes', async t => {
+t.test('converts Knative fields to token parameters', async t => {
   const rows: [string, string, string, object][] = [
     [
       'an image that listens to HTTP/2',
@@ -196,7 +196,7 @@ t.test('what Knative says, and what it becomes', async t => {
   }
 })
 
-t.test('what has no counterpart is reported', async t => {
+t.test('reports fields without a counterpart', async t => {
   const rows: [string, string, string, RegExp][] = [
     [
       'another metric',
@@ -287,7 +287,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
   t.match(stderr, /must grant .*secrets db.*service-accounts reader.*`namespace: default`/)
 })
 
-t.test('traffic: the newest version, and the one before it', async t => {
+t.test('converts traffic rules for the newest and the previous version', async t => {
   const split = parse(service(`containers: [{${SIZE}}]`))
   split.spec.traffic = [
     { latestRevision: true, percent: 10 },
@@ -302,7 +302,7 @@ t.test('traffic: the newest version, and the one before it', async t => {
   )
 })
 
-t.test('amounts, times and commands as Kubernetes writes them', async t => {
+t.test('parses Kubernetes quantities, durations and commands', async t => {
   const amounts: [string, number | undefined][] = [
     ...([
       ['100m', 0.1],

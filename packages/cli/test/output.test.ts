@@ -38,7 +38,7 @@ t.test('changes are found at any depth', async t => {
   ])
 })
 
-t.test('applied to the old document, changes make the new one', async t => {
+t.test('applying the changes to the old document gives the new one', async t => {
   const leaf = fc.oneof(fc.string(), fc.integer(), fc.boolean(), fc.constant(null), fc.array(fc.integer()))
   const key = fc.constantFrom('a', 'b', 'c', 'allowed-params', 'constructor')
   const map = (value: fc.Arbitrary<unknown>) => fc.dictionary(key, value, { maxKeys: 4, noNullPrototype: true })
@@ -54,7 +54,7 @@ t.test('applied to the old document, changes make the new one', async t => {
   )
 })
 
-t.test('data for programs: whole, and harmless on a terminal', async t => {
+t.test('machine-readable output is complete and safe for a terminal', async t => {
   const data = { 'k\u001b': ['\u009b2J', 'plain', '\u202eright\nto left\u007f', '# "quoted"', 1, null] }
   for (const [format, parse] of [
     ['json', (text: string): unknown => JSON.parse(text)],
@@ -118,7 +118,7 @@ t.test('tables', async t => {
   t.equal(renderTable(['Only', 'A head'], []), 'Only  A head')
 })
 
-t.test('a table leaves columns out where a terminal is narrow', async t => {
+t.test('a table omits columns on a narrow terminal', async t => {
   const head = ['Id', 'Owner', 'State']
   const rows = [['waiter-service-1', 'alice', 'Running']]
   const widths = (columns: number | undefined): readonly string[] =>
@@ -134,7 +134,7 @@ t.test('a table leaves columns out where a terminal is narrow', async t => {
   t.strictSame(widths(10).slice(0, 2), ['Id', 'waiter-service-1'], 'what identifies a row stays')
 })
 
-t.test('lines of the log, for people', async t => {
+t.test('formats log lines for reading', async t => {
   const io = { style: (how: string, text: string) => `<${how}>${text}</>` }
   const time = new Date(2030, 0, 2, 3, 4, 5, 678).getTime()
   const render = (line: object): string => renderLogRecord(readLogLine(JSON.stringify(line)) as LogRecord, io)
@@ -151,7 +151,7 @@ t.test('lines of the log, for people', async t => {
     t.equal(readLogLine(other), undefined, other)
 })
 
-t.test('ages, counts, data', async t => {
+t.test('formats ages, counts and data', async t => {
   const now = Date.parse('2030-01-02T00:00:00Z')
   const rows: [string, string][] = [
     ['2030-01-02T00:00:00.500Z', '0 s ago'],
@@ -170,14 +170,14 @@ t.test('ages, counts, data', async t => {
   t.equal(await renderData({ a: ['1', 'no'] }, 'yaml'), 'a:\n  - "1"\n  - "no"')
 })
 
-t.test('text that cannot steer a terminal', async t => {
+t.test('escapes terminal control characters', async t => {
   t.equal(
     printable('a\tb\nc\r\u001b]0;x\u0007\u007f\u009b\u202e'),
     'a\tb\nc\\u000d\\u001b]0;x\\u0007\\u007f\\u009b\\u202e',
   )
 })
 
-t.test('the last lines', async t => {
+t.test('extracts the last lines', async t => {
   const rows: [string, number, string][] = [
     ['a\nb\nc\n', 2, 'b\nc\n'],
     ['a\nb\nc', 2, 'b\nc'],

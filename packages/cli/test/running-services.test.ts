@@ -84,14 +84,14 @@ function endOf(child: ChildProcess): Promise<{ code: number | null; stderr: stri
   return new Promise(resolve => child.once('close', code => resolve({ code, stderr })))
 }
 
-t.test('ping takes an application without a status page for what Waiter takes it for', async t => {
+t.test('ping agrees with Waiter about an application without a status page', async t => {
   const cmd = `exec node -e "require('http').createServer((q, s) => s.writeHead(404).end()).listen(process.env.PORT)"`
   await run(['apply', 'pageless', '-f', '-'], { stdin: JSON.stringify({ cmd, cpus: 0.1, mem: 128, version: '1' }) })
   t.match(await run(['ping', 'pageless']), { code: 0, stdout: /Ping successful\.\n.*\n.*currently Running/ })
   await run(['delete', 'pageless', '--force'])
 })
 
-t.test('what only a deleted token led to stops at once', async t => {
+t.test('a service that only a deleted token referred to stops immediately', async t => {
   await run(['apply', 'going', '-f', '-'], { stdin: JSON.stringify({ ...HELLO, name: 'going' }) })
   t.equal((await run(['ping', 'going'])).code, 0)
   t.equal((await waiter.api('/apps?name=going')).length, 1)
@@ -126,7 +126,7 @@ t.test('a service that cannot start: ping says why', async t => {
   await run(['delete', 'broken', '--force'])
 })
 
-t.test('a service that does not start: ping says what is known while it waits', async t => {
+t.test('ping shows progress while it waits for a service to start', async t => {
   const slow = { ...HELLO, name: 'slow', cmd: 'exec sleep 300', 'grace-period-secs': 0 }
   await run(['apply', 'slow', '-f', '-'], { stdin: JSON.stringify(slow) })
   const ping = await run(['ping', 'slow', '--timeout', '6'])
@@ -160,7 +160,7 @@ t.test('several clusters', async t => {
   t.match(await ran(['delete', 'either']), { code: 0, stdout: /deleted either in one/ })
 })
 
-t.test('waiter up starts it, Ctrl-C stops it, whatever Node the machine has', async t => {
+t.test('waiter up starts Waiter and Ctrl-C stops it, with any installed Node', async t => {
   const own = machinesNode()
   const child = spawn(
     own ?? process.execPath,

@@ -17,7 +17,7 @@ t.test('saving keeps the mode of a file, and writes through links', async t => {
   }
 })
 
-t.test('a full disk keeps the file that was to be replaced', async t => {
+t.test('a full disk leaves the existing file intact', async t => {
   const file = join(t.testdir({ token: 'old' }), 'token')
   const { stderr } = runOnFullDisk(`
     import { saveFile } from '${new URL('../src/output/save-file.ts', import.meta.url)}'

@@ -43,7 +43,7 @@ t.test('create and update by flags', async t => {
   await run(['delete', 'made'])
 })
 
-t.test('typing errors are told', async t => {
+t.test('reports misspelled parameters', async t => {
   const whole = ['--cmd', 'true', '--cpus', '1', '--mem', '64', '--version', '1']
   t.match(await run(['update', 'nope', ...whole]), {
     code: 0,
@@ -63,7 +63,7 @@ t.test('typing errors are told', async t => {
   await run(['delete', 'nope'])
 })
 
-t.test('parameters without effect are told', async t => {
+t.test('reports parameters that have no effect', async t => {
   const whole = ['--cmd', 'true', '--cpus', '1', '--mem', '64', '--version', '1', '--scheduler', 'kubernetes']
   const warning = /idle: scheduler has no effect/
   t.match(await run(['create', 'idle', ...whole]), { code: 0, stderr: warning })
@@ -72,7 +72,7 @@ t.test('parameters without effect are told', async t => {
   await run(['delete', 'idle'])
 })
 
-t.test('what a service lacks is told, unless the Waiter has defaults for it', async t => {
+t.test('reports missing parameters, unless the server has defaults for them', async t => {
   const short = await run(['apply', 'short', '-f', '-'], { stdin: 'cmd: "true"\nmem: 64' })
   t.match(short, { code: 0, stdout: /^short: created/, stderr: /short cannot run yet: cpus, version are missing/ })
   const asJson = await run(['apply', 'short', '-f', '-', '--json'], { stdin: 'cmd: "true"\nmem: 64' })
@@ -129,7 +129,7 @@ t.test('create and update by file', async t => {
   await run(['delete', 'filed'])
 })
 
-t.test('init writes a file that create and apply take', async t => {
+t.test('init writes a file that create and apply accept', async t => {
   t.match(await run(['init', '--cpus', '0.5', '--name', 'begun', '--env.A', 'b']), { code: 0, stdout: /token\.json/ })
   t.match(JSON.parse(readFileSync(join(directory, 'token.json'), 'utf8')), {
     name: 'begun',
@@ -160,7 +160,7 @@ t.test('init writes a file that create and apply take', async t => {
   await run(['delete', 'begun'])
 })
 
-t.test('down for maintenance, and up again', async t => {
+t.test('starts and stops maintenance', async t => {
   await run(['apply', 'shop', '-f', '-'], { stdin: JSON.stringify({ ...HELLO, name: 'shop' }) })
   t.equal((await run(['ping', 'shop'])).code, 0)
   t.match(await run(['maintenance', 'check', 'shop']), { code: 1, stdout: /shop is not in maintenance mode/ })
@@ -186,7 +186,7 @@ t.test('down for maintenance, and up again', async t => {
   t.match(killed, { code: 0, stdout: /Successfully killed (.*\n)*Ping successful(.*\n)*.*currently Running/ })
 })
 
-t.test('one instance: replaced, stopped, visited', async t => {
+t.test('expires, kills and opens a shell in one instance', async t => {
   const id = async (): Promise<string> => {
     const { stderr } = await run(['logs', 'shop', '-n', '0'])
     return /instance (\S+)/.exec(stderr)?.[1] ?? ''
@@ -260,7 +260,7 @@ function toFlag([name, value]: [string, unknown]): string[] {
   return value === undefined ? [] : [`--${name}`, String(value)]
 }
 
-t.test('clusters of one group: a token is changed where it was changed last', async t => {
+t.test('in a sync group, a token is written to the cluster that last changed it', async t => {
   const second = await startWaiter({ config: { 'cluster-config': { name: 'West' } } })
   t.teardown(() => second.stop())
   const clusters = [

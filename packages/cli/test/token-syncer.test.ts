@@ -41,7 +41,7 @@ const codeOf = (result: Awaited<ReturnType<typeof sync>>, token: string, waiter:
     waiter.url
   ]?.code
 
-t.test('tokens come to be the same everywhere, with their history', async t => {
+t.test('syncs tokens and their history to all clusters', async t => {
   await put(east, 'here')
   await put(east, 'here', { version: '2' })
   await put(west, 'there')
@@ -65,7 +65,7 @@ t.test('tokens come to be the same everywhere, with their history', async t => {
   t.match((await read(east, 'there')).body, { version: '7', root: 'west' })
 })
 
-t.test('deletions go round, and are forgotten when all have heard', async t => {
+t.test('propagates deletions, and purges tokens that are deleted everywhere', async t => {
   await drop(west, 'there')
   const heard = await sync()
   t.equal(codeOf(heard, 'there', east), 'success/soft-delete')
@@ -75,7 +75,7 @@ t.test('deletions go round, and are forgotten when all have heard', async t => {
   for (const waiter of [east, west]) t.equal((await read(waiter, 'there')).status, 404)
 })
 
-t.test('a cluster that cannot be asked, and other mistakes', async t => {
+t.test('reports unreachable clusters and other errors', async t => {
   const down = await run('sync-clusters', east.url, 'http://127.0.0.1:1')
   t.match(down, { code: 1, stdout: '', stderr: /connection error/ }, 'nothing is decided without it')
   t.match(await run('sync-clusters', east.url), { code: 2, stderr: /at least two clusters/ })
@@ -113,7 +113,7 @@ t.test('backup, clean-up and restore', async t => {
   t.match(await run('sanitize-tokens', west.url, '-r', '('), { code: 2, stderr: /not a supported pattern/ })
 })
 
-t.test('a token is asked for through every cluster', async t => {
+t.test('pings a token through every cluster', async t => {
   await put(east, 'pinged', { ...HELLO, name: 'pinged' })
   const half = await run('ping-token', 'pinged', ...both, '-q', '30000')
   t.match(half, { code: 1, stdout: new RegExp(`${east.url}: successful\\n${west.url}: failed`) })

@@ -108,7 +108,7 @@ function start(t: Test, first: readonly StatusRow[]) {
   return { overview, listeners, explained, watch, change }
 }
 
-t.test('a viewer gets one page of the list, and the sums of all pages', async t => {
+t.test('a viewer gets one page of the list, and the totals of all pages', async t => {
   const many = Array.from({ length: 120 }, (_, at) => rowOf(`s-${100 + at}`, { errors: at }))
   const { watch } = start(t, [...many, rowOf('Zoo', { state: 'failing' }), rowOf('his', { owner: 'bob' })])
   const { parts, names } = await watch()
@@ -137,7 +137,7 @@ t.test('only changes are sent, and a slow viewer catches up without a queue', as
   t.strictSame(slow.parts, quick.parts)
 })
 
-t.test('each user has their own explanation, and load alone does not renew it at once', async t => {
+t.test('explanations are cached per user, and a load change alone does not refresh them', async t => {
   const { watch, change, explained } = start(t, [rowOf('a')])
   const crowd = await Promise.all(Array.from({ length: 20 }, (_, at) => watch(`search=${at}`)))
   const [alice, , bob] = [await watch('service=a'), await watch('service=a'), await watch('service=a', 'bob')]
@@ -155,7 +155,7 @@ t.test('each user has their own explanation, and load alone does not renew it at
   t.strictSame(explained, ['alice'], 'the only view is always renewed')
 })
 
-t.test('a view that cannot be read says so, and recovers', async t => {
+t.test('a view reports a read failure, and recovers', async t => {
   const { watch, change } = start(t, [])
   const viewer = await watch('service=a')
   t.match(viewer.parts.problem, { isMissing: true })
@@ -164,7 +164,7 @@ t.test('a view that cannot be read says so, and recovers', async t => {
   t.match((await watch('view=cluster')).parts.problem?.message, /^This view cannot be read/)
 })
 
-t.test('a leader that hangs is asked once, and viewers are told', async t => {
+t.test('a hung leader is queried once, and viewers are notified', async t => {
   const { watch, overview } = start(t, [rowOf('a')])
   const calls = t.capture(overview, 'explain', () => new Promise(() => {}))
   const viewer = await watch('service=a')
@@ -173,7 +173,7 @@ t.test('a leader that hangs is asked once, and viewers are told', async t => {
   t.equal(calls().length, 1)
 })
 
-t.test('viewers are limited, streams end, and then the feed rests', async t => {
+t.test('viewers are limited, streams end, and the feed then goes idle', async t => {
   const { watch, listeners } = start(t, [rowOf('a')])
   const viewers = await Promise.all(Array.from({ length: VIEWERS_MAX }, () => watch()))
   await t.rejects(watch(), { code: 'WTR_TOO_MANY_WATCHERS' })

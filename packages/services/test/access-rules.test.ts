@@ -35,7 +35,7 @@ const request = (changes: Partial<CorsRequest> = {}): CorsRequest => ({
   ...changes,
 })
 
-t.test('K1 what the same origin is', async t => {
+t.test('K1 recognizes same-origin requests', async t => {
   const rows: [origin: string, scheme: string, authority: string, isSame: boolean][] = [
     ['http://app.example:9091', 'http', 'app.example:9091', true],
     ['HTTP://App.Example:9091', 'http', 'app.example:9091', true],
@@ -52,7 +52,7 @@ t.test('K1 what the same origin is', async t => {
     t.equal(isSameOrigin({ origin, scheme, authority }), isSame, `${origin} for ${scheme}://${authority}`)
 })
 
-t.test('K2 whom the configuration allows', async t => {
+t.test('K2 allows the origins that the CORS policy lists', async t => {
   const patterns: CorsPolicy = { kind: 'patterns', allowedOrigins: ['https://.*\\.good\\.example', '['] }
   const rows: [policy: CorsPolicy, changes: Partial<CorsRequest>, isAllowed: boolean][] = [
     [{ kind: 'allow-all' }, {}, true],
@@ -69,7 +69,7 @@ t.test('K2 whom the configuration allows', async t => {
     t.equal(judgeCors(policy, request(changes)).isAllowed, isAllowed, `${policy.kind} ${changes.origin ?? ''}`)
 })
 
-t.test('K3 whom a token allows', async t => {
+t.test("K3 allows the origins that a token's cors-rules list", async t => {
   const policy: CorsPolicy = { kind: 'token-parameter' }
   const rules = [
     { 'origin-regex': 'https://page\\.example', 'target-path-regex': '/a/.*', methods: ['GET', 'PUT'] },
@@ -85,7 +85,7 @@ t.test('K3 whom a token allows', async t => {
   t.match(judgeCors(policy, request({ origin: 'http://app.example:9091' })), { isAllowed: true }, 'the same origin')
 })
 
-t.test('K4 what an allowed preflight is told', async t => {
+t.test('K4 builds the response headers of an allowed preflight', async t => {
   const told = Object.fromEntries(
     preflightHeaders(['GET', 'PUT'], { origin: 'https://p', requestedHeaders: 'x-a, x-b', maxAgeSecs: 7 }),
   )
@@ -101,7 +101,7 @@ t.test('K4 what an allowed preflight is told', async t => {
   t.equal(Object.fromEntries(plain)['access-control-allow-headers'], '*')
 })
 
-t.test('K5 a page that sends no referrer', async t => {
+t.test('K5 handles a page that sends no referrer', async t => {
   const rows: [fetchSite: string | undefined, isSame: boolean][] = [
     ['same-origin', true],
     ['same-site', false],
@@ -119,7 +119,7 @@ t.test('K5 a page that sends no referrer', async t => {
   t.equal(isSameOrigin(request(other)), false, 'an origin that is named counts')
 })
 
-t.test('K6 a form that is posted from another site', async t => {
+t.test('K6 decides whether another site may post a form', async t => {
   const rules = [{ 'origin-regex': 'https://login\\.example', 'target-path-regex': '/acs', methods: ['POST'] }]
   const post = { method: 'POST', path: '/acs', origin: 'https://login.example' }
   const policies: [policy: CorsPolicy, isAllowed: boolean][] = [
@@ -140,7 +140,7 @@ t.test('K6 a form that is posted from another site', async t => {
   }
 })
 
-t.test('K7 the rule that is advised', async t => {
+t.test('K7 suggests a rule that would allow a refused request', async t => {
   const refused = { origin: 'https://login.example:8443', path: '/a+b.c/(x)|$', method: 'POST' }
   const rules = [ruleFor(refused)]
   const policy: CorsPolicy = { kind: 'token-parameter' }
@@ -150,7 +150,7 @@ t.test('K7 the rule that is advised', async t => {
   t.notOk('target-path-regex' in ruleFor({ ...refused, path: `/${'x'.repeat(300)}` }), 'a pattern has its limits')
 })
 
-t.test('L1 what a login cookie says', async t => {
+t.test('L1 reads and validates the login cookie', async t => {
   const content = writeAuthCookie({ principal: 'alice@EXAMPLE', proof: 'key 1', webToken: undefined }, NOW, 60)
   t.strictSame(content, ['alice@EXAMPLE', NOW, { 'expires-at': NOW / 1000 + 60, proof: 'key 1' }])
   const former = {
@@ -224,7 +224,7 @@ t.test('L2 cookies and principals', async t => {
   )
 })
 
-t.test('L3 what a consent covers', async t => {
+t.test('L3 checks which services a consent covers', async t => {
   const now = { serviceId: 's-1', token: 'app', owner: 'bob', nowMs: NOW, maxAgeMs: 1000 }
   const service = readConsent(writeConsent({ mode: 'service', issuedAtMs: NOW, serviceId: 's-1' }))
   const token = readConsent(writeConsent({ mode: 'token', issuedAtMs: NOW, token: 'app', owner: 'bob' }))
@@ -251,7 +251,7 @@ t.test('L3 what a consent covers', async t => {
   )
 })
 
-t.test('L4 from where a consent is taken', async t => {
+t.test('L4 accepts a consent only from the consent page', async t => {
   const post = {
     scheme: 'http',
     authority: 'app.example',
@@ -314,7 +314,7 @@ t.test('J1 redirects to https', async t => {
     t.strictSame(redirectToHttps({ method, host: 'app.example', path: '/a', query, port }), { status, location })
 })
 
-t.test('J2 the bypass of the interstitial', async t => {
+t.test('J2 validates the bypass parameter of the interstitial page', async t => {
   const bypass = 'x-waiter-bypass-interstitial='
   const rows: [query: string | null, isBypassed: boolean, rest: string | null][] = [
     [null, false, null],
@@ -337,7 +337,7 @@ t.test('J2 the bypass of the interstitial', async t => {
     t.strictSame(readInterstitialQuery(withBypass(query, NOW), NOW + 9_999), { isBypassed: true, rest: query || null })
 })
 
-t.test('J3 who sees the interstitial', async t => {
+t.test('J3 decides which requests get the interstitial page', async t => {
   const browser = { interstitialSecs: 5, isOnTheFly: false, accept: 'text/html,*/*' }
   t.equal(wantsInterstitial(browser), true)
   t.equal(wantsInterstitial({ ...browser, interstitialSecs: 0 }), false)

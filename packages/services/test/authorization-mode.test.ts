@@ -31,7 +31,7 @@ function withDefault(isForwarded: boolean, request: Request): Request {
 
 const modeOf = (token: TokenRecord): AuthorizationMode => resolved(named({ token })).authorizationMode
 
-t.test('V1 whose credentials a service finds in authorization', async t => {
+t.test('V1 chooses the credentials that a service receives in authorization', async t => {
   const rows: [story: string, request: Request, expected: AuthorizationMode][] = [
     ['a new token', named({ app }), 'client'],
     ['a new token with headers', named({ app }, { 'x-waiter-version': '2' }), 'client'],
@@ -63,7 +63,7 @@ t.test('V1 whose credentials a service finds in authorization', async t => {
   t.equal(resolved(described({ 'forward-authorization': false })).serviceId, resolved(described()).serviceId)
 })
 
-t.test('V1 no write takes Waiter’s credentials from a token of 0.1.0', async t => {
+t.test('V1 a token from 0.1.0 keeps Waiter’s credentials after any write', async t => {
   for (const historyLengthMax of [0, 1, 5]) {
     const limited: ServicesConfig = { ...config, token: { ...config.token, historyLengthMax } }
     let existing = old
@@ -89,7 +89,7 @@ t.test('V1 no write takes Waiter’s credentials from a token of 0.1.0', async t
   t.equal(modeOf(posted({ existing: record({ deleted: true, previous: old }) }).record), 'client', 'after a deletion')
 })
 
-t.test('V2 which release stored a token', async t => {
+t.test('V2 detects which release stored a token', async t => {
   const written = posted({ body: complete }).record
   t.equal(modeOf(written), 'client')
   const changed = posted({ existing: old, body: { ...complete, version: 'v2' } }).record

@@ -1,7 +1,7 @@
 import { isBypassService } from '@waiter/services'
 import t from 'tap'
 
-t.test('traffic passes a service by that says so in its routing mode or its metadata', async t => {
+t.test('detects a bypass service by its routing mode or its metadata', async t => {
   for (const [description, isBypass] of [
     [{}, false],
     [{ 'routing-mode': 'default' }, false],

@@ -49,7 +49,7 @@ t.test('M2 a low maximum lowers the default minimum', async t => {
   t.equal(minOf({ 'max-instances': 5 }), 3)
 })
 
-t.test('M3 the metric group is said, mapped or other', async t => {
+t.test('M3 the metric group is explicit, mapped from the name, or "other"', async t => {
   const groupOf = (core: ServiceDescription): string =>
     computeEffectiveDescription({ ...complete, ...core }, config)['metric-group']
   t.equal(groupOf({ name: 'web-shop', 'metric-group': 'mine' }), 'mine')
@@ -73,7 +73,7 @@ t.test('M4 liveness checks copy health checks', async t => {
   })
 })
 
-t.test('M5 where health checks go', async t => {
+t.test('M5 computes the target of health checks', async t => {
   const targetOf = (core: ServiceDescription): unknown =>
     computeHealthCheckTarget(computeEffectiveDescription({ ...complete, ...core }, config))
   t.strictSame(targetOf({}), { portIndex: 0, proto: 'http', url: '/status', isAuthenticated: false })
@@ -169,7 +169,7 @@ t.test('O1 overrides', async t => {
   t.match(override(JSON.parse('{"__proto__":{"cmd":"x"}}')), { ok: false })
 })
 
-t.test('C1 a configuration is judged as a whole', async t => {
+t.test('C1 validates the whole configuration', async t => {
   t.ok(validateServicesConfig(config).ok)
   t.ok(validateServicesConfig(createServicesConfig()).ok)
   const bad = validateServicesConfig(

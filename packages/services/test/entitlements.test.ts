@@ -2,7 +2,7 @@ import { createSimpleEntitlements, createUserNames } from '@waiter/services'
 import t from 'tap'
 import { complete, post, posted, record } from './fixtures.ts'
 
-t.test('U1 what tokens call somebody', async t => {
+t.test('U1 maps principals to user names', async t => {
   const rows: [principal: string, anyDomain: string, ofCorp: string][] = [
     ['alice', 'alice', 'alice'],
     ['alice@corp.example', 'alice', 'alice'],
@@ -19,7 +19,7 @@ t.test('U1 what tokens call somebody', async t => {
   }
 })
 
-t.test('U2 who is an administrator', async t => {
+t.test('U2 recognizes administrators', async t => {
   const principals = ['ada', 'ada@corp.example', 'ada@evil.example', 'eve@corp.example', 'eve@evil.example', 'eve']
   const rows: [entry: string, domain: string | undefined, who: string[]][] = [
     ['ada', undefined, ['ada']],
@@ -41,7 +41,7 @@ t.test('U2 who is an administrator', async t => {
   }
 })
 
-t.test('users of other domains are others once a domain is trusted', async t => {
+t.test('with a trusted domain, users of other domains are distinct', async t => {
   const owned = record({ ...complete, owner: 'alice' })
   const body = { ...complete, version: 'v2' }
   const change = (requester: string, domain?: string) =>
@@ -51,7 +51,7 @@ t.test('users of other domains are others once a domain is trusted', async t => 
   t.match(change('alice@other.example', 'corp.example'), { ok: false, error: { status: 403 } })
 })
 
-t.test('the name of an administrator does not make one', async t => {
+t.test("sharing an administrator's user name grants no privileges", async t => {
   const entitlements = createSimpleEntitlements(['ada'])
   const hers = record({ ...complete, owner: 'ada', 'run-as-user': 'robot' })
   const body = { ...complete, 'run-as-user': 'robot', cmd: 'other' }
@@ -60,7 +60,7 @@ t.test('the name of an administrator does not make one', async t => {
   t.match(refusal, { ok: false, error: { status: 403, message: /'ada' cannot run as user 'robot'/ } })
 })
 
-t.test('W10 who gives a token away cannot have it run as the next owner', async t => {
+t.test('W10 a user who gives a token away cannot make it run as the new owner', async t => {
   const existing = record({ ...complete, owner: 'bob', 'run-as-user': 'bob' })
   const entitlements = createSimpleEntitlements(['root'], undefined, { administratorsActForOthers: true })
   const gift = (runAsUser: string, requester = 'bob') =>

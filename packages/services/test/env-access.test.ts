@@ -18,7 +18,7 @@ const envOf = (requester: string, headers: Record<string, string>, more: Partial
   return resolved({ tokens, entitlements, requester, with: Object.fromEntries(names), ...more }).core.env
 }
 
-t.test('U3 variables stay with the program that they are for', async t => {
+t.test('U3 variables go only to the program that their owner chose', async t => {
   const needed = { 'run-as-user': 'bob', version: '1', mem: '1', cpus: '1' }
   for (const [story, headers] of Object.entries<Record<string, string>>({
     'another command': { token: 'hers', cmd: 'env' },
@@ -56,7 +56,7 @@ t.test('U3 two tokens of one owner belong together only if their writers may rea
   }
 })
 
-t.test('U4 what the owner permits is no override', async t => {
+t.test('U4 a parameter that the owner allows does not count as an override', async t => {
   t.strictSame(envOf('bob', { token: 'hers', 'param-colour': 'red' }), { ...secret, COLOUR: 'red' })
   t.strictSame(envOf('bob', { token: 'hers' }), secret)
 })
@@ -77,7 +77,7 @@ t.test('U5 the env of a token with a run-as-user goes only to processes of that 
     t.equal(envOf('bob', { token: '^SERVICE-ID#x', ...more }, { findServiceDescription }), undefined)
 })
 
-t.test('a copy that release 0.2.0 made for another user keeps its env from that user', async t => {
+t.test('a service that 0.2.0 created for another user hides its env from that user', async t => {
   const core = { ...complete, 'run-as-user': 'bob', env: { ...secret, WAITER_ENV_OWNER: 'alice' } }
   const inspectors = ['alice', 'bob', 'root'].filter(user => mayInspect(user, core, entitlements))
   t.strictSame(inspectors, ['root'])
@@ -86,14 +86,14 @@ t.test('a copy that release 0.2.0 made for another user keeps its env from that 
   t.strictSame(byId('root'), core.env)
 })
 
-t.test('U6 who may read the variables of a token', async t => {
+t.test('U6 decides who may read the variables of a token', async t => {
   const token = of('alice', { editor: 'eve', 'run-as-user': 'robot' })
   const readers = ['alice', 'bob', 'eve', 'robot', 'root'].filter(user => mayReadTokenEnv(user, token, entitlements))
   t.strictSame(readers, ['alice', 'eve', 'robot', 'root'])
   t.notOk(mayReadTokenEnv(undefined, token, entitlements))
 })
 
-t.test('U7 a token cannot be copied by who does not see all of it', async t => {
+t.test('U7 a user who cannot see all of a token cannot copy it', async t => {
   const refusal = postRefused({ body: { ...complete, env: { PASSWORD: '<hidden>' } } })
   t.match(refusal, { status: 400, message: /<hidden> in place of a value: PASSWORD/ })
 })

@@ -67,7 +67,7 @@ for (const [rule, story, candidate, predecessor, want] of [
   })
 }
 
-t.test('J2 chance alone withdraws nothing that is as good as before', async t => {
+t.test('J2 random variation does not withdraw an equally good version', async t => {
   // 5 % fail, as before; the worst of many looks at the first samples.
   let worst = 0
   fc.assert(
@@ -81,7 +81,7 @@ t.test('J2 chance alone withdraws nothing that is as good as before', async t =>
   t.ok(worst > 2, 'there were bad samples among them')
 })
 
-t.test('J6 a version that does what the one before it did is kept', async t => {
+t.test('J6 keeps a version that behaves like its predecessor', async t => {
   const traffic = fc
     .record({ finished: fc.integer({ min: 0, max: 5_000 }), share: fc.double({ min: 0, max: 1, noNaN: true }) })
     .chain(({ finished, share }) =>
@@ -96,7 +96,7 @@ t.test('J6 a version that does what the one before it did is kept', async t => {
   t.end()
 })
 
-t.test('J7 the reason says the numbers', async t => {
+t.test('J7 the reason includes the measured values', async t => {
   t.match(judge(figures(50, 25)), {
     reason: '50.0 % of 50 requests failed; of the version before it, 0.0 %.',
   })

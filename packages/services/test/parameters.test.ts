@@ -292,7 +292,7 @@ t.test('P1 every parameter refuses everything else, in a sentence that names it'
   }
 })
 
-t.test('P1 what is wrong with a parameter is said in these words', async t => {
+t.test('P1 invalid parameters get the expected messages', async t => {
   const rows = [
     ...Object.entries(INTERVALS).flatMap(([name, [from, to]]) =>
       [from - 1, to + 1].map(value => [name, value, `an integer between ${from} and ${to} (inclusive).`] as const),

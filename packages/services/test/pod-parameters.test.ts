@@ -107,7 +107,7 @@ t.test('a user who changes what another user’s token runs gets none of its sec
   t.has(coreOf('alice', { cmd: 'env' }), credentials, 'the owner keeps them')
 })
 
-t.test('pod parameters count for the id only if they are set', async t => {
+t.test('pod parameters affect the service id only if they are set', async t => {
   const core = { cmd: 'x', cpus: 1, mem: 1, 'run-as-user': 'a', version: '1' }
   t.equal(computeServiceId(core, ''), 'ecf31cc376ac07c94cc5fea2e060f213')
   const ids = ['a', 'b'].map(name => computeServiceId({ ...core, secrets: [{ name }] }, ''))

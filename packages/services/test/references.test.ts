@@ -56,13 +56,13 @@ function staleness(
   })
 }
 
-t.test('S1 nothing known, or reached on the fly: not stale', async t => {
+t.test('S1 a service without references, or described by headers, is not stale', async t => {
   const [one, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
   t.equal(staleness([], { app: two }), undefined)
   t.equal(staleness([{ sources: [] }, ref('app', one)], { app: two }), undefined)
 })
 
-t.test('S2 stale when all references are, and those when all tokens have moved on', async t => {
+t.test('S2 a service is stale once all tokens of all its references have changed', async t => {
   const [one, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
   t.ok(staleness([ref('app', one)], { app: two }))
   t.equal(staleness([ref('app', two)], { app: two }), undefined)
@@ -72,7 +72,7 @@ t.test('S2 stale when all references are, and those when all tokens have moved o
   t.ok(staleness([both], { app: two, other: two }))
 })
 
-t.test('S3 a deleted token leads nowhere; neither does a raw service id; an unchanged description does', async t => {
+t.test('S3 deleted tokens and raw ids do not keep a service current; an unchanged description does', async t => {
   const [one, two, same] = versions(
     { version: '1' },
     { version: '1', deleted: true },
@@ -85,7 +85,7 @@ t.test('S3 a deleted token leads nowhere; neither does a raw service id; an unch
   t.equal(staleness([ref('app', first as TokenRecord)], { app: { ...same, previous: first } }), undefined)
 })
 
-t.test('S4 since the last reference ended', async t => {
+t.test('S4 staleness begins when the last reference ends', async t => {
   const past = versions({ version: '1' }, { version: '2' }, { version: '3' })
   const [one, two, three] = past as [TokenRecord, TokenRecord, TokenRecord]
   t.equal(staleness([ref('app', one)], { app: three })?.sinceMs, 2_000)
@@ -93,7 +93,7 @@ t.test('S4 since the last reference ended', async t => {
   t.equal(staleness([{ sources: [{ token: 'app', version: 'E-older' }] }], { app: three })?.sinceMs, 3_000)
 })
 
-t.test('S5 kept for fallback period and stale time-out of the token as it is now', async t => {
+t.test("S5 a stale service is kept for the token's current fallback period and stale timeout", async t => {
   const [one, two] = versions(
     { version: '1' },
     { version: '2', 'fallback-period-secs': 10, 'stale-timeout-mins': 1 },
@@ -102,7 +102,7 @@ t.test('S5 kept for fallback period and stale time-out of the token as it is now
   t.equal(staleness([ref('app', one), ref('other', one)], { app: two, other: undefined })?.keepMs, KEEP_MS)
 })
 
-t.test('S6 what serves in place of a withdrawn version is not stale; the withdrawn one is', async t => {
+t.test('S6 a withdrawn version is stale, and its fallback is not', async t => {
   const [one, two, three] = versions({ version: '1' }, { version: '2' }, { version: '3' }) as [
     TokenRecord,
     TokenRecord,
@@ -115,7 +115,7 @@ t.test('S6 what serves in place of a withdrawn version is not stale; the withdra
   t.equal(staleness([ref('app', one)], { app: three }, { withdrawals })?.sinceMs, 3_000, 'until something newer comes')
 })
 
-t.test('S6 a withdrawn version that is tried again replaces what served in its place', async t => {
+t.test('S6 a retried version replaces its fallback', async t => {
   const [one, two, again, owned] = versions(
     { version: '1' },
     { version: '2' },
@@ -145,7 +145,7 @@ t.test('S7 the version that gets the rest of a split is not stale', async t => {
   t.ok(staleness([ref('app', one)], { app: { ...three, ...split(100) } }))
 })
 
-t.test('S9 what only a deleted token led to is kept for no time', async t => {
+t.test('S9 a service that only a deleted token referred to is not kept', async t => {
   const [one, gone] = versions({ version: '1' }, { version: '1', deleted: true }) as [TokenRecord, TokenRecord]
   const [, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
   t.strictSame(staleness([ref('app', one)], { app: gone }), { sinceMs: 2_000, keepMs: 0 })
@@ -155,7 +155,7 @@ t.test('S9 what only a deleted token led to is kept for no time', async t => {
   t.equal(staleness([ref('app', one), ref('other', one)], { app: gone, other: one }), undefined, 'another leads there')
 })
 
-t.test('S8 a stale service stays stale, whatever else is written', async t => {
+t.test('S8 a stale service stays stale after further writes', async t => {
   const write = fc.record({
     version: fc.constantFrom('2', '3', '4'),
     cpus: fc.constantFrom(1, 2),
@@ -182,13 +182,13 @@ t.test('S8 a stale service stays stale, whatever else is written', async t => {
   )
 })
 
-t.test('references as they are shown', async t => {
+t.test('renders references', async t => {
   t.strictSame(renderReference({ sources: [] }), {})
   const sources = [{ token: 'app', version: 'E-1' }]
   t.strictSame(renderReference({ sources }), { token: { sources } })
 })
 
-t.test('B1 a withdrawal holds for one version as one service', async t => {
+t.test('B1 a withdrawal applies to one token version and one service', async t => {
   const find = () => ({ withdrawals: [withdrawal({ version: 'E-2' })] })
   const tokens = (version: string) => [{ token: 'app', version }]
   t.match(findWithdrawal({ serviceId: 'new', tokens: tokens('E-2') }, find), { reason: 'slow' })
@@ -205,7 +205,7 @@ t.test('B2 the newest withdrawals are kept, and the first reason', async t => {
   t.equal(addWithdrawal(stored, withdrawal({ version: 'E-39', reason: 'again' })), stored)
 })
 
-t.test('B3 withdrawals go with the versions that they are about', async t => {
+t.test('B3 withdrawals are dropped with their versions', async t => {
   const [one, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
   const about = (record: TokenRecord) => withdrawal({ version: tokenEtag(record) })
   const stored = { withdrawals: [about(two), about(one), withdrawal({ version: 'E-forgotten' })] }

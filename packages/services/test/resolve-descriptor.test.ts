@@ -67,7 +67,7 @@ t.test('R2 the host names a token', async t => {
   })
 })
 
-t.test('R2 the many ways to write a host', async t => {
+t.test('R2 accepts different spellings of a host', async t => {
   const tokens = { shop: app, 'shop.': app, Blog: app, 'wiki.localhost': app, wiki: app, 'dot.': app }
   const names = (host: string): unknown => {
     const findNameIgnoringCase = (folded: string) => ({ blog: 'Blog', dot: 'dot.' })[folded]
@@ -94,14 +94,14 @@ t.test('R2 the many ways to write a host', async t => {
   t.equal(hostToken('localhost.', config), undefined, 'with the dot of the root it is Waiter’s own name')
 })
 
-t.test('R2 names that one host may mean have one key', async t => {
+t.test('R2 names that match the same host share a host key', async t => {
   for (const name of ['shop', 'SHOP', 'shop.', 'Shop.localhost', 'shop.LOCALHOST.', 'shop.localhost.localhost'])
     t.equal(hostKey(name), 'shop', name)
   for (const name of ['localhost', 'shop.local', 'shoplocalhost', 'shop.localhost.example.com'])
     t.equal(hostKey(name), name)
 })
 
-t.test('R2 the address in a browser on the same machine', async t => {
+t.test('R2 builds the URL of a token for a local browser', async t => {
   const rows: [token: string, waiter: string, address: string | undefined][] = [
     ['shop', 'http://127.0.0.1:9091', 'http://shop.localhost:9091/'],
     ['shop', 'http://localhost', 'http://shop.localhost/'],
@@ -163,7 +163,7 @@ t.test('R6 a host token without a user asks for consent, except in one-user mode
   t.match(descriptor, { runAsUserSource: 'one-user', isOnTheFly: false })
 })
 
-t.test('R7 nothing to go by', async t => {
+t.test('R7 rejects a request that identifies no service', async t => {
   for (const request of [
     {},
     { with: { 'x-waiter-timeout': '5' } },
@@ -178,7 +178,7 @@ t.test('R7 nothing to go by', async t => {
   }
 })
 
-t.test('R8 headers that are refused', async t => {
+t.test('R8 rejects forbidden headers', async t => {
   const tokens = {
     app,
     public: record({ ...complete, authentication: 'disabled', 'permitted-user': '*' }),
@@ -249,7 +249,7 @@ t.test('R10 namespaces', async t => {
   t.match(refused({ tokens, with: { 'x-waiter-token': 'other' } }).message, /namespace must either be omitted/)
 })
 
-t.test('R11 an invalid description tells everything but secrets', async t => {
+t.test('R11 the error for an invalid description hides only secrets', async t => {
   const error = refused({
     with: { 'x-waiter-cmd': 'x', 'x-waiter-cpus': 'many', 'x-waiter-env-password': 'hunter2', 'x-waiter-mem': '-1' },
   })
@@ -369,7 +369,7 @@ t.test('R15 hostile headers never throw', async t => {
   t.equal(({} as Record<string, unknown>).x, undefined)
 })
 
-t.test('A1 who may run a service', async t => {
+t.test('A1 checks who may run a service', async t => {
   const entitlements = createSimpleEntitlements([root])
   const tokens = {
     alices: app,
@@ -397,7 +397,7 @@ t.test('A1 who may run a service', async t => {
   t.equal(decide('limited', 'rita'), 'may')
 })
 
-t.test('A2 who is permitted', async t => {
+t.test('A2 checks who may use a service', async t => {
   const tokens = { limited: record({ ...complete, 'permitted-user': 'bob' }) }
   const descriptor = resolved({ tokens, with: { 'x-waiter-token': 'limited' }, requester: 'alice' })
   const result = authorizeRequest(descriptor, 'alice', createSimpleEntitlements())

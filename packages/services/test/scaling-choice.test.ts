@@ -36,7 +36,7 @@ function rewrite(token: TokenRecord, times: number): TokenRecord {
   return rewrite(posted({ existing: token, body: { ...complete, version: `next-${times}` } }).record, times - 1)
 }
 
-t.test('M9 which policy scales a service', async t => {
+t.test('M9 chooses the scaling policy of a service', async t => {
   const defaults = { ...createServicesConfig().defaults, 'scaling-policy': 'kpa' }
   const profiles = { web: { defaults: { 'scale-up-factor': 0.5 } } }
   const rows: [story: string, given: Given, policy: string][] = [
@@ -71,7 +71,7 @@ t.test('M10 writes do not change the policy of a token', async t => {
     t.equal(choose({ tokens: [rewrite(deleted, times)] }).policy, 'adaptive', 'created again')
 })
 
-t.test('M11 when the last instance may stop', async t => {
+t.test('M11 decides whether a service may scale to zero', async t => {
   t.match(choose({}), { scalesToZero: true, keepsOneUntilMs: 0 })
   const zero = { 'scaling-policy': 'kpa', 'min-instances': 0 } as const
   t.ok(validateDescription(zero, { config: createServicesConfig(), missingRequiredAllowed: true }).ok)

@@ -59,7 +59,7 @@ t.test('I2 the order of keys and of allowed-params never matters', async t => {
   )
 })
 
-t.test('I3 every parameter takes part, and so does the place of each character', async t => {
+t.test('I3 every parameter and the position of each character affect the id', async t => {
   const seen = new Map<string, string>([[computeServiceId(complete, prefix), 'complete']])
   const add = (title: string, description: ServiceDescription): void => {
     const id = computeServiceId(description, prefix)
@@ -91,7 +91,7 @@ t.test('I3 different descriptions have different ids', async t => {
   )
 })
 
-t.test('I4 metadata of a token does not make another service', async t => {
+t.test('I4 token metadata does not change the service id', async t => {
   const withMetadata = { ...complete, owner: 'bob', 'queue-timeout-ms': 5 } as ServiceDescription
   t.equal(computeServiceId(withMetadata, prefix), computeServiceId(complete, prefix))
 })

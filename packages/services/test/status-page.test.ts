@@ -18,7 +18,7 @@ const profiles = {
 }
 const config = createServicesConfig({ profiles })
 
-t.test('M6 only 2xx will do where somebody chose the page, or a version of the token has it', async t => {
+t.test('M6 requires 2xx if the page was configured, or a version of the token has it', async t => {
   const find = (core: ServiceDescription, records: readonly StatusPageRecord[] = [], from = config) =>
     findStatusPage({ serviceId: 's2', core: { ...complete, ...core }, config: from, records })
   const without = noteStatusPage(undefined, 's1', false)
@@ -36,7 +36,7 @@ t.test('M6 only 2xx will do where somebody chose the page, or a version of the t
   for (const status of [100, 302, 401, 404, 500]) t.equal(judgeHealthStatus(status, { effective }), 'failed')
 })
 
-t.test('M6 a version without the page can be gone back to after one that has it', async t => {
+t.test('M6 a rollback to a version without the status page still passes health checks', async t => {
   const find = (serviceId: string, record: StatusPageRecord) =>
     findStatusPage({ serviceId, core: complete, config, records: [record] })
   const record = noteStatusPage(noteStatusPage(undefined, 'old', false), 'new', true)
@@ -51,7 +51,7 @@ t.test('M6 a version without the page can be gone back to after one that has it'
   t.equal(find('v99', crowded), 'missing')
 })
 
-t.test('M7 an application without a status page passes with the answers that mean so', async t => {
+t.test('M7 an application without a status page passes with the statuses of a missing page', async t => {
   const judge = (status: number, statusPage: StatusPage, core: ServiceDescription = {}) =>
     judgeHealthStatus(status, { effective: computeEffectiveDescription({ ...complete, ...core }, config), statusPage })
   for (const status of [300, 302, 308, 399, 401, 403, 404, 405, 501]) {
@@ -73,7 +73,7 @@ t.test('M7 an application without a status page passes with the answers that mea
   t.equal(judge(415, 'missing'), 'failed')
 })
 
-t.test('M8 whom health checks ask for', async t => {
+t.test('M8 chooses the Host header of health checks', async t => {
   const hostOf = (core: ServiceDescription) =>
     healthCheckHost(computeEffectiveDescription({ ...complete, ...core }, config), 10_007)
   t.equal(hostOf({}), 'localhost:10007')

@@ -48,7 +48,7 @@ t.test('T1 token names', async t => {
   t.match(checkTokenName('ab^', config), { error: { details: { 'char-index': 2, 'char-codepoint': 94 } } })
 })
 
-t.test('T2 where the name comes from', async t => {
+t.test('T2 takes the token name from the query, a header, the host or the body', async t => {
   const sources = { queryToken: 'query', headerToken: 'header', host: 'host.example.com', config }
   t.equal(chooseTokenName(sources), 'query')
   t.equal(chooseTokenName({ ...sources, queryToken: undefined }), 'header')
@@ -65,7 +65,7 @@ t.test('T2 where the name comes from', async t => {
   t.match(chooseTokenNameForPost({}, sources), { ok: true, value: 'query' })
 })
 
-t.test('T3 bodies', async t => {
+t.test('T3 parses token bodies', async t => {
   t.strictSame(parseTokenBody('{"cpus":1}'), { ok: true, value: { cpus: 1 } })
   const nested = (depth: number): string => `${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`
   const many = JSON.stringify(Object.fromEntries(Array.from({ length: 2049 }, (_, index) => [`k${index}`, 0])))
@@ -128,7 +128,7 @@ t.test('T4 the etag', async t => {
   t.equal(tokenVersion(token), tokenEtag(token))
 })
 
-t.test('W1 creating', async t => {
+t.test('W1 creates a token', async t => {
   const decision = posted({ body: { ...complete, 'allowed-params': ['B', 'A'] } })
   t.match(decision, {
     kind: 'created',
@@ -158,7 +158,7 @@ t.test('W1 creating', async t => {
   t.equal(posted({ ...forBob, updateMode: 'admin' }).record.owner, 'bob')
 })
 
-t.test('W16 parameters without effect are named', async t => {
+t.test('W16 warns about parameters that have no effect', async t => {
   const { body } = posted({ body: { ...complete, scheduler: 'kubernetes', 'liveness-check-url': '/live' } })
   t.strictSame(body.warnings, [
     'liveness-check-url has no effect. Health checks do its work: see health-check-url.',
@@ -174,7 +174,7 @@ t.test('W1 the cluster follows the host', async t => {
   t.match(posted({ config: using, host: 'constructor' }).record, { cluster: 'waiter' })
 })
 
-t.test('W2 changing', async t => {
+t.test('W2 updates a token', async t => {
   const existing = record({ ...complete, editor: 'ed' })
   const changed = { ...complete, editor: 'ed', cpus: 2 }
   t.equal(posted({ existing, body: changed }).message, 'Successfully updated my-token')
@@ -196,7 +196,7 @@ t.test('W2 changing', async t => {
   }
 })
 
-t.test('W3 keys', async t => {
+t.test('W3 rejects unknown and system keys', async t => {
   const rows: [string, Record<string, unknown>, number, string][] = [
     ['unknown', { ...complete, foo: 1, bar: 2 }, 400, 'Unsupported key(s) in token: ["foo", "bar"]'],
     ['hostile', JSON.parse('{"cmd":"x","__proto__":{"a":1}}'), 400, 'Unsupported key(s) in token: ["__proto__"]'],
@@ -227,7 +227,7 @@ t.test('W3 a write may repeat `deleted: false` and `cluster`, and is warned abou
   t.strictSame([moved.record.cluster, moved.body.warnings], ['east', undefined])
 })
 
-t.test('W4 everything that is wrong comes at once', async t => {
+t.test('W4 reports all problems at once', async t => {
   const error = postRefused({
     body: {
       cpus: -1,
@@ -302,7 +302,7 @@ t.test('W5 if-match', async t => {
   t.equal(posted({ existing: deleted, body, ifMatch: tokenEtag(deleted) }).kind, 'created', 'the one who deleted it')
 })
 
-t.test('W5 conditions are those of HTTP', async t => {
+t.test('W5 preconditions follow HTTP semantics', async t => {
   const etag = tokenEtag(owned)
   const rows: readonly (readonly [conditions: Preconditions, onPresent: boolean, onAbsent: boolean])[] = [
     [{ ifMatch: '*' }, true, false],
@@ -332,7 +332,7 @@ t.test('W5 conditions are those of HTTP', async t => {
   }
 })
 
-t.test('W14 keys judged alone', async t => {
+t.test('W14 validates keys without a configuration', async t => {
   t.strictSame(findTokenKeyProblems({ ...complete, owner: 'alice', 'https-redirect': true }), [])
   for (const [key, nearest] of [
     ['concurrency_level', 'concurrency-level'],
@@ -373,7 +373,7 @@ t.test('W6 full replacement and history', async t => {
   t.match(replaced.previous, complete)
 })
 
-t.test('W7 no change', async t => {
+t.test('W7 an unchanged token is a no-op', async t => {
   const existing = posted({ body: { ...complete, env: { A: '1', B: '2' } } }).record
   const decision = posted({ existing, body: { env: { B: '2', A: '1' }, ...complete }, nowMs: 1_900_000_000_000 })
   t.match(decision, { kind: 'no-op', message: 'No changes detected for my-token', operationResult: 'token-no-op' })
@@ -490,7 +490,7 @@ t.test('W15 a host name belongs to one owner', async t => {
   t.equal(posted({ token: 'localhost.', existing: owned, body: { ...complete, cpus: 3 } }).kind, 'updated')
 })
 
-t.test('W12 parameters that need others', async t => {
+t.test('W12 checks parameters that require others', async t => {
   const { cmd: _cmd, ...partial } = complete
   const open = { ...complete, authentication: 'disabled', 'permitted-user': '*' }
   const rows: [string, Record<string, unknown>, RegExp | undefined][] = [
@@ -624,7 +624,7 @@ t.test('D2 hard deletion', async t => {
   t.match(remove({ ...hard, existing: undefined }), { error: { status: 404 } })
 })
 
-t.test('G1 what GET shows', async t => {
+t.test('G1 renders a token for GET', async t => {
   const token = record({
     ...complete,
     'queue-timeout-ms': 5,

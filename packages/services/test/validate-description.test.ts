@@ -11,7 +11,7 @@ const problemsOf = (input: Record<string, unknown>, changes = {}): string[] => {
   return result.ok ? [] : result.error.friendlyMessage.split('\n')
 }
 
-t.test('P2 all problems come at once, one a line', async t => {
+t.test('P2 reports all problems at once, one per line', async t => {
   const lines = problemsOf({ ...complete, cpus: 'many', mem: -1, ports: 99, 'distribution-scheme': 'best' })
   t.strictSame(lines, [
     'cpus must be a positive number.',
@@ -21,7 +21,7 @@ t.test('P2 all problems come at once, one a line', async t => {
   ])
 })
 
-t.test('P3 required parameters must be there', async t => {
+t.test('P3 reports missing required parameters', async t => {
   const names = ['cmd', 'cpus', 'mem', 'run-as-user', 'version']
   const lines = problemsOf({})
   t.strictSame(
@@ -39,7 +39,7 @@ t.test('P3 required parameters must be there', async t => {
   )
 })
 
-t.test('P4 keys that are no parameters have no effect', async t => {
+t.test('P4 ignores keys that are not parameters', async t => {
   const hostile = JSON.parse('{"__proto__":{"cmd":"evil","cpus":99},"constructor":1,"toString":"x","extra":{}}')
   const result = validateDescription({ ...hostile, ...complete }, { config, missingRequiredAllowed: false })
   t.strictSame(result, { ok: true, value: complete })
@@ -62,14 +62,14 @@ t.test('P5 reserved variables are named', async t => {
   t.match(problemsOf({ ...complete, 'allowed-params': ['USER'] })[0], /^allowed-params is invalid\. .*reserved: USER\./)
 })
 
-t.test('P6 limits of the deployment come in one sentence', async t => {
+t.test('P6 reports exceeded cluster limits in one sentence', async t => {
   t.strictSame(problemsOf({ ...complete, cmd: 'x'.repeat(1201), cpus: 50 }), [
     'The following fields exceed their allowed limits: cpus is 50 but the max allowed is 32, cmd must be at most 1200 characters',
   ])
   t.strictSame(problemsOf({ ...complete, cpus: 50 }, { constraints: {} }), [], 'another deployment may allow it')
 })
 
-t.test('P7 parameters that contradict each other', async t => {
+t.test('P7 rejects parameters that contradict each other', async t => {
   const rows: [string, Record<string, unknown>, string][] = [
     [
       'more at least than at most',
@@ -128,7 +128,7 @@ t.test('P7 parameters that contradict each other', async t => {
   t.strictSame(problemsOf({ ...complete, 'max-instances': 1 }, {}), [], 'a low maximum lowers the default minimum')
 })
 
-t.test('P8 an unknown profile is answered with the known ones', async t => {
+t.test('P8 the error for an unknown profile lists the known ones', async t => {
   const profiles = { web: { defaults: {} }, batch: { defaults: {} } }
   t.strictSame(problemsOf({ ...complete, profile: 'x' }, { profiles }), [
     'Unsupported profile: x, supported profile(s) are batch, web',
@@ -145,7 +145,7 @@ t.test('P9 validation is idempotent and normalises sets and maps', async t => {
   t.strictSame(validateDescription({ ...once.value }, options), once)
 })
 
-t.test('P4 any JSON is judged without an exception', async t => {
+t.test('P4 validation never throws, whatever the JSON', async t => {
   const names = fc.constantFrom(...PARAMETERS.map(rule => rule.name as string), '__proto__', 'constructor', 'x')
   t.doesNotThrow(
     () =>

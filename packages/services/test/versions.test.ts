@@ -56,7 +56,7 @@ for (const [rule, story, given, more, want] of [
   })
 }
 
-t.test('F7 the choice agrees with a plain reading of the rules', async t => {
+t.test('F7 the choice matches a simple model of the rules', async t => {
   const state = fc.record({ isHealthy: fc.boolean(), isWithdrawn: fc.boolean() })
   const input = fc.record({
     versions: fc.array(state, { minLength: 1, maxLength: 6 }),
@@ -106,7 +106,7 @@ function versionsOf(tokens: Record<string, TokenRecord>, names: string) {
   return { latest, input, former: [...formerVersions(latest, input)] }
 }
 
-t.test('F8 the past of one token', async t => {
+t.test('F8 lists the former versions of one token', async t => {
   const app = history({ version: '1' }, { version: '2', cpus: -1 }, { deleted: true, version: '3' }, { version: '4' })
   const { former } = versionsOf({ app }, 'app')
   t.strictSame(
@@ -118,7 +118,7 @@ t.test('F8 the past of one token', async t => {
   t.strictSame(former[0]?.supersededBy, { token: 'app', version: tokenEtag(next ?? {}), atMs: 2_000 })
 })
 
-t.test('F8 of several tokens the newest change is taken back first', async t => {
+t.test('F8 with several tokens, the newest change is undone first', async t => {
   const tokens = {
     a: history({ version: 'a1' }, { version: 'a2', 'last-update-time': 9_000 }),
     b: history({ name: 'b1', version: 'b' }, { name: 'b2', version: 'b', 'last-update-time': 8_000 }),
@@ -128,7 +128,7 @@ t.test('F8 of several tokens the newest change is taken back first', async t => 
   t.strictSame([what(latest), ...former.map(one => what(one.descriptor))], ['a2 b2', 'a1 b2', 'a1 b1'])
 })
 
-t.test('F8 a long past is walked a bounded number of steps', async t => {
+t.test('F8 the walk through a long history is bounded', async t => {
   const app = history(...Array.from({ length: 40 }, (_, index) => ({ version: String(index) })))
   t.equal(versionsOf({ app }, 'app').former.length, 16)
 })

@@ -18,7 +18,7 @@ const parametersOf = (headers: Record<string, string>) => {
   return read.value
 }
 
-t.test('H1 waiter headers are taken out, whatever their case; the rest stays as it was', async t => {
+t.test('H1 extracts Waiter headers in any case, and leaves the others unchanged', async t => {
   const split = splitWaiterHeaders([
     'Host',
     'h',
@@ -36,7 +36,7 @@ t.test('H1 waiter headers are taken out, whatever their case; the rest stays as 
   t.strictSame(splitWaiterHeaders(['x-waiter-', 'v']).passthrough, [], 'a bare prefix is not forwarded either')
 })
 
-t.test('H2 text stays text, the rest is JSON', async t => {
+t.test('H2 text parameters stay text, and others are parsed as JSON', async t => {
   const { parameters } = parametersOf({
     'x-waiter-cmd': '123',
     'x-waiter-version': 'true',
@@ -65,7 +65,7 @@ t.test('H2 text stays text, the rest is JSON', async t => {
   )
 })
 
-t.test('H3 maps, params and names without meaning', async t => {
+t.test('H3 parses map and param headers, and ignores unknown names', async t => {
   const { parameters, params, isPresent } = parametersOf({
     'x-waiter-env': '{"A":"1","B":"2"}',
     'x-waiter-env-b': '3',
@@ -96,7 +96,7 @@ t.test('H4 hostile names touch no prototype', async t => {
   t.equal(({} as Record<string, unknown>).polluted, undefined)
 })
 
-t.test('H5 too many describing headers', async t => {
+t.test('H5 rejects too many description headers', async t => {
   const many = Object.fromEntries(Array.from({ length: 257 }, (_, index) => [`x-waiter-env-a${index}`, 'x']))
   t.match(readHeaderParameters(waiterOf(many)), { ok: false, error: /at most 256 headers .* not 257/ })
   const long = JSON.stringify({ A: 'x'.repeat(16_384) })
@@ -104,7 +104,7 @@ t.test('H5 too many describing headers', async t => {
   t.match(readHeaderParameters(waiterOf({ 'x-waiter-env': long })), { ok: false, error: tooLong })
 })
 
-t.test('H6 what a router may remember', async t => {
+t.test('H6 decides which selections a router may cache', async t => {
   const rows: [string, Record<string, string>, boolean][] = [
     ['nothing', {}, true],
     ['a token', { 'x-waiter-token': 'a' }, true],
@@ -123,7 +123,7 @@ t.test('H6 what a router may remember', async t => {
 
 const timeouts = { queueTimeoutMs: 1000, socketTimeoutMs: 2000, streamingTimeoutMs: 3000 }
 
-t.test('Q1 header over token, capped, and useless values warn', async t => {
+t.test('Q1 headers override token timeouts up to a cap, and invalid values warn', async t => {
   const timeoutsOf = (headers: Record<string, string>) =>
     computeRequestTimeouts({ headers: waiterOf(headers), timeouts })
   t.strictSame(timeoutsOf({}), {
@@ -169,7 +169,7 @@ t.test('Q1 header over token, capped, and useless values warn', async t => {
   t.equal(capped.warnings.length, 2)
 })
 
-t.test('Q4 event streams may be silent for an hour, unless somebody says how long streams may', async t => {
+t.test('Q4 event streams may be idle for an hour unless a streaming timeout is set', async t => {
   const eventStreamOf = (headers: Record<string, string>, isStreamingTimeoutSet: boolean) =>
     computeRequestTimeouts({ headers: waiterOf(headers), timeouts: { ...timeouts, isStreamingTimeoutSet } })
       .eventStreamTimeoutMs
@@ -193,7 +193,7 @@ t.test('Q5 a time-out of 0 means no limit, except for the queue of a token', asy
   t.strictSame(limitsOf(headers, zeros), [hour, none, none, none, none])
 })
 
-t.test('Q6 only a time-out that is set allows an instance to be silent', async t => {
+t.test('Q6 only an explicit timeout allows an instance to be silent', async t => {
   for (const [headers, token, expected] of [
     [{}, {}, 0],
     [{}, { isSocketTimeoutSet: true }, 2000],
@@ -207,7 +207,7 @@ t.test('Q6 only a time-out that is set allows an instance to be silent', async t
   }
 })
 
-t.test('Q3 what is left of a gRPC deadline', async t => {
+t.test('Q3 formats the remaining time of a gRPC deadline', async t => {
   for (const [leftMs, expected] of [
     [2_999.9, '2999m'],
     [1, '1m'],

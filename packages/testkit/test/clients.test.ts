@@ -77,7 +77,7 @@ t.test('reads responses', async t => {
   t.throws(() => parse('HTTP/1.1 2', true), /within a head/)
 })
 
-t.test('tells how a connection ended', async t => {
+t.test('reports how a connection ended', async t => {
   const server = createServer(socket => {
     socket.on('error', () => undefined)
     socket.once('data', data => (data.toString().startsWith('reset') ? socket.resetAndDestroy() : socket.end()))
@@ -131,7 +131,7 @@ t.test('waits for events, lines and records, and names the condition after a tim
   await t.rejects(failing, { message: 'waited in vain for it', cause: { message: 'why' } })
 })
 
-t.test('a test logger remembers', async t => {
+t.test('a test logger records messages', async t => {
   const logger = createTestLogger()
   const warned = logger.records.waitFor(({ level }) => level === 'warn')
   logger.info({ a: 1 }, 'one')
@@ -140,7 +140,7 @@ t.test('a test logger remembers', async t => {
   t.equal(logger.records.items.length, 2)
 })
 
-t.test('every fast kitchen answers, keeps alive, skips bodies', async t => {
+t.test('every fast kitchen responds, keeps connections alive and skips bodies', async t => {
   for (const { name, command } of listFastKitchens().filter(({ isAvailable }) => isAvailable)) {
     await t.test(name, async t => {
       const port = await freePort()

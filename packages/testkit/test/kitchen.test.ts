@@ -100,7 +100,7 @@ const rows: readonly Row[] = [
   },
 ]
 
-t.test('each wish alone', async t => {
+t.test('each x-kitchen header works on its own', async t => {
   const { ask } = await open(t)
   for (const { row, ask: wanted, status, text, headers } of rows) {
     await t.test(row, async t => {
@@ -112,7 +112,7 @@ t.test('each wish alone', async t => {
   }
 })
 
-t.test('bodies of a wished size: chunked, with a length, zipped, and capped at 50 MiB', async t => {
+t.test('bodies of a requested size: chunked, with a length, gzipped, and capped at 50 MiB', async t => {
   const { ask, port } = await open(t)
   const size = { 'x-kitchen-response-size': '100000' }
   const chunked = await ask({ path: '/chunked', headers: size })
@@ -134,7 +134,7 @@ t.test('bodies of a wished size: chunked, with a length, zipped, and capped at 5
   t.equal(capped.headers['content-length'], String(50 * 2 ** 20))
 })
 
-t.test('chunks have the wished size, and trailers follow', async t => {
+t.test('chunks have the requested size, and trailers follow', async t => {
   const { port } = await open(t)
   const wishes = [
     'x-kitchen-chunked: true',
@@ -174,7 +174,7 @@ t.test('keep-alive only with its flag', async t => {
   t.equal(responses[0]?.header('connection'), 'keep-alive')
 })
 
-t.test('a default status for a while', async t => {
+t.test('changes the default status temporarily', async t => {
   const { ask } = await open(t, { enableStatusChange: true })
   const wish = { 'x-kitchen-default-status-value': '503', 'x-kitchen-default-status-timeout': '60000' }
   t.equal((await ask({ headers: wish })).status, 503)
@@ -271,7 +271,7 @@ t.test('asynchronous requests', async t => {
   t.match(named.headers['x-kitchen-request-id'], /^[0-9a-f-]{36}$/)
 })
 
-t.test('ways to die', async t => {
+t.test('exits on request in several ways', async t => {
   for (const wanted of [
     { path: '/die' },
     { headers: { 'x-kitchen-die-after-ms': '1' } },
@@ -285,7 +285,7 @@ t.test('ways to die', async t => {
   t.equal((await ask({ path: '/oom-instability?sleep-ms=0' })).text, 'took 1024 bytes')
 })
 
-t.test('a visitor who leaves is no longer pending', async t => {
+t.test('a request stops being pending when its client disconnects', async t => {
   const logDirectory = mkdtempSync(t.testdir())
   const { port, kitchen, ask } = await open(t, { logOutput: `${logDirectory}/log` })
   const visitor = await connectRaw({ port })
@@ -296,7 +296,7 @@ t.test('a visitor who leaves is no longer pending', async t => {
   t.match(readFileSync(`${logDirectory}/log`, 'utf8'), /^GET \/left /m)
 })
 
-t.test('the program: flags, an own process, a clear refusal', async t => {
+t.test('runs as a separate process with flags, and rejects invalid ones', async t => {
   const kitchen = await startKitchen({ args: ['--start-up-sleep-ms', '1'], env: { KITCHEN_TEST: 'yes' } })
   t.equal(JSON.parse((await request({ port: kitchen.port, path: '/environment' })).text).KITCHEN_TEST, 'yes')
   await t.rejects(request({ port: kitchen.port, path: '/die' }))

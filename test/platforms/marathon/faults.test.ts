@@ -29,7 +29,7 @@ async function start(t: Test, seed = 1) {
 
 t.jobs = 4
 
-t.test('a kill whose answer is lost lowers the count once, even if the next leader repeats it', async t => {
+t.test('a kill whose response is lost lowers the count once, even if the next leader repeats it', async t => {
   const { marathon, scheduler, view, stop, elect } = await start(t)
   await scheduler.create(define({}, CONTRACT_COMMANDS.stubborn), 3, FENCE)
   const [victim, ...others] = await view.untilHealthy('s', 3)
@@ -111,7 +111,7 @@ t.test('a service that cannot start says why', async t => {
   t.strictSame(view.services.get('s')?.noRoom, { place: 'agents', resources: ['cpus'] })
 })
 
-t.test('the apps of others are left alone', async t => {
+t.test('apps that Waiter does not own are left alone', async t => {
   const { marathon, scheduler, elect } = await start(t)
   await scheduler.create(define(), 0, FENCE)
   const other = elect({ clusterName: 'the other' })
@@ -134,7 +134,7 @@ t.test('a deployment that cannot stop an earlier app is cancelled after five min
   t.equal(marathon.api.visibleApps.length, 1)
 })
 
-t.test('wrong settings are named', async t => {
+t.test('invalid settings are reported by name', async t => {
   const { marathon, elect } = await start(t)
   t.throws(() => checkMarathonSettings({ ...marathon.settings, urls: [] }), /marathon.urls is empty/)
   t.throws(() => checkMarathonSettings({ ...marathon.settings, 'ca-file': t.testdir() }), /ca-file cannot be read/)

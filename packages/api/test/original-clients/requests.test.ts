@@ -45,7 +45,7 @@ async function assign(name: string, state: Partial<ServiceSummary> = {}, paramet
   return id
 }
 
-t.test('x-waiter-debug gives every response what is known by then', async t => {
+t.test('x-waiter-debug adds the available debug headers to every response', async t => {
   const always = ['router-id', 'request-id', 'request-date', 'client-protocol', 'internal-protocol']
   const user = [...always, 'auth-method', 'auth-principal', 'auth-user']
   const service = [...user, 'service-id']
@@ -86,7 +86,7 @@ t.test('via names the router and the product', async t => {
   t.strictSame([(await get('via', '/')).headers.via, seen.via], [expected, expected])
 })
 
-t.test("a ping brings the caller's headers, but not the caller's credentials", async t => {
+t.test("a ping forwards the caller's headers, but not the caller's credentials", async t => {
   await assign('pinged')
   const dropped = { 'accept-encoding': 'gzip', 'x-hop': '1', 'x-waiter-timeout': '60000', ...as('bob') }
   const forged = { 'x-waiter-auth-principal': 'root' }
@@ -166,7 +166,7 @@ t.test('a ping of an incomplete token says what is missing, and is not redirecte
   }
 })
 
-t.test('the period of the starting page begins when the leader says', async t => {
+t.test('the leader determines when the interstitial period begins', async t => {
   const browser = { accept: 'text/html', 'x-waiter-queue-timeout': '1' }
   for (const [ageSecs, status] of [
     [0, 303],
@@ -213,7 +213,7 @@ t.test('the consent page has the service id in a hidden field', async t => {
   t.equal(page.headers['content-type'], 'text/html')
 })
 
-t.test("a WebSocket's messages and its end move last-request-time", async t => {
+t.test('WebSocket messages and closes update last-request-time', async t => {
   const runtime = table.get(await assign('chat'))!
   const socket = connect(router.port, '127.0.0.1')
   socket.write(`GET / HTTP/1.1\r\nhost: chat\r\nauthorization: ${as('alice').authorization}\r\n`)

@@ -48,7 +48,7 @@ t.test('x-waiter-authentication is a parameter only at /service-id', async t => 
   t.equal((await call({ headers: stranger })).status, 401, 'the id does not turn authentication off')
 })
 
-t.test('lists take blank filters, nested parameters and force', async t => {
+t.test('listings accept blank filters, nested parameters and force', async t => {
   await post('says', { name: 'listed', 'permitted-user': '*', env: { A: '1', B: '2', C: '3' } })
   await post('silent', { name: 'listed' })
   const list = (query: string): Promise<{ token: string; parameters: object }[]> =>

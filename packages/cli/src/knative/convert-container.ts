@@ -32,7 +32,7 @@ function convertEnv(container: Fields): Record<string, string> {
   const env: Record<string, string> = {}
   for (const variable of container.maps('env')) {
     const name = variable.text('name') ?? ''
-    if (variable.has('valueFrom')) continue // it goes into the pod template
+    if (variable.has('valueFrom')) continue // References go into the pod template.
     const value = variable.text('value') ?? ''
     const [problem] = findTokenKeyProblems({ env: { [name]: value } })
     if (problem === undefined) env[name] = value

@@ -15,9 +15,9 @@ const PYTHON = FOUND ?? 'python3'
 const skip = FOUND === undefined && process.env['TEST_ALL_PROGRAMS'] === undefined && 'not installed: python3-yaml'
 
 export function testScripts(t: Test, clusters: TwoClusters): void {
-  t.test('a deployment script of a user of the original', { skip }, t => testDeployment(t, clusters))
+  t.test('runs a deployment script written for the original CLI', { skip }, t => testDeployment(t, clusters))
   t.test('PyYAML reads our YAML back', { skip }, testYaml)
-  t.test('answers from a pipe', testAnswers)
+  t.test('reads prompt answers from a pipe', testAnswers)
 }
 
 async function testDeployment(t: Test, { directory, environment, running }: TwoClusters): Promise<void> {

@@ -108,7 +108,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
     assert.equal(view.inState('s', 'failed', 'killed').length, 0)
   },
 
-  'C19 lower takes back what does not run, and stops nothing': async ({ scheduler, view, define }) => {
+  'C19 lower cancels instances that are not running, and stops none': async ({ scheduler, view, define }) => {
     const lower = async (id: ServiceId, to: number): Promise<boolean> =>
       (await scheduler.lower?.(id, to, FENCE)) ?? false
     assert.equal(await lower('nobody', 1), false)
@@ -185,7 +185,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
     assert.equal(view.inState('s', 'healthy').length, 2)
   },
 
-  'C9 an instance that ignores SIGTERM is gone after the grace': async ({ scheduler, view, define }) => {
+  'C9 an instance that ignores SIGTERM is gone after the grace period': async ({ scheduler, view, define }) => {
     await scheduler.create(define('s', 'stubborn'), 1, FENCE)
     const [victim] = await view.untilHealthy('s', 1)
     assert.ok(victim)
@@ -256,7 +256,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
     assert.equal(view.services.has('t'), false)
   },
 
-  'C15 a later watch begins with a listing of what runs': async ({ scheduler, view, define }) => {
+  'C15 a later watch begins with a listing of the running instances': async ({ scheduler, view, define }) => {
     await scheduler.create(define('s', 'healthy'), 1, FENCE)
     const [instance] = await view.untilHealthy('s', 1)
     await using later = new SchedulerView(scheduler)
@@ -302,7 +302,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
     await assert.rejects(scheduler.readLog(unknown, 'stdout', range), hasCode('WTR_NO_SUCH_INSTANCE'))
   },
 
-  'C17c an update is told to watchers and leaves what runs alone': async ({ scheduler, view, define }) => {
+  'C17c an update is reported to watchers and leaves running instances alone': async ({ scheduler, view, define }) => {
     const definition = define('s', 'healthy')
     await scheduler.create(definition, 1, FENCE)
     const [before] = await view.untilHealthy('s', 1)
@@ -346,7 +346,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
     assert.equal(view.services.get('s')?.requested, 1)
   },
 
-  'C22 an application without a status page serves where the definition says so': async ({
+  'C22 an application without a status page serves if the definition allows it': async ({
     scheduler,
     view,
     define,

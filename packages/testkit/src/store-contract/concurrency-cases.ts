@@ -8,11 +8,11 @@ const INCREMENTS = 10
 
 /** The contract cases for concurrent reads and writes. */
 export const concurrencyCases: readonly CaseBody[] = [
-  { name: 'of many who write a key at once one wins, and the others see what it wrote', run: oneWinner },
+  { name: 'one of many concurrent writers wins, and the others see its value', run: oneWinner },
   { name: 'no increment is lost between concurrent writers', run: counter },
-  { name: 'a read after an acknowledged write sees it, whatever else goes on', run: readYourWrites },
-  { name: 'concurrent writes of different keys all get versions of their own', run: distinctVersions },
-  { name: 'a list is of one moment', run: consistentList },
+  { name: 'a read sees an acknowledged write despite concurrent activity', run: readYourWrites },
+  { name: 'concurrent writes of different keys get distinct versions', run: distinctVersions },
+  { name: 'a listing is a consistent snapshot', run: consistentList },
 ]
 
 async function oneWinner(store: KeyValueStore): Promise<undefined> {

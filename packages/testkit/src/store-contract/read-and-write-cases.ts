@@ -22,15 +22,15 @@ const VALUE_BYTES_MAX = 2 ** 20
 
 /** The contract cases for sequential reads and writes. */
 export const readAndWriteCases: readonly CaseBody[] = [
-  { name: 'a key that was never written is not there', run: neverWritten },
+  { name: 'a key that was never written is absent', run: neverWritten },
   { name: 'a write is read back with its version', run: readBack },
-  { name: 'a write with an old version changes nothing and tells what is there', run: conflict },
-  { name: 'a deleted key is not there, and its versions are not used again', run: deletion },
+  { name: 'a write with an old version changes nothing and returns the current entry', run: conflict },
+  { name: 'a deleted key is absent, and its versions are not reused', run: deletion },
   { name: 'versions grow by one with each write of the whole store', run: versionsGrow },
-  { name: 'a list is in order of code points and below its prefix only', run: listOrder },
+  { name: 'a listing is sorted by code point and limited to its prefix', run: listOrder },
   { name: 'keys and values may be any text', run: oddKeys },
   { name: 'keys have 1 to 512 bytes, values at most 1 MiB', run: limits },
-  { name: 'several writes take effect together or not at all, where a store can do that', run: together },
+  { name: 'a batch of writes is atomic, if the store supports batches', run: together },
   { name: 'a closed store refuses everything', run: closed },
   { name: 'everything survives being closed and opened again', needsReopen: true, run: survival },
 ]

@@ -7,13 +7,13 @@ const WRITES = 50
 
 /** The contract cases for watches. */
 export const watchCases: readonly CaseBody[] = [
-  { name: 'a watch tells what is there, then that it is synced, then what changes', run: presentThenChanges },
+  { name: 'a watch sends the existing entries, a sync marker, and then changes', run: presentThenChanges },
   { name: 'a watch of an empty prefix is synced at once', run: emptyWatch },
   { name: 'a watch has no gap and no repetition while others write', run: noGap },
   { name: 'a watch sees its prefix only', run: prefixOnly },
   { name: 'a watch ends when it is aborted, before, during and after its beginning', run: aborting },
   { name: 'a watch ends when the store is closed', run: closing },
-  { name: 'a watcher that lags is told so and can start again', run: lagging },
+  { name: 'a lagging watcher gets an error and can start again', run: lagging },
   { name: 'a slow watcher holds up neither writers nor other watchers', run: independence },
 ]
 

@@ -28,7 +28,7 @@ if [ "$2" = own ]; then rm -rf -- "$1"; fi
 /** @param isOwn true if the directory was created for the test and must be removed too */
 export function startGuard(directory: string, isOwn: boolean): Guard {
   const guard = spawn('/bin/sh', ['-c', SCRIPT, 'waiter-guard', directory, isOwn ? 'own' : 'kept'], {
-    detached: true, // a Ctrl-C in the terminal must not reach it before it is needed
+    detached: true, // The guard must survive a Ctrl-C in the terminal.
     stdio: ['pipe', 'ignore', 'ignore'],
   })
   guard.unref()

@@ -196,7 +196,7 @@ function spawnWaiter(
       _: undefined,
       ...environment,
     },
-    detached: true, // a group of its own, so that signals reach it as a terminal's do
+    detached: true, // A separate process group lets tests signal Waiter as a terminal does.
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const text = { stdout: '', stderr: '' }
