@@ -1,7 +1,7 @@
 /**
- * What tests of all packages share: the *kitchen* (a backend that behaves, or misbehaves, as its `x-kitchen-` headers
- * wish), a hello-world backend that starts in milliseconds, HTTP and WebSocket clients that show every byte, and ways
- * to wait for events instead of sleeping. Nothing here runs in production.
+ * The helpers that the tests of all packages share: the *kitchen* (a test backend whose behaviour and faults are
+ * controlled by `x-kitchen-` headers), a hello-world backend that starts in milliseconds, clients that expose every
+ * byte, and functions that wait for events instead of sleeping. Nothing here runs in production.
  */
 export { backendCommand } from './backend-command.ts'
 export { type CertificateWish, makeCertificate, type TestCertificate } from './certificates.ts'

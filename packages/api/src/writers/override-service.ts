@@ -14,11 +14,11 @@ export interface OverrideServiceOptions {
   readonly services: ServicesConfig
 }
 
-/** What is to be merged over the overrides that a service has. */
+/** A change to merge into a service's existing overrides. */
 export interface OverridesChange {
   readonly serviceId: string
   readonly core: ServiceDescription
-  /** True if a token leads to the service. */
+  /** True if a token refers to the service. */
   readonly hasToken?: boolean
   /** The request's body as parsed JSON. */
   readonly body: unknown
@@ -27,8 +27,8 @@ export interface OverridesChange {
 }
 
 /**
- * Reads and writes per-service overrides. Routers and the leader learn of a change by their watch and apply it to the
- * live service: neither its id nor its instances change.
+ * Reads and writes per-service overrides. Routers and the leader learn of a change through their store watch and apply
+ * it to the live service: neither its id nor its instances change.
  */
 export class OverrideService {
   readonly #options: OverrideServiceOptions
@@ -37,16 +37,16 @@ export class OverrideService {
     this.#options = options
   }
 
-  /** Linearizable. Undefined: the service has no overrides. */
+  /** Reads the overrides with a linearizable read. Returns undefined if the service has none. */
   async read(serviceId: string): Promise<OverridesRecord | undefined> {
     const entry = await this.#options.store.get(STORE_PREFIXES.overrides + serviceId)
     return entry === undefined ? undefined : (JSON.parse(entry.value) as OverridesRecord)
   }
 
   /**
-   * Merges the body over what is stored.
+   * Merges the body into the stored overrides.
    *
-   * @throws WaiterError 400 with the rules' sentences when the service would not be valid with them
+   * @throws WaiterError 400 with the validation messages if the result would make the service invalid
    */
   async merge({
     serviceId,
@@ -73,7 +73,7 @@ export class OverrideService {
     return written as OverridesRecord
   }
 
-  /** @returns false when there were none */
+  /** Removes a service's overrides. Returns false if it had none. */
   async clear(serviceId: string): Promise<boolean> {
     let hadSome = false
     await this.#update(serviceId, stored => {

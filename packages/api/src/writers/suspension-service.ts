@@ -7,7 +7,10 @@ export interface SuspensionServiceOptions {
   readonly mirror: StoreMirror<SuspensionRecord>
 }
 
-/** Suspends and resumes services. Every router learns of it by its watch and refuses requests, or takes them again. */
+/**
+ * Suspends and resumes services. Routers learn of a change through their store watch, and then refuse or accept
+ * requests.
+ */
 export class SuspensionService {
   readonly #options: SuspensionServiceOptions
 

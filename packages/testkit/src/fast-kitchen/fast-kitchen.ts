@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { quote } from '../backend-command.ts'
 
-/** One way to run the hello-world backend. */
+/** One implementation of the hello-world backend. */
 export interface FastKitchen {
   readonly name: string
   /** A shell command line that listens on `$PORT0`. */
@@ -10,11 +10,11 @@ export interface FastKitchen {
   readonly isAvailable: boolean
 }
 
-/** All ways, quickest start first (measured: see README.md and `measure.ts`). */
+/** Lists all implementations, fastest startup first. See README.md and `measure.ts` for the measurements. */
 export function listFastKitchens(): readonly FastKitchen[] {
   const perl = firstExisting(['/usr/bin/perl', '/usr/local/bin/perl'])
   return [
-    // The script's socket constants are Linux's.
+    // The Perl script hard-codes Linux's socket constants.
     {
       name: 'perl',
       command: `exec ${perl} ${script('fast-kitchen.pl')} $PORT0`,
@@ -29,8 +29,8 @@ export function listFastKitchens(): readonly FastKitchen[] {
 }
 
 /**
- * The command line of the hello-world backend that starts quickest on this machine; listens on `$PORT0`, all
- * interfaces, and keeps connections alive. With it, a cold start shows mostly Waiter's own time.
+ * Returns the command line of the hello-world backend that starts fastest on this machine, so that a cold start
+ * measures mostly Waiter's own time. It listens on `$PORT0` on all interfaces, and keeps connections alive.
  */
 export function fastKitchenCommand(): string {
   return (listFastKitchens().find(({ isAvailable }) => isAvailable) as FastKitchen).command

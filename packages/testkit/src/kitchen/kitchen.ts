@@ -13,25 +13,28 @@ import { serveWebSocket } from './web-socket.ts'
 
 /** A test backend inside this process. */
 export interface Kitchen {
-  /** Starts to listen (after `startUpSleepMs`) and tells the URL, with the port the system chose for port 0. */
+  /** Starts listening after `startUpSleepMs`, and returns the URL with the actual port. */
   listen(): Promise<string>
-  /** The port; 0 before `listen`. */
+  /** Returns the listening port, or 0 before `listen`. */
   port(): number
   state(): KitchenState
-  /** Cuts all connections and stops listening. */
+  /** Closes all connections and stops listening. */
   close(): Promise<void>
 }
 
 /** The dependencies that a test may replace. */
 export interface KitchenPorts {
-  /** Called for `/die` and its like; by default the process exits. */
+  /** Called for `/die` and similar requests. By default the process exits. */
   readonly exit?: (code: number) => void
 }
 
-/** Large enough for every test of large headers; the proxy's own limit is smaller. */
+/**
+ * The header size limit. It exceeds the proxy's own limit, so that tests of large headers are not stopped by the
+ * backend.
+ */
 const HEAD_BYTES_MAX = 256 * 1024
 
-/** Makes the backend of the specification's section 11.1. Nothing listens before `listen()`. */
+/** Creates a kitchen, the test backend. It does not listen until `listen()` is called. */
 export function createKitchen(wanted: Partial<KitchenOptions> = {}, ports: KitchenPorts = {}): Kitchen {
   const options = { ...kitchenDefaults, ...wanted }
   const sockets = new Set<Socket>()
@@ -99,7 +102,10 @@ function createContext(options: KitchenOptions, exit: (code: number) => void): C
 
 type Listener = (request: IncomingMessage, response: ServerResponse) => void
 
-/** Modules are fetched when needed, and without `import`: that keeps a start well below 100 ms (see README.md). */
+/**
+ * Creates the server. Modules are loaded lazily and without `import`, which keeps startup well below 100 ms (see
+ * README.md).
+ */
 function createServer(options: KitchenOptions, certificate: Certificate | undefined, listener: Listener): Server {
   const http1 = {
     keepAliveTimeout: 0,
@@ -146,7 +152,7 @@ async function serve(context: Context, request: IncomingMessage, response: Serve
   try {
     await answer(context, createVisit(request, response))
   } catch {
-    // The visitor left while it was read or written to: no response can be sent.
+    // The client disconnected during a read or a write, so no response can be sent.
     response.destroy()
   }
 }

@@ -15,11 +15,14 @@ const LETTERS = 26
 export interface Upgrade {
   readonly request: IncomingMessage
   readonly socket: Socket
-  /** Bytes that already followed the head. */
+  /** The bytes that were received after the request headers. */
   readonly head: Buffer
 }
 
-/** Answers the upgrade and echoes; `request-info`, `kitchen-state`, `bytes-N` and `chars-N` are answered specially. */
+/**
+ * Accepts the upgrade and echoes messages, except the commands `request-info`, `kitchen-state`, `bytes-N` and
+ * `chars-N`.
+ */
 export async function serveWebSocket(kitchen: KitchenContext, { request, socket, head }: Upgrade): Promise<void> {
   const path = (request.url ?? '/').split('?')[0] as string
   if (!isAuthorized(request, path, kitchen.options)) {

@@ -1,5 +1,5 @@
 /**
- * The contract of {@link Scheduler} as tests: every implementation runs the same ones. For tests only.
+ * The contract tests of {@link Scheduler}, which every implementation runs.
  *
  * ```ts
  * for (const { title, run } of schedulerContract({ open, define })) t.test(title, run)
@@ -15,14 +15,14 @@ export { createExampleDefinition } from './example-definition.ts'
 export { SchedulerView }
 
 /**
- * What an instance of a test service does:
- * - `healthy`: listens and answers its health check with 200.
- * - `fails`: exits with code 3 at once.
- * - `silent`: runs, never listens.
- * - `stubborn`: healthy, and ignores SIGTERM.
- * - `hiccups`: healthy, but answers its second health check with 503.
- * - `sickens`: answers its first health check with 200, and all others with 503.
- * - `pageless`: serves, and answers its health checks with 404.
+ * The behaviour of a test service's instances:
+ * - `healthy`: listens, and returns 200 for health checks.
+ * - `fails`: exits immediately with code 3.
+ * - `silent`: runs, but never listens.
+ * - `stubborn`: is healthy, and ignores SIGTERM.
+ * - `hiccups`: is healthy, but returns 503 for its second health check.
+ * - `sickens`: returns 200 for its first health check, and 503 for all others.
+ * - `pageless`: serves requests, but returns 404 for health checks.
  */
 export type Behaviour = 'healthy' | 'fails' | 'silent' | 'stubborn' | 'hiccups' | 'sickens' | 'pageless'
 
@@ -30,7 +30,9 @@ export type Behaviour = 'healthy' | 'fails' | 'silent' | 'stubborn' | 'hiccups' 
 export interface SchedulerContractOptions {
   /** Opens an empty scheduler. The suite calls `close` after each test, even a failed one. */
   open(): Promise<SchedulerUnderTest>
-  /** A service whose instances behave like this. The grace period must be long enough never to matter. */
+  /**
+   * Defines a service whose instances have this behaviour. Its grace period must be long enough not to affect the test.
+   */
   define(id: ServiceId, behaviour: Behaviour): ServiceDefinition
 }
 
@@ -39,11 +41,11 @@ export interface SchedulerUnderTest {
   readonly scheduler: Scheduler
   /** Stops everything that still runs. */
   close(): Promise<void>
-  /** Ends this object as a crash or restart of Waiter would, and opens another on the same instances. */
+  /** Drops this scheduler as a crash or restart of Waiter would, and opens a new one for the same instances. */
   reopen(): Promise<Scheduler>
 }
 
-/** One test: passes when `run` resolves. */
+/** One test case, which passes if `run` resolves. */
 export interface ContractCase {
   readonly title: string
   run(): Promise<void>
@@ -51,7 +53,7 @@ export interface ContractCase {
 
 const FENCE: Fence = { term: 5 }
 
-/** All cases of the contract, each on a scheduler of its own. */
+/** Returns all cases of the contract. Each uses its own scheduler. */
 export function schedulerContract(options: SchedulerContractOptions): readonly ContractCase[] {
   return Object.entries(CASES).map(([title, body]) => ({
     title,
@@ -383,7 +385,7 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
   },
 }
 
-/** So that the rules of health checks show within seconds. */
+/** A short grace period, so that the health check rules take effect within seconds. */
 const GRACE_SECS = 2
 
 function checkOften(definition: ServiceDefinition): ServiceDefinition {
