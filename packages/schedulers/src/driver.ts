@@ -1,4 +1,4 @@
-/** The parts from which a driver for a platform is built: health checks, instance tables, back-off and output. */
+/** Building blocks for platform drivers: health checks, instance tables, back-off and output. */
 export { keepNewestEnded } from './ended-records.ts'
 export { fencedError } from './errors.ts'
 export { HealthJudge } from './health/health-judge.ts'

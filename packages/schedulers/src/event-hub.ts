@@ -1,17 +1,17 @@
 import { schedulerError } from './errors.ts'
 import type { SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
-/** Events kept for one slow watcher before they are dropped in favour of a fresh listing, which costs more. */
+/** The queue limit per watcher. When it is exceeded, the events are dropped and replaced by a full listing. */
 const WATCH_QUEUE_EVENTS_MAX = 32_768
 /** The limit on concurrent watchers, so that leaked watchers cannot exhaust memory. */
 const WATCHERS_MAX = 128
 
 /**
- * Fans events out to watchers, each behind a bounded queue.
+ * Fans events out to watchers, each with a bounded queue.
  *
- * A watcher that falls more than {@link WATCH_QUEUE_EVENTS_MAX} events behind loses its queue and gets a new listing
- * instead: it misses steps, never the outcome, and memory stays bounded. The listing is taken at the moment the
- * watcher asks for it, so that what it shows and the events after it join without a gap.
+ * If a watcher falls more than {@link WATCH_QUEUE_EVENTS_MAX} events behind, its queue is replaced by a new listing. It
+ * misses intermediate states but not the final one, and memory stays bounded. The listing is taken when the watcher
+ * reads it, so there is no gap between the listing and the following events.
  */
 export class EventHub {
   readonly #listing: () => readonly ServiceRecord[]
@@ -35,13 +35,13 @@ export class EventHub {
     for (const watcher of this.#watchers) watcher.relist()
   }
 
-  /** Hands an event to every watcher. */
+  /** Sends an event to every watcher. */
   publish(event: SchedulerEvent): void {
     if (this.#isReady) for (const watcher of this.#watchers) watcher.push(event)
   }
 
   /**
-   * A new watcher: listing first, then events. Ends when `signal` aborts or the hub closes.
+   * Opens a watch that yields a listing, then events. It ends when `signal` aborts or the hub closes.
    *
    * @throws WaiterError `WTR_TOO_MANY_WATCHERS`
    */
@@ -76,7 +76,7 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
   readonly #listing: () => readonly ServiceRecord[]
   readonly #remove: () => void
   #queue: SchedulerEvent[] = []
-  /** Older events, the next one last. `shift` would copy a long queue for each event. */
+  /** The events being read, in reverse order so that `pop` works. `shift` would copy a long queue for each event. */
   #reading: SchedulerEvent[] = []
   #needsListing = false
   #ended = false

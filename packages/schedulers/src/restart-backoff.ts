@@ -1,4 +1,4 @@
-/** Wait before the second restart in a row; grows by restart-backoff-factor. */
+/** The delay before the second consecutive restart. Later delays grow by `restart-backoff-factor`. */
 const BACKOFF_FIRST_MS = 1000
 const BACKOFF_MAX_MS = 60_000
 /** An instance that was healthy for this long resets the count of consecutive failures. */

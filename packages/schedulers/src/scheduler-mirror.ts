@@ -15,7 +15,7 @@ export class SchedulerMirror {
   #cpus = 0
   #memMb = 0
 
-  /** The resources that all services request there. */
+  /** The total resources that services request from this scheduler. */
   get reserved(): { readonly cpus: number; readonly memMb: number } {
     return { cpus: this.#cpus, memMb: this.#memMb }
   }
@@ -32,7 +32,7 @@ export class SchedulerMirror {
     return this.#services.get(id)?.requested ?? 0
   }
 
-  /** Undefined: the scheduler does not have the service. */
+  /** Returns a service, or undefined if the scheduler does not have it. */
   find(id: ServiceId): ServiceRecord | undefined {
     const service = this.#services.get(id)
     if (service === undefined) return undefined

@@ -3,12 +3,12 @@ import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import type { OutputAnswer, OutputQuery } from './output/output.ts'
 
 /**
- * Runs instances of services somewhere: as local processes, in Kubernetes, on Mesos.
+ * Runs instances of services as local processes, on Kubernetes or on Mesos.
  *
- * The scheduler is the database of instances: the leader lists it before deciding anything. It keeps the requested
- * number of instances running by itself (a failed one is replaced, with back-off) and does the health checks.
- * Every call that changes something carries a fence; a call with a lower term than one seen before is refused with
- * `WTR_FENCED`, so that a deposed leader cannot act.
+ * The scheduler is the source of truth for instances, and the leader lists it before making any decision. It keeps the
+ * requested number of instances running, replaces failed ones with back-off, and runs the health checks. Every mutating
+ * call carries a fence. A call with a lower term than an earlier one is rejected with `WTR_FENCED`, so that a deposed
+ * leader cannot act.
  */
 export interface Scheduler {
   readonly name: string
@@ -17,9 +17,9 @@ export interface Scheduler {
    * even if nothing runs. Ends when `signal` aborts.
    */
   watch(signal: AbortSignal): AsyncIterable<SchedulerEvent>
-  /** Makes the service known and requests `count` instances. Idempotent: an existing service is left alone. */
+  /** Creates a service and requests `count` instances. Idempotent: an existing service is left unchanged. */
   create(service: ServiceDefinition, count: number, fence: Fence): Promise<void>
-  /** Raises the requested count; a lower `to` than requested changes nothing. Unknown service: `WTR_NO_SUCH_SERVICE`. */
+  /** Raises the requested count to `to`, but never lowers it. Throws `WTR_NO_SUCH_SERVICE` for an unknown service. */
   scale(id: ServiceId, to: number, fence: Fence): Promise<void>
   /**
    * Lowers the requested count to `to`, but not below the running count, so no instance is stopped. Returns false if
@@ -27,12 +27,12 @@ export interface Scheduler {
    */
   lower?(id: ServiceId, to: number, fence: Fence): Promise<boolean>
   /**
-   * Stops this instance (SIGTERM to its whole group, SIGKILL after `graceMs`) and lowers the requested count by one.
-   * The count is lowered before the signal, so that no replacement starts. Resolves when nothing of it runs any more.
+   * Stops an instance (SIGTERM to its process group, SIGKILL after `graceMs`) and lowers the requested count by one.
+   * The count is lowered first, so that no replacement starts. Resolves when all its processes have exited.
    */
   kill(request: KillRequest, fence: Fence): Promise<KillResult>
   /**
-   * Stops all instances and forgets the service. Resolves when nothing of it runs any more. Unknown: no error.
+   * Stops all instances and removes the service. Resolves when they have all exited. An unknown service is ignored.
    *
    * @param reason a scheduler may record it as the `message` of these instances
    */
@@ -57,17 +57,21 @@ export interface Scheduler {
    * after the first listing, and only this watcher saw it. If the method is absent, this is not known for any instance.
    */
   isUnheard?(instance: InstanceRef): boolean
-  /** Whether any host is considered dead. An instance that is not listed may then belong to that host. */
+  /** Whether any host has been declared dead. If so, an unlisted instance may be running on that host. */
   hasGivenUpHost?(): boolean
-  /** Why the platform is unreachable at present; null while it answers. Absent: the scheduler depends on no remote API. */
+  /** Returns the current outage, or null if the platform is reachable. Absent if the scheduler uses no remote API. */
   outage?(): PlatformOutage | null
-  /** Reports the state of all platforms to one listener: now, and after each change. Absent: instances are local processes. */
+  /**
+   * Reports the state of all platforms to one listener, immediately and after each change. Absent for local processes.
+   */
   watchPlatforms?(listener: (platforms: readonly PlatformStatus[]) => void): void
   /** Lists files of an instance's working directory; `path` is relative to it and cannot leave it. */
   logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]>
-  /** Reads at most `LOG_PIECE_BYTES_MAX` bytes of a file there; fewer at its end. */
+  /** Reads up to `LOG_PIECE_BYTES_MAX` bytes from a file in an instance's working directory. */
   readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece>
-  /** The output of all instances of some services, including deleted ones. Absent: `readLog` is used for known instances. */
+  /**
+   * Reads the output of all instances of some services, even deleted ones. If absent, callers use `readLog` instead.
+   */
   readOutput?(query: OutputQuery): Promise<readonly OutputAnswer[]>
 }
 
@@ -97,7 +101,7 @@ export interface HostScheduler extends Scheduler {
   stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void>
 }
 
-/** A platform's API does not answer. Its instances keep serving, but none can be started or stopped. */
+/** An outage of a platform's API. Instances keep serving, but none can be started or stopped. */
 export interface PlatformOutage {
   /** When the outage began, by the wall clock. */
   readonly sinceMs: Millis
@@ -115,13 +119,13 @@ export interface PlatformStatus {
 /** The limit on log bytes returned by one read. */
 export const LOG_PIECE_BYTES_MAX: number = 1024 * 1024
 
-/** Which bytes of a file are wanted. */
+/** A byte range of a file. */
 export interface LogRange {
   readonly offset: number
   readonly length: number
 }
 
-/** Bytes of a file, and how large the file is now. */
+/** Bytes read from a file, with the file's current size. */
 export interface LogPiece {
   readonly content: Uint8Array
   readonly size: number
@@ -140,7 +144,7 @@ export interface InstanceRef {
 export interface KillRequest extends InstanceRef {
   /** The time from SIGTERM to SIGKILL. */
   readonly graceMs: number
-  /** Recorded in the instance's `message`, for people who ask why it ended. */
+  /** Why the instance is stopped. It is recorded in the instance's `message`. */
   readonly reason: string
 }
 
@@ -148,10 +152,10 @@ export type KillResult = { readonly kind: 'killed' } | { readonly kind: 'no-such
 
 export type SchedulerEvent =
   | { readonly kind: 'listing'; readonly services: readonly ServiceRecord[] }
-  /** A service appeared, or its requested count or its trouble changed. `instances` is not repeated here. */
+  /** A service was added, or its requested count or start problem changed. The event omits `instances`. */
   | ({ readonly kind: 'service' } & Omit<ServiceRecord, 'instances'>)
   | { readonly kind: 'service-removed'; readonly serviceId: ServiceId }
-  /** An instance appeared or anything about it changed; ended ones (`failed`, `killed`) are reported once like this. */
+  /** An instance was added or changed. An instance that ends (`failed`, `killed`) is reported once with this event. */
   | { readonly kind: 'instance'; readonly instance: InstanceRecord }
 
 /** Why a platform cannot start a service, for example because its image cannot be pulled. */
@@ -162,12 +166,14 @@ export interface StartError {
   readonly advice: string
 }
 
-/** What a platform can run out of. `instances` is a limit on their number. */
+/** A resource that a platform can run out of. `instances` stands for a limit on the number of instances. */
 export type PlatformResource = 'cpus' | 'mem' | 'gpus' | 'ports' | 'instances'
 
-/** A platform does not start the missing instances of a service, because it has too little of these resources left. */
+/** The resources that a platform lacks to start a service's missing instances. */
 export interface NoRoom {
-  /** Services with the same place compete with each other, for example for the quota of one namespace. */
+  /**
+   * The scope of the shortage, such as one namespace's quota. Services with the same value compete for the resources.
+   */
   readonly place: string
   readonly resources: readonly PlatformResource[]
 }
@@ -180,9 +186,9 @@ export interface ServiceRecord {
   readonly startTrouble?: string | null
   /** Set if waiting will not help. While no instance runs, requests get this deployment error. */
   readonly startError?: StartError | null
-  /** Set if stopping other instances may help. The leader then shares the room. Hosts of release 0.1.0 never set it. */
+  /** Set if stopping other instances may help. The leader then redistributes capacity. Hosts on 0.1.0 never set it. */
   readonly noRoom?: NoRoom | undefined
-  /** How many of the requested instances have room, including those that do not run yet. Absent: those that run. */
+  /** How many requested instances have been scheduled, even if not running yet. Defaults to the running count. */
   readonly placed?: number
   /** The running instances and the most recently ended ones (10 failed, 12 killed). */
   readonly instances: readonly InstanceRecord[]
@@ -197,7 +203,7 @@ export interface ServiceRecord {
  */
 export type InstanceState = 'starting' | 'healthy' | 'unhealthy' | 'failed' | 'killed'
 
-/** Why an instance is in trouble, as `decideDeploymentError` reads it. */
+/** Observations about an instance, from which `decideDeploymentError` diagnoses a failure. */
 export type InstanceFlag =
   | 'has-connected'
   | 'has-responded'
@@ -210,7 +216,7 @@ export type InstanceFlag =
 
 export interface InstanceRecord extends InstanceRef {
   readonly state: InstanceState
-  /** Address that answered (or will be tried): `127.0.0.4`, `::1`. */
+  /** The address that responded, or that will be tried, such as `127.0.0.4` or `::1`. */
   readonly host: string
   readonly port: number
   readonly extraPorts: readonly number[]
@@ -224,33 +230,33 @@ export interface InstanceRecord extends InstanceRef {
   readonly healthCheckStatus: number | null
   /** A human-readable message, such as `Exited with code 127`. */
   readonly message: string | null
-  /** Last lines of stderr of a failed instance, bounded; empty otherwise. */
+  /** The last lines of a failed instance's stderr. Empty for other instances. */
   readonly stderrTail: string
-  /** Absent: nothing is known beyond the fields above, or a host of an earlier release reports it. */
+  /** Diagnostics for a slow or failed start. Absent if there are none, or if the host runs an earlier release. */
   readonly findings?: StartFindings
   readonly logDirectory: string | null
   /**
-   * Absent while its host answers. `lost`: the host is not answering, so this record may be stale and the instance
-   * cannot be stopped. `given-up`: the host has been silent for so long that the instance no longer counts as
-   * requested. An instance that has ended keeps it if nothing may have closed its connections.
+   * Absent while the instance's host is reachable. `lost`: the host is not responding, so this record may be stale and
+   * the instance cannot be stopped. `given-up`: the host has been unreachable for so long that the instance no longer
+   * counts as requested. An ended instance keeps the value if its connections may not have been closed.
    */
   readonly hostContact?: 'lost' | 'given-up'
-  /** Its health is checked from the leader, so `state` is current even without contact to its host. */
+  /** Set if the leader checks the instance's health, so that `state` is current even if its host is unreachable. */
   readonly isStillChecked?: true
-  /** Its platform can remove it even without contact to its host. */
+  /** Set if the platform can remove the instance even though its host is unreachable. */
   readonly isRemovable?: true
-  /** Its platform is unreachable, so it cannot be stopped. Its health is still checked. */
+  /** Set if the platform is unreachable, so the instance cannot be stopped. Its health is still checked. */
   readonly isPlatformDown?: true
-  /** Its host is about to stop, and other hosts can run it. It should be replaced there and then stopped. */
+  /** Set if the host is about to stop and other hosts are available. The instance should be replaced, then stopped. */
   readonly hostDrains?: true
-  /** Scheduler-specific facts shown as they are, for example `shell-scheduler/pid`. */
+  /** Scheduler-specific details that are shown unchanged, such as `shell-scheduler/pid`. */
   readonly extra: Readonly<Record<string, string | number | null>>
 }
 
 export interface LogEntry {
   readonly name: string
   readonly type: 'file' | 'directory'
-  /** Bytes; absent for directories. */
+  /** The size in bytes. Absent for directories. */
   readonly size?: number
   /** Path relative to the working directory. */
   readonly path: string

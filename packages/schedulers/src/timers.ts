@@ -5,22 +5,19 @@ export interface Timer {
   cancel(): void
 }
 
-/**
- * Time as a scheduler sees it. Injected, so that tests of grace periods, back-off and quarantine jump ahead
- * instead of sleeping.
- */
+/** The scheduler's clocks and timers. They are injected, so that tests can advance time instead of sleeping. */
 export interface Timers extends Clocks {
   /** Runs `run` once after `delayMs`. */
   setTimer(delayMs: number, run: () => void): Timer
 }
 
 /**
- * The wall clock has no fractions of a millisecond. While both clocks are this close, it has not been set, and the
- * monotonic clock provides the fractions.
+ * While the wall clock and the monotonic clock differ by less than this, the wall clock is assumed not to have been
+ * adjusted, and the monotonic clock is used for its sub-millisecond precision.
  */
 const UNSET_MS_MAX = 100
 
-/** Real time. `nowMs` is monotonic, so that a corrected wall clock neither kills nor spares an instance. */
+/** The real clocks and timers. `nowMs` is monotonic, so that adjusting the wall clock does not affect timeouts. */
 export const systemTimers: Timers = {
   nowMs: () => performance.timeOrigin + performance.now(),
   wallMs: () => {

@@ -138,7 +138,7 @@ t.test('an application without a status page', async t => {
   )
 })
 
-t.test('a time-out of a busy instance does not count; a refusal and an error do', async t => {
+t.test('a timeout of a busy instance is ignored, but a refused connection or an error counts', async t => {
   const changes = { 'grace-period-secs': 1, 'health-check-max-consecutive-failures': 2 }
   const busy = (at: number, result: ProbeResult): Checked => ({ at, result, isBusy: true })
   const up = { at: 1, result: answer(200) }

@@ -7,9 +7,9 @@ import { pause, type Timers } from '../timers.ts'
 
 /** Changes are collected for this long, so that a burst of starts costs one write per service. */
 const SAVE_EVERY_MS = 500
-/** The leader confirms this often that the checkpoint is current. */
+/** The interval at which the leader confirms that the checkpoint is current. */
 const CONFIRM_EVERY_MS = 60_000
-/** An older checkpoint is not used: its addresses may belong to other services by now. */
+/** The maximum age of a usable checkpoint. The addresses in an older one may have been reused by other services. */
 export const AGE_MS_MAX: number = 5 * CONFIRM_EVERY_MS
 const CONFIRMED_KEY = 'confirmed-at'
 const SERVICE_PREFIX = 'services/'
@@ -25,13 +25,13 @@ export interface CheckpointOptions {
   readonly store: LeaderStore
   readonly timers: Timers
   readonly log: Logger
-  /** The present state of a service. Undefined: it is gone. */
+  /** Returns the current state of a service, or undefined if it no longer exists. */
   find(id: ServiceId): ServiceRecord | undefined
 }
 
 /**
  * A copy of one platform's serving instances, kept in the cluster's store. A leader that is elected while the platform
- * is unreachable routes by it. It is written in the background, so no start waits for it.
+ * is unreachable uses it for routing. It is written in the background, so it does not delay instance starts.
  */
 export class Checkpoint {
   readonly #options: CheckpointOptions
@@ -68,7 +68,7 @@ export class Checkpoint {
     this.#changed.add(id)
   }
 
-  /** Saves changes until the signal. */
+  /** Saves changes until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { timers, platform, log } = this.#options
     let isFailing = false
@@ -116,7 +116,7 @@ export class Checkpoint {
   }
 }
 
-/** Keeps the instances that have served and still run. Undefined: there are none. */
+/** Serializes the running instances that have been healthy. Returns undefined if there are none. */
 function renderService(service: ServiceRecord | undefined): string | undefined {
   const serving = service?.instances.filter(record => record.healthyAtMs !== null && record.endedAtMs === null) ?? []
   if (service === undefined || serving.length === 0) return undefined

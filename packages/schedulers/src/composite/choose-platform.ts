@@ -8,8 +8,8 @@ export interface PlatformChoices {
 }
 
 /**
- * The name of the platform on which a service starts. A `scheduler` that names no platform is ignored, because earlier releases
- * accepted any value there.
+ * Returns the platform on which a service starts. An unknown `scheduler` value is ignored, because earlier releases
+ * accepted any value.
  */
 export function choosePlatform(
   { scheduler, image }: Pick<EffectiveDescription, 'scheduler' | 'image'>,

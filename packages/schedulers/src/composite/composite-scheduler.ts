@@ -33,13 +33,18 @@ export interface CompositeSchedulerOptions extends PlatformChoices {
   passwordFor(id: ServiceId): string
 }
 
-/** Shows several platforms as one scheduler. Each service runs on one of them, and an outage affects only that one. */
+/**
+ * Presents several platforms as one scheduler. Each service runs on one platform, so an outage affects only that
+ * platform's services.
+ */
 export class CompositeScheduler implements Scheduler {
   readonly name = 'composite'
   readonly #options: CompositeSchedulerOptions
   readonly #links: ReadonlyMap<string, PlatformLink>
   readonly #view: CompositeView
-  /** Updates that their platform has not accepted yet. The leader does not repeat them. */
+  /**
+   * Service updates that a platform has not accepted yet. They are kept here because the leader does not resend them.
+   */
   readonly #updates = new Map<ServiceId, ServiceDefinition>()
   #onPlatforms: ((platforms: readonly PlatformStatus[]) => void) | undefined
   #term: Term = 0
@@ -90,7 +95,7 @@ export class CompositeScheduler implements Scheduler {
     try {
       return (await driver?.kill(request, fence)) ?? { kind: 'no-such-instance' }
     } finally {
-      // The leader infers the new count from the result. That is wrong if a failed call has taken effect.
+      // Republish the count. The leader infers it from the result, which is wrong if a failed call took effect anyway.
       setImmediate(() => this.#view.republish(request.serviceId))
     }
   }
@@ -98,7 +103,8 @@ export class CompositeScheduler implements Scheduler {
   async delete(id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     const owner = this.#admit(id, fence)
     const links = new Set(this.#view.holdersOf(id))
-    // A service that an outage kept from starting can be deleted during the outage.
+    // Skip an unreachable platform that never created the service, so that the service can be deleted during the
+    // outage.
     if (owner?.outage === null) links.add(owner)
     this.#view.stopExpecting(id)
     this.#updates.delete(id)
@@ -150,7 +156,10 @@ export class CompositeScheduler implements Scheduler {
     return (await Promise.all(answers)).flat()
   }
 
-  /** Fails at once during an outage, because a person waits for the answer. */
+  /**
+   * Returns the driver of an instance. It fails immediately during an outage, because a user is waiting for the
+   * response.
+   */
   async #driverOf({ serviceId, instanceId }: InstanceRef): Promise<Scheduler> {
     const link = this.#view.ownerOf(serviceId)
     if (link === undefined)

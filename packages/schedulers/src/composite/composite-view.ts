@@ -14,7 +14,7 @@ export interface CompositeViewOptions {
   choose(definition: ServiceDefinition): PlatformLink
 }
 
-/** Merges the watches of all platforms into one, and knows on which platform each service runs. */
+/** Merges the watches of all platforms into one, and tracks which platform each service runs on. */
 export class CompositeView {
   readonly #options: CompositeViewOptions
   readonly #hub = new EventHub(() => this.#list(), { isReady: false })
@@ -38,7 +38,9 @@ export class CompositeView {
     return this.#options.links.filter(link => link.mirror.has(id))
   }
 
-  /** A service stays where it runs. If several platforms have it, the one that would be chosen now counts. */
+  /**
+   * Returns the platform that runs a service. If several have it, the one that would be chosen for a new start wins.
+   */
   ownerOf(id: ServiceId): PlatformLink | undefined {
     const holders = this.holdersOf(id)
     const service = holders.length > 1 ? holders[0]?.mirror.find(id) : undefined
@@ -46,7 +48,7 @@ export class CompositeView {
     return holders.find(link => link === chosen) ?? holders[0] ?? this.#expected.get(id)?.link
   }
 
-  /** A service is being created. During an outage, watchers learn at once why it does not start. */
+  /** Registers a service that is being created. During an outage, watchers are told immediately why it cannot start. */
   expect(link: PlatformLink, state: ServiceState): void {
     if (link.mirror.has(state.definition.id)) return
     this.#expected.set(state.definition.id, { link, state })
@@ -69,7 +71,8 @@ export class CompositeView {
       if (this.holdersOf(id).length === 0) this.#hub.publish(event)
       else this.#relist()
     } else if (isNew && !this.#expected.delete(id)) {
-      // The call of an earlier leader has arrived late. The leader adopts services only from listings.
+      // An earlier leader's create call has arrived late. Relist, because the leader adopts services only from
+      // listings.
       this.#relist()
     } else if (owner === link) {
       if (event.kind === 'service') this.#publishService(link, event)
@@ -131,7 +134,10 @@ export class CompositeView {
   }
 }
 
-/** Nothing can be stopped during an outage, so no room can be made. */
+/**
+ * Adds platform details to a service's state. `noRoom` is dropped in an outage, because no instance can be stopped to
+ * free capacity.
+ */
 function showService({ platform, trouble }: PlatformLink, { noRoom, ...state }: ServiceState): ServiceState {
   if (trouble !== null) return { ...state, startTrouble: trouble }
   return noRoom === undefined ? state : { ...state, noRoom: { ...noRoom, place: `${platform.name}: ${noRoom.place}` } }

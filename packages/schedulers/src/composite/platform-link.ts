@@ -10,23 +10,28 @@ import { SchedulerMirror } from '../scheduler-mirror.ts'
 import { pause, type Timers } from '../timers.ts'
 import { Checkpoint, type SavedService } from './checkpoint.ts'
 
-/** A new leader waits this long for a platform's first listing. Nothing scales on any platform meanwhile. */
+/** How long a new leader waits for a platform's first listing. Scaling is paused on all platforms until then. */
 const FIRST_LISTING_MS_MAX = 2_000
 const OUTAGE_CHECK_EVERY_MS = 250
 /** A call waits this long for an outage to end. Then it fails, and the leader decides whether it is still needed. */
 const RECOVERY_WAIT_MS = 5_000
 
-/** When an instance passed its first health check, according to the checkpoint. For platforms that cannot store that. */
+/**
+ * Returns when an instance first passed a health check, from the checkpoint. Used by platforms that cannot store this.
+ */
 export type HealthySince = (id: InstanceId) => Millis | null
 
-/** A platform, as the configuration names it. */
+/** A platform defined in the configuration. */
 export interface Platform {
   readonly name: string
   readonly kind: string
   readonly runsImages: boolean
-  /** It has an API that can be unreachable. False for Waiter's own hosts, which always deliver a listing. */
+  /**
+   * True if the platform has an API that can be unreachable. False for Waiter's own hosts, which always deliver a
+   * listing.
+   */
   readonly isRemote: boolean
-  /** Opens its driver. A failure is retried. */
+  /** Opens the platform's driver. The call is retried if it fails. */
   open(healthySince: HealthySince): Scheduler | Promise<Scheduler>
 }
 
@@ -37,7 +42,7 @@ export interface PlatformLinkOptions {
   readonly signal: AbortSignal
   readonly log: Logger
   passwordFor(id: ServiceId): string
-  /** The mirror has applied this event. `isNew`: it announces a service that the mirror did not have. */
+  /** Called after the mirror has applied an event. `isNew` is true if the event adds a service to the mirror. */
   onEvent(event: SchedulerEvent, isNew: boolean): void
   onOutageChange(): void
 }
@@ -52,9 +57,9 @@ export class PlatformLink {
   readonly #options: PlatformLinkOptions
   readonly #checkpoint: Checkpoint | undefined
   readonly #conditions: Conditions
-  /** Failures to open the driver, or to watch it. */
+  /** Tracks failures to open or watch the driver. */
   readonly #reachability: Reachability
-  /** Aborts with the driver's first listing. */
+  /** Aborts when the driver delivers its first listing. */
   readonly #listed = new AbortController()
   #driver: Scheduler | undefined
   /** Stands in for the driver while its first listing is late. */
@@ -78,7 +83,7 @@ export class PlatformLink {
       })
   }
 
-  /** The mirror has a listing, from the driver or from the checkpoint. */
+  /** Whether the mirror has a listing, either from the driver or from the checkpoint. */
   get isReady(): boolean {
     return this.#isReady
   }
@@ -97,7 +102,7 @@ export class PlatformLink {
     return this.#fallback?.inventory ?? this.#driver
   }
 
-  /** Runs until the signal. */
+  /** Follows the platform until the signal aborts. */
   async run(): Promise<void> {
     const saved = (await this.#checkpoint?.load()) ?? []
     const healthy = new Map(saved.flatMap(({ instances }) => instances.map(one => [one.instanceId, one.healthyAtMs])))
@@ -106,7 +111,7 @@ export class PlatformLink {
   }
 
   /**
-   * The driver, as soon as its platform is reachable. Calls pass in the order in which they came.
+   * Returns the driver once its platform is reachable. Callers are resumed in order of arrival.
    *
    * @throws WaiterError `WTR_PLATFORM_UNREACHABLE`
    */
@@ -147,7 +152,7 @@ export class PlatformLink {
     await checkpoint.run(signal)
   }
 
-  /** Fills the mirror from the checkpoint at once, then follows the health of its instances until the signal. */
+  /** Fills the mirror from the checkpoint, then checks the health of those instances until the signal aborts. */
   async #fallBack(saved: readonly SavedService[], outage: PlatformOutage, signal: AbortSignal): Promise<void> {
     const { timers, passwordFor, log } = this.#options
     log.warn(

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../timers.ts'
 
-/** A host reports the effect of a command within milliseconds. After this time the caller stops waiting. */
+/** How long a caller waits for a host to report the effect of a command. That normally takes milliseconds. */
 const HEARD_MS_MAX = 2_000
 
 /** Lets callers wait until a host has reported a change. */

@@ -4,7 +4,7 @@ export interface HostCapacity {
   readonly memMb: number
 }
 
-/** A host as placement sees it. The figures are requested resources, not current use. */
+/** A host's load, as input for placement. The figures are requested resources, not actual usage. */
 export interface HostLoad {
   readonly hostId: string
   readonly capacity: HostCapacity

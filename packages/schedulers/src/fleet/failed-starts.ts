@@ -11,7 +11,7 @@ interface Row {
   readonly untilMs: Millis
 }
 
-/** Remembers on which hosts services failed to start. */
+/** Tracks the hosts on which each service has failed to start. */
 export class FailedStarts {
   readonly #rows = new BoundedMap<string, Row>(PAIRS_MAX)
 

@@ -30,7 +30,7 @@ export interface FleetSchedulerOptions {
   readonly name?: string
   readonly timers?: Timers
   readonly limits?: ContactLimits
-  /** How long the first orders wait for hosts that have not answered yet. */
+  /** How long the first commands wait for hosts that have not responded yet. */
   readonly firstWordMsMax?: number
   readonly log?: Logger
 }
@@ -40,7 +40,7 @@ export interface HostReport {
   readonly hostId: string
   readonly contact: HostContact
   readonly drains: boolean
-  /** The host drains, and other hosts can take its instances. */
+  /** True if the host is draining and other hosts can take its instances. */
   readonly isEvacuating: boolean
   /** The number of instances known to run on the host. */
   readonly instances: number
@@ -49,9 +49,9 @@ export interface HostReport {
 /**
  * Runs instances on several hosts through each host's scheduler, and presents them as one scheduler.
  *
- * It has no essential state. Every host stores its instances, their requested count, and the highest term that has
- * given it an order, and the next leader lists the hosts. The requested count of a service is the sum over its hosts.
- * {@link chooseHosts} places new instances, and the leader chooses which ones stop. A change resolves when the host has
+ * It needs no state of its own. Every host stores its instances, their requested count and the highest term it has
+ * seen, and a new leader lists the hosts. The requested count of a service is the sum over its hosts. {@link
+ * chooseHosts} places new instances, and the leader chooses which ones stop. A change resolves when the host has
  * reported its effect.
  */
 export class FleetScheduler implements Scheduler {
@@ -115,8 +115,8 @@ export class FleetScheduler implements Scheduler {
   }
 
   /**
-   * Sets the hosts that drain. Their instances are marked for replacement (`hostDrains`) as long as another
-   * reachable host stays. Replacements start first, and requests finish. If all hosts drain, nothing moves.
+   * Sets the draining hosts. Their instances are marked for replacement (`hostDrains`) if another reachable host
+   * remains. Replacements start first, and running requests finish. If all hosts are draining, no instance moves.
    */
   setDraining(hostIds: ReadonlySet<string>): void {
     this.#draining = hostIds
@@ -199,7 +199,7 @@ export class FleetScheduler implements Scheduler {
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     this.#note(fence)
-    // Unreachable hosts are updated when they return.
+    // Unreachable hosts are updated when they reconnect.
     if (this.#view.describe(definition.id) !== undefined) this.#view.define(definition)
     const holders = this.#holdersOf(definition.id).filter(follower => follower.isReachable)
     const outcomes = await Promise.allSettled(
@@ -233,7 +233,7 @@ export class FleetScheduler implements Scheduler {
     return await (await this.#logOwnerOf(instance)).host.scheduler.readLog(instance, path, range)
   }
 
-  /** Asks every host, because any of them may have run the services once. */
+  /** Reads output from every host, because any of them may have run these services in the past. */
   async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
     const answers = Array.from(this.#followers.values(), ({ host, isReachable }) =>
       readOrWarn(`host ${host.hostId}`, async () => {
@@ -299,7 +299,7 @@ export class FleetScheduler implements Scheduler {
     this.#reports.wake()
   }
 
-  /** The host is reachable (again) and catches up with what it missed. */
+  /** Handles a listing from a host that has (re)connected, and applies the changes that the host missed. */
   #onListing(follower: HostFollower): void {
     const { host, mirror } = follower
     const toForget = this.#forgotten.get(host.hostId) ?? new Set<ServiceId>()

@@ -48,7 +48,7 @@ export class FleetView {
     this.publishService(id)
   }
 
-  /** The service across all hosts. Undefined if it is unknown. */
+  /** Returns the service's state across all hosts, or undefined if the service is unknown. */
   describe(id: ServiceId): ServiceRecord | undefined {
     let definition = this.#definitions.get(id) ?? this.#orphans.get(id)
     let isKnown = this.#orphans.has(id) || this.#counts.has(id)

@@ -11,9 +11,9 @@ import type { Millis } from '@waiter/base'
  */
 export type HostContact = 'up' | 'lost' | 'given-up'
 
-/** How long a host may be silent. */
+/** The timeouts after which an unresponsive host changes state. */
 export interface ContactLimits {
-  /** The restart of one of its processes, or a broken connection, should go unnoticed. */
+  /** Long enough to tolerate a process restart on the host or a dropped connection. */
   readonly lostAfterMs: number
   /** Long enough to bridge a short network outage, and short enough for users who wait for the host's services. */
   readonly givenUpAfterMs: number
@@ -21,7 +21,7 @@ export interface ContactLimits {
 
 export const DEFAULT_CONTACT_LIMITS: ContactLimits = { lostAfterMs: 2_000, givenUpAfterMs: 10_000 }
 
-/** The state of a host that has been silent since `silentSinceMs`, which is undefined while it is reachable. */
+/** Computes a host's state from the time it stopped responding. `silentSinceMs` is undefined while it is reachable. */
 export function judgeContact(
   silentSinceMs: Millis | undefined,
   nowMs: Millis,

@@ -26,19 +26,19 @@ export interface HostFollowerOptions {
   readonly log: Logger
   /** Called after the mirror has applied an event. */
   readonly onEvent: (follower: HostFollower, event: SchedulerEvent) => void
-  /** The host became reachable or unreachable, or was declared dead. */
+  /** Called when the host becomes reachable or unreachable, or is declared dead. */
   readonly onContact: (follower: HostFollower) => void
 }
 
-/** Follows one host's scheduler for as long as the host belongs to the cluster, however often it is lost. */
+/** Watches one host's scheduler while the host belongs to the cluster, and reconnects after every failure. */
 export class HostFollower {
   readonly host: FleetHost
   readonly mirror: SchedulerMirror = new SchedulerMirror()
   /** The resources of placements that the host has not reported yet. */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
-  /** The host is draining. It gets no instance that another host can take. */
+  /** True while the host is draining. It then gets new instances only if no other host can take them. */
   drains = false
-  /** Its running instances should also move, because another host can take them. */
+  /** True if the host's running instances should move too, because another host can take them. */
   isEvacuating = false
   readonly #options: HostFollowerOptions
   readonly #abort = new AbortController()
@@ -53,7 +53,7 @@ export class HostFollower {
     this.#silentSinceMs = options.timers.nowMs()
   }
 
-  /** The host is reachable, so the mirror is up to date. */
+  /** Whether the host is reachable, in which case the mirror is up to date. */
   get isReachable(): boolean {
     return this.#silentSinceMs === undefined
   }

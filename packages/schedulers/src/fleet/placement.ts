@@ -29,7 +29,7 @@ export class Placement {
     return this.#candidates().some(follower => follower !== than && !this.#isAvoided(id, follower))
   }
 
-  /** The host after this one, in a ring of those on which the service has not failed recently. */
+  /** Returns the next host in round-robin order, skipping hosts on which the service has failed recently. */
   findNext(after: HostFollower, id: ServiceId): HostFollower | undefined {
     const { followers, failedStarts, timers } = this.#options
     const all = [...followers.values()]
@@ -80,7 +80,7 @@ export class Placement {
     return Math.max(0, before - mirror.requested(id))
   }
 
-  /** A draining host is better than none. */
+  /** Returns the reachable hosts. Draining hosts are included only if there are no others. */
   #candidates(): readonly HostFollower[] {
     const reachable = [...this.#options.followers.values()].filter(follower => follower.isReachable)
     const staying = reachable.filter(follower => !follower.drains)
@@ -104,7 +104,7 @@ export class Placement {
         isAvoided: this.#isAvoided(definition.id, follower),
       }
     })
-    // One host must know the service even if it has no instances yet.
+    // Choose at least one host, because some host must store the service even if it has no instances yet.
     const chosen = chooseHosts(loads, Math.max(1, count), { cpus, memMb })
     return followers.flatMap(follower => {
       const share = chosen.get(follower.host.hostId)
@@ -117,7 +117,7 @@ export class Placement {
     return failedStarts.isAvoided(id, host.hostId, timers.nowMs()) || mirror.find(id)?.startTrouble != null
   }
 
-  /** Requests `share` more instances of this host. */
+  /** Requests `share` more instances on this host. */
   async startAt(
     { host, mirror, pending }: HostFollower,
     definition: ServiceDefinition,
@@ -146,7 +146,7 @@ export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
   return Math.max(0, mirror.requested(id) - mirror.running(id).length)
 }
 
-/** Another host may have the account of a user that this one does not know. */
+/** Whether another host might succeed. For example, it may have a user account that this host lacks. */
 function mayWorkElsewhere(error: unknown): error is WaiterError {
   return error instanceof WaiterError && (error.retryable || error.code === 'WTR_NO_ACCOUNT')
 }

@@ -5,19 +5,19 @@ import type { FleetView } from './fleet-view.ts'
 import type { HostFollower } from './host-follower.ts'
 import { countMissing, type Placement, type PlacementOptions } from './placement.ts'
 
-/** A service that never came up on a host is moved to another one after this many consecutive failures. */
+/** A service that has never become healthy on a host is moved to another after this many consecutive failures. */
 const FAILURES_BEFORE_MOVE = 2
-/** A full host tries a start once a second. After that time, the next host gets the missing instances. */
+/** The delay before a full host's missing instances move to the next host. A full host retries once per second. */
 const PASS_ON_MS = 1_000
 
 export interface ServiceMoverOptions extends PlacementOptions {
   readonly view: FleetView
   readonly placement: Placement
-  /** Runs `work` after the service's other changes. It does nothing before the leader's first order. */
+  /** Runs `work` after the service's pending changes. It does nothing until the leader has issued its first command. */
   inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void>
 }
 
-/** Moves instances that do not start on one host to another. The requested count of their service stays the same. */
+/** Moves instances that fail to start on one host to another host. The service's requested count stays the same. */
 export class ServiceMover {
   readonly #options: ServiceMoverOptions
   /** The services whose missing instances are about to be passed on to other hosts. */
@@ -38,7 +38,7 @@ export class ServiceMover {
     if (failures >= FAILURES_BEFORE_MOVE) void this.#inTurn(serviceId, fence => this.#move(follower, serviceId, fence))
   }
 
-  /** A host has no room for the missing instances of a service. */
+  /** Handles a host's report that it has no capacity for the missing instances of a service. */
   noteRefusal(id: ServiceId): void {
     if (this.#options.followers.size < 2 || this.#isStopped || this.#passing.has(id)) return
     const step = async (): Promise<void> => {
@@ -61,7 +61,7 @@ export class ServiceMover {
     try {
       await this.#options.inTurn(id, work)
     } catch (error) {
-      this.#options.log.warn({ err: error, serviceId: id }, 'a service could not be moved')
+      this.#options.log.warn({ err: error, serviceId: id }, 'cannot move a service to another host')
     }
   }
 
@@ -73,7 +73,7 @@ export class ServiceMover {
     if (isUp && countMissing(from, id) === 0) return
     this.#options.log.info(
       { serviceId: id, hostId: from.host.hostId },
-      'a service does not start on this host; trying another',
+      'a service fails to start on a host; moving it to another host',
     )
     await this.#options.view.whileCounting(id, async () => {
       const count = isUp
@@ -84,8 +84,8 @@ export class ServiceMover {
   }
 
   /**
-   * The fleet does not know which host has room, so instances that a full host refuses go round all hosts. A step passes
-   * on those of one host, so that each host has time to try them.
+   * Moves instances that a full host rejects to the next host, round-robin, because the fleet does not know which host
+   * has capacity. Each step handles one host, so that every host has time to try them.
    */
   async #passOn(id: ServiceId, fence: Fence): Promise<void> {
     const from = this.#findRefusing(id)

@@ -3,7 +3,7 @@ import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
 import type { InstanceState } from '../scheduler.ts'
 import type { ProbeResult } from './health-probe.ts'
 
-/** A response that an instance gives only during startup does not persist for this long. */
+/** A response status that persists for this long is considered stable, not a startup effect. */
 const STEADY_MS = 1_000
 /** A starting instance is checked many times a second, but at most one failure counts in this interval. */
 const START_FAILURE_EVERY_MS = 1_000
@@ -17,7 +17,7 @@ export interface HealthCheck {
   readonly isBusy: boolean
 }
 
-/** The part of a definition that says what a check means. It may change while an instance runs. */
+/** The settings that determine how a health check is judged. They may change while an instance runs. */
 export type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
 
 /**
@@ -27,7 +27,7 @@ export type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
 export class HealthJudge {
   readonly #startedAtMs: Millis
   #state: InstanceState
-  /** Whether the instance was accepted without a status page, so that such responses count as healthy. */
+  /** Whether the instance was accepted as having no status page. Such responses then count as healthy. */
   #isAccepted: boolean
   #hasStatusPage = false
   /** The latest response status, and since when it has been unchanged. */
@@ -46,12 +46,14 @@ export class HealthJudge {
     return this.#state
   }
 
-  /** Whether it must be replaced, because it failed too many checks in a row after its grace period. */
+  /** Whether the instance must be replaced, because it failed too many consecutive checks after its grace period. */
   get isGivenUp(): boolean {
     return this.#isGivenUp
   }
 
-  /** Whether it responds like an application without a status page, but not yet for long enough to be accepted. */
+  /**
+   * Whether the instance appears to have no status page, but its response has not been stable long enough to accept.
+   */
   get isSettling(): boolean {
     return this.#state === 'starting' && this.#answer !== undefined
   }

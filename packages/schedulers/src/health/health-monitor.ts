@@ -5,7 +5,7 @@ import type { Timer, Timers } from '../timers.ts'
 import { HealthJudge, type HealthRules } from './health-judge.ts'
 import { findListener, type ProbeResult, probeHealth } from './health-probe.ts'
 
-/** The delay before the first probe of a new process. Nothing listens sooner. */
+/** The delay before the first probe of a new process. No server starts listening faster than this. */
 const FIRST_PROBE_MS = 2
 /** The shortest probe interval while an instance starts. A refused connection costs about 100 µs. */
 const STARTING_PROBE_MS_MIN = 4
@@ -24,7 +24,7 @@ const FULL_RATE_STARTS_MAX = 8
 const RECOVERY_PROBE_MS_MIN = 250
 /** The check interval for a healthy instance of an unused service, unless its description sets one. */
 const RESTING_INTERVAL_MS = 60_000
-/** Each instance on the host adds this much to the interval, so hundreds of them are checked less often. */
+/** Each instance on the host adds this much to the idle check interval, so that busy hosts check less often. */
 const RESTING_INTERVAL_MS_EACH = 200
 const RESTING_INTERVAL_MS_MAX = 300_000
 /** The offset between the first checks of instances that are adopted or used again at the same time. */
@@ -38,14 +38,17 @@ const ANSWER_MS_MAX = 5000
 /** A slow check is reported after this time, so that the listener can still mark the instance as busy. */
 const LATE_MS = 1000
 
-/** An instance whose health page passes has this long to open `$PORT0`. Then it is healthy anyway: a worker may never open it. */
+/**
+ * How long to wait for `$PORT0` to open after the health endpoint passes. The instance then counts as healthy anyway,
+ * because a background worker may never open that port.
+ */
 const PORT_WAIT_MS = 5_000
 
 export interface HealthMonitorOptions {
   readonly rules: () => HealthRules
   /** The addresses to probe, in order of preference. */
   readonly hosts: readonly string[]
-  /** The port that clients are sent to. */
+  /** The port to which client requests are forwarded. */
   readonly port: number
   /** The target of health checks if they use another port. That server may also listen at another address. */
   readonly page: { readonly hosts: readonly string[]; readonly port: number } | undefined
@@ -58,7 +61,7 @@ export interface HealthMonitorOptions {
   startingCount(): number
   /** How many instances run on this host, this one included. */
   runningCount(): number
-  /** Whether its service has been unused for a while and sets no check interval. */
+  /** Whether the instance's service has been unused for a while and sets no check interval. */
   isResting(): boolean
   onReport(report: HealthReport): void
 }
@@ -66,7 +69,7 @@ export interface HealthMonitorOptions {
 /** The state after a check. Flags are never removed. */
 export interface HealthReport {
   readonly state: InstanceState
-  /** It has failed too many checks in a row and must be replaced. */
+  /** True if the instance has failed too many consecutive checks and must be replaced. */
   readonly isGivenUp: boolean
   /** The address at which clients reach the service, or null if the check did not determine it. */
   readonly host: string | null
@@ -80,7 +83,9 @@ interface Checked {
   readonly result: ProbeResult
   readonly port: number
   readonly host: string | null
-  /** The health page answered 2xx on its own port, and the service's port has not accepted a connection yet. */
+  /**
+   * True if the health endpoint returned 2xx on its own port, but the service port has not accepted a connection yet.
+   */
   readonly isPortClosed?: boolean
 }
 
@@ -175,14 +180,16 @@ export class HealthMonitor {
     this.#schedule(this.#chooseDelayMs(checked))
   }
 
-  /** While Waiter waits for the service's port, a check neither passes nor fails. */
+  /** Whether the monitor is still waiting for the service port to open. Until then, checks neither pass nor fail. */
   #awaitsPort({ isPortClosed }: Checked, nowMs: Millis): boolean {
     if (!isPortClosed || this.#judge.state !== 'starting') return false
     this.#portAwaitedUntilMs ??= nowMs + PORT_WAIT_MS
     return nowMs < this.#portAwaitedUntilMs
   }
 
-  /** Requests the health page. If that has its own port, it also looks where the service's port accepts connections. */
+  /**
+   * Requests the health endpoint. If it has a separate port, also finds the address on which the service port listens.
+   */
   async #probe(): Promise<Checked> {
     const { rules, port, page, password } = this.#options
     const { effective } = rules()
@@ -214,7 +221,9 @@ export class HealthMonitor {
     return { result: isPortClosed ? result : listener, port, host: null, isPortClosed }
   }
 
-  /** A starting instance may not have accepted the connection yet, so an early retry is worthwhile. */
+  /**
+   * Returns the check timeout. It is shorter during startup, when the instance may not be accepting connections yet.
+   */
   #patienceMs(): number {
     if (this.#judge.state !== 'starting') return ANSWER_MS_MAX
     return Math.min(ANSWER_MS_MIN * 2 ** this.#timeouts, ANSWER_MS_MAX)
@@ -250,7 +259,7 @@ export class HealthMonitor {
   #chooseDelayMs({ result, isPortClosed }: Checked): number {
     const { timers, startedAtMs } = this.#options
     const intervalMs = this.#intervalMs()
-    // The port may still open, and perhaps at another address than the assigned one.
+    // Keep probing often: the service port may still open, possibly on a different address than the assigned one.
     const isWatched = isPortClosed && (timers.nowMs() - startedAtMs) * PROBE_DISTANCE_PART < intervalMs
     if (this.#judge.state === 'healthy' && !isWatched) return this.#chooseHealthyDelayMs(intervalMs)
     const isStarting = this.#judge.state === 'starting'

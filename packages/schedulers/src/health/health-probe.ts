@@ -7,15 +7,15 @@ import type { BackendProto } from '@waiter/services'
 const STATUS_LINE_BYTES_MAX = 8 * 1024
 /** Up to this much of the body is read, so that a simple server does not see its response aborted. */
 const BODY_BYTES_MAX = 64 * 1024
-/** How long the rest of the answer may take after the status; nothing waits for it. */
+/** How long the body is drained in the background after the status line has arrived. */
 const BODY_MS_MAX = 1000
 
 /** A timer that fires this late means that this process stalled, not the instance. */
 const HELD_UP_MS = 500
-/** Errors that this process or machine causes, regardless of the instance. */
+/** Error codes that indicate a resource shortage in this process or machine, not a problem with the instance. */
 const OWN_PROBLEMS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])
 
-/** Where to connect. */
+/** The addresses and port to connect to. */
 export interface ListenerTarget {
   /** Addresses in order of preference; the first that accepts a connection is taken. */
   readonly hosts: readonly string[]
@@ -28,16 +28,16 @@ export interface ListenerTarget {
 export interface ProbeTarget extends ListenerTarget {
   readonly proto: BackendProto
   readonly path: string
-  /** `Host` or `:authority`. */
+  /** The value of the `Host` or `:authority` header. */
   readonly authority: string
-  /** `Basic …` or undefined. */
+  /** The value of the `Authorization` header (`Basic …`), if any. */
   readonly authorization: string | undefined
 }
 
 type NoConnection =
   | { readonly kind: 'refused' }
   | { readonly kind: 'timeout'; readonly host: string | null }
-  /** This process could not even try, for example because it has no file descriptor left. */
+  /** The probe could not be attempted, for example because this process has run out of file descriptors. */
   | { readonly kind: 'not-tried' }
 
 /** The result of a probe. `host` is the address that accepted the connection. */
@@ -60,7 +60,7 @@ export function probeHealth(target: ProbeTarget, signal: AbortSignal): Promise<P
   })
 }
 
-/** Finds the first address at which a port accepts connections; nothing is sent there. Never throws. */
+/** Finds the first address at which a port accepts connections, without sending any data. Never throws. */
 export function findListener(target: ListenerTarget, signal: AbortSignal): Promise<ListenerResult> {
   return connectFirst<ListenerResult>(target, signal, (_socket, host, finish) => finish({ kind: 'found', host }))
 }
@@ -90,7 +90,7 @@ function connectFirst<Result extends { readonly kind: string }>(
       if (performance.now() > dueAtMs + HELD_UP_MS) timer = setTimeout(onAbort, HELD_UP_MS)
       else onAbort()
     }
-    // A real timer, not the injected one: it measures another process, which does not follow injected time.
+    // Use a real timer, because the probed process does not follow the injected clock.
     let timer = setTimeout(onTime, target.timeoutMs)
     signal.addEventListener('abort', onAbort, { once: true })
     const tryHost = (index: number): void => {
@@ -175,19 +175,19 @@ function askH1(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
   )
 }
 
-/** An authenticated check names its user as a request does. That user is Waiter itself. */
+/** Returns the headers of an authenticated health check. They identify the user `waiter`, as for a proxied request. */
 function credentialsOf({ authorization }: { readonly authorization: string | undefined }): Record<string, string> {
   if (authorization === undefined) return {}
   return { authorization, 'x-waiter-auth-principal': 'waiter', 'x-waiter-authenticated-principal': 'waiter' }
 }
 
-/** Blanks and control characters would end the request line early. */
+/** Escapes spaces and control characters, which would end the request line early. */
 function escapePath(path: string): string {
   const escaped = path.replace(/[\u0000-\u0020\u007f]/g, character => encodeURIComponent(character))
   return escaped.startsWith('/') ? escaped : `/${escaped}`
 }
 
-/** The final status; null while it has not come. Interim answers (1xx) are skipped. */
+/** Returns the final status code, or null if it has not arrived yet. Informational responses (1xx) are skipped. */
 function readStatus(head: string): number | null {
   let rest = head
   for (;;) {
@@ -205,7 +205,9 @@ function looksLikeHttp(head: string): boolean {
   return 'HTTP/1.'.startsWith(head.slice(0, 7))
 }
 
-/** Older gRPC servers (grpc-go, and etcd with it) reset a request that is not gRPC; newer ones answer it with 415. */
+/**
+ * Probes over HTTP/2. Older gRPC servers (grpc-go, and so etcd) reset a non-gRPC request; newer ones respond with 415.
+ */
 function askH2(target: ProbeTarget, socket: Socket | TLSSocket, host: string, finish: Finish): void {
   const scheme = target.proto === 'h2' ? 'https' : 'http'
   const session = connectH2(`${scheme}://${target.authority}`, { createConnection: () => socket })

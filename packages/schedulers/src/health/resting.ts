@@ -3,7 +3,7 @@ import type { ServiceDefinition } from '@waiter/services'
 
 /** A service counts as resting, and is checked less often, after it has been unused for this long. */
 export const REST_AFTER_MS = 30_000
-/** Any other interval was chosen on purpose. */
+/** The default interval. Any other value is assumed to have been configured deliberately. */
 const DEFAULT_HEALTH_CHECK_INTERVAL_SECS = 10
 
 /** Whether the service has been unused for a while and its description sets no check interval. */

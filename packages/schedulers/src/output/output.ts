@@ -4,11 +4,11 @@ import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 export interface OutputChunk {
   /** Increases with each chunk of one source. */
   readonly position: number
-  /** By the wall clock of the host. Null: the platform does not record it. */
+  /** The write time by the host's wall clock, or null if the platform does not record it. */
   readonly timeMs: Millis | null
   readonly serviceId: ServiceId
   readonly instanceId: InstanceId
-  /** `waiter`: Waiter wrote this about the instance. */
+  /** The stream `waiter` contains Waiter's own messages about the instance. */
   readonly stream: 'stdout' | 'stderr' | 'waiter'
   /** The lines, without the final line feed. */
   readonly text: string
@@ -20,26 +20,26 @@ export interface OutputQuery {
   readonly instance: string
   readonly sinceMs: Millis
   readonly untilMs: Millis
-  /** The last position that the reader has of each source. Null: the reader wants the newest lines. */
+  /** The last position already read from each source. Null requests the newest lines. */
   readonly after: Readonly<Record<string, number>> | null
-  /** A source stops with the chunk that reaches one of these limits. */
+  /** Each source stops after the chunk that reaches one of these limits. */
   readonly linesMax: number
   readonly charsMax: number
 }
 
-/** The answer of one source: the archive of a host, or one file on a platform. */
+/** A page of output from one source, which is a host's archive or one file on a platform. */
 export interface OutputPage {
-  /** A short name of letters and digits. */
+  /** The name of the source: a short alphanumeric string. */
   readonly source: string
-  /** In the order of their positions. */
+  /** The chunks, sorted by position. */
   readonly chunks: readonly OutputChunk[]
   /** The newest position of the source. */
   readonly end: number
-  /** The source has more than the limits allow. */
+  /** True if the page was truncated to fit the query's limits. */
   readonly isCut: boolean
 }
 
-/** A source that cannot be read does not hide the others. */
+/** A page, or a warning for an unreadable source, so that the other sources can still be shown. */
 export type OutputAnswer = OutputPage | { readonly warning: string }
 
 /** Turns a failure into a warning. */

@@ -22,7 +22,7 @@ export function* splitLines(bytes: Buffer, from: number, isComplete: boolean): I
   }
 }
 
-/** Where the first whole line begins, in bytes that were read from the middle of a file. */
+/** Returns the offset of the first complete line in bytes that were read from the middle of a file. */
 export function findLineStart(bytes: Buffer): number {
   return bytes.subarray(0, CHUNK_BYTES_MAX).indexOf(LINE_FEED) + 1
 }

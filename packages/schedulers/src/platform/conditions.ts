@@ -13,7 +13,7 @@ export class Conditions {
     signal.addEventListener('abort', () => this.wake(), { once: true })
   }
 
-  /** Resolves with true as soon as `isTrue` holds, and with false after `timeoutMs` or the signal. */
+  /** Resolves with true as soon as `isTrue` holds, or with false after `timeoutMs` or when the signal aborts. */
   until(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
     return new Promise(resolve => {
       const finish = (result: boolean): void => {

@@ -9,7 +9,7 @@ export type InstanceFacts = Pick<
 > &
   Partial<Pick<InstanceRecord, 'healthyAtMs' | 'logDirectory'>>
 
-/** How an instance ended. `flags` are added to those that it has. */
+/** How an instance ended. `flags` are added to its existing flags. */
 export interface Ending extends Partial<Pick<InstanceRecord, 'exitCode' | 'stderrTail' | 'flags'>> {
   readonly state: 'failed' | 'killed'
   readonly message: string
@@ -17,11 +17,11 @@ export interface Ending extends Partial<Pick<InstanceRecord, 'exitCode' | 'stder
   readonly atMs?: Millis | undefined
 }
 
-/** A command has ended by itself. */
+/** Describes a command that exited on its own. */
 export interface Exit {
   readonly exitCode: number
   readonly isOutOfMemory?: boolean
-  /** The last lines that it wrote. */
+  /** The command's last output lines. */
   readonly output?: string
   readonly atMs?: Millis
 }
@@ -49,7 +49,7 @@ export function endRecord(record: InstanceRecord, ending: Ending, wallMs: Millis
   return { ...record, ...changes, flags: [...new Set([...record.flags, ...flags])], endedAtMs }
 }
 
-/** An instance that has served and exits with code 0 has not failed. */
+/** Describes an exit. It does not count as a failure if the instance had been healthy and the exit code is 0. */
 export function describeExit({ exitCode, output = '', isOutOfMemory, atMs }: Exit, wasHealthy: boolean): Ending {
   const facts = { exitCode, stderrTail: output, atMs }
   if (isOutOfMemory)
@@ -58,7 +58,7 @@ export function describeExit({ exitCode, output = '', isOutOfMemory, atMs }: Exi
   return { ...facts, state, message: `Exited with code ${exitCode}` }
 }
 
-/** The end of an instance that has failed too many health checks. */
+/** Describes the end of an instance that failed too many health checks. */
 export function describeGivenUp(effective: EffectiveDescription, wasHealthy: boolean): Ending {
   if (wasHealthy) {
     const count = effective['health-check-max-consecutive-failures']
@@ -68,7 +68,7 @@ export function describeGivenUp(effective: EffectiveDescription, wasHealthy: boo
   return { state: 'failed', message, flags: ['never-passed-health-checks'] }
 }
 
-/** Whether a health check has found nothing that watchers need to know. */
+/** Whether two records have the same health state, so that watchers need no event. */
 export function isSameHealth(a: InstanceRecord, b: InstanceRecord): boolean {
   return (
     a.state === b.state &&

@@ -25,21 +25,21 @@ export interface InventoryService {
   /** Why instances do not start. */
   trouble: Omit<ServiceRecord, 'definition' | 'requested' | 'instances'>
   readonly running: Map<InstanceId, RemoteInstance>
-  /** The newest ones, in the order of their end. */
+  /** The most recently ended instances, sorted by end time. */
   ended: readonly InstanceRecord[]
   usedAtMs: Millis
 }
 
 /**
- * The services and instances on one platform. A driver reports what the platform says. The inventory checks the health of
- * running instances and tells watchers about every change.
+ * The services and instances on one platform, as reported by its driver. The inventory checks the health of running
+ * instances and notifies watchers of every change.
  */
 export class Inventory {
   readonly #options: InventoryOptions
   readonly #services = new Map<ServiceId, InventoryService>()
   readonly #hub = new EventHub(() => this.list(), { isReady: false })
   readonly #conditions: Conditions
-  /** Health checks pace themselves by the sizes of these two. */
+  /** The sizes of these two sets determine the rate of health checks. */
   readonly #running = new Set<InstanceId>()
   readonly #starting = new Set<InstanceId>()
   #isListed = false
@@ -59,7 +59,7 @@ export class Inventory {
     return this.#isListed
   }
 
-  /** The driver has reported everything that ran before it was opened. Watchers get their first listing now. */
+  /** Marks the driver's initial listing as complete, and sends watchers their first listing. */
   endListing(): void {
     this.#isListed = true
     this.#hub.setReady()
@@ -93,7 +93,7 @@ export class Inventory {
     this.#publish({ kind: 'service', definition, requested, ...trouble })
   }
 
-  /** Forgets a service. Instances that still run are reported as stopped first. */
+  /** Removes a service. Instances that are still running are reported as stopped first. */
   removeService(serviceId: ServiceId): void {
     const service = this.#services.get(serviceId)
     if (service === undefined) return
@@ -109,7 +109,7 @@ export class Inventory {
     return service
   }
 
-  /** Starts to check an instance of a known service. One that is checked already is returned as it is. */
+  /** Starts health checks for an instance of a known service. Returns the existing object if it is already tracked. */
   addRunning(facts: InstanceFacts, hooks: InstanceHooks): RemoteInstance {
     const { timers, signal, passwordFor } = this.#options
     const service = this.requireService(facts.serviceId)
@@ -159,7 +159,7 @@ export class Inventory {
     this.findRunning(ref)?.noteBusy(forMs)
   }
 
-  /** Checks `isTrue` after every change. Resolves with false after `timeoutMs` or the signal. */
+  /** Checks `isTrue` after every change. Resolves with false after `timeoutMs` or when the signal aborts. */
   until(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
     return this.#conditions.until(isTrue, timeoutMs)
   }

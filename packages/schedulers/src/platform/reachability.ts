@@ -2,7 +2,9 @@ import type { Logger, Millis } from '@waiter/base'
 import type { PlatformOutage } from '../scheduler.ts'
 import type { Timers } from '../timers.ts'
 
-/** A dropped connection or a single 503 is no outage: a retry usually succeeds within this time. */
+/**
+ * Failures count as an outage only after this time. A retry usually fixes a dropped connection or a single 503 sooner.
+ */
 const TOLERATED_MS = 1_000
 const REASON_CHARS_MAX = 500
 
@@ -13,7 +15,7 @@ export interface ReachabilityOptions {
   readonly log: Logger
 }
 
-/** Tracks whether a platform's API answers. It logs the first failure and the recovery, not every retry. */
+/** Tracks whether a platform's API is reachable. It logs the first failure and the recovery, not every retry. */
 export class Reachability {
   readonly #options: ReachabilityOptions
   #failure: PlatformOutage | null = null
@@ -28,7 +30,7 @@ export class Reachability {
     return this.#options.timers.nowMs() - this.#failedAtMs >= TOLERATED_MS ? this.#failure : null
   }
 
-  /** Users see `reason`, so it must not contain credentials. */
+  /** Records a failed call. `reason` is shown to users, so it must not contain credentials. */
   failed(reason: string): void {
     const { platform, timers, log } = this.#options
     if (this.#failure === null) {

@@ -15,16 +15,18 @@ import {
 
 /** A driver's callbacks for the results of health checks. */
 export interface InstanceHooks {
-  /** The instance has passed its first health check. */
+  /** Called when the instance passes its first health check. */
   onHealthy?(instance: RemoteInstance): void
-  /** It has failed too many checks and is reported as failed. The driver must stop and replace it. */
+  /**
+   * Called when the instance has failed too many checks and is reported as failed. The driver must stop and replace it.
+   */
   onGivenUp(instance: RemoteInstance): void
 }
 
 export interface RemoteInstanceOptions
   extends Pick<HealthMonitorOptions, 'timers' | 'password' | 'startingCount' | 'runningCount' | 'isResting'> {
   readonly hooks: InstanceHooks
-  /** Its position among the instances that were adopted together. Undefined: it has just started. */
+  /** The instance's index among those adopted together, or undefined if it has just started. */
   readonly place: number | undefined
   definition(): ServiceDefinition
   onChange(record: InstanceRecord): void
@@ -40,9 +42,10 @@ export class RemoteInstance {
     const { timers, place } = options
     this.#options = options
     this.#record = createRecord(facts)
-    // Checks slow down with an instance's age. A new one counts from now, because platforms may report whole seconds.
+    // Checks slow down as an instance ages. A new instance's age counts from now, because platforms may round times to
+    // seconds.
     this.#health = this.#createMonitor(place === undefined ? timers.nowMs() : momentOf(facts.startedAtMs, timers))
-    // A platform reports an instance some time after its start, so the first check does not wait.
+    // Check immediately, because a platform reports an instance some time after it has started.
     this.#health.resume(place ?? 0)
   }
 
@@ -58,7 +61,7 @@ export class RemoteInstance {
     this.#health.wake(place)
   }
 
-  /** On a lost host, running requests do not explain an unanswered health check. */
+  /** Excuses health check timeouts of a busy instance, unless its host is unreachable. */
   noteBusy(forMs: number): void {
     if (this.#record.hostContact === undefined) this.#health.noteBusy(forMs)
   }
@@ -68,7 +71,7 @@ export class RemoteInstance {
     this.#health.stop()
   }
 
-  /** Reports whether the platform reaches the instance's host. Undefined: it does. */
+  /** Reports whether the platform can reach the instance's host. Undefined means that it can. */
   setHostContact(contact: InstanceRecord['hostContact'], facts: Pick<InstanceRecord, 'isRemovable'> = {}): void {
     const { hostContact, isStillChecked: _checked, isRemovable: _removable, ...record } = this.#record
     if (this.hasEnded || hostContact === contact) return
@@ -80,7 +83,7 @@ export class RemoteInstance {
     this.#options.onChange(this.#record)
   }
 
-  /** Reports whether its host is due for maintenance. The leader then replaces the instance. */
+  /** Reports whether the instance's host is due for maintenance. If so, the leader replaces the instance. */
   setHostDrains(drains: boolean): void {
     const { hostDrains = false, ...record } = this.#record
     if (this.hasEnded || hostDrains === drains) return
@@ -88,17 +91,17 @@ export class RemoteInstance {
     this.#options.onChange(this.#record)
   }
 
-  /** Reports that its command has ended by itself. */
+  /** Reports that the instance's command has exited on its own. */
   exit(exit: Exit): void {
     this.end(describeExit(exit, this.#record.healthyAtMs !== null))
   }
 
-  /** Reports that it was stopped on request. */
+  /** Reports that the instance was stopped on request. */
   stop(reason: string): void {
     this.end({ state: 'killed', message: reason })
   }
 
-  /** Reports any end. Only the first report counts. */
+  /** Reports that the instance has ended. Only the first report has an effect. */
   end(ending: Ending): void {
     if (this.hasEnded) return
     this.#health.stop()
@@ -134,7 +137,8 @@ export class RemoteInstance {
     const healthyAtMs = isFirstPass ? timers.wallMs() : before.healthyAtMs
     this.#record = { ...before, state, flags, healthCheckStatus: status, findings: { check }, healthyAtMs }
     if (isGivenUp) {
-      // Its host drops packets. The platform may notice that only after the instance has ended.
+      // A connect timeout means that the host is dropping packets. The platform may not notice until the instance has
+      // ended.
       if (check.problem === 'timeout' && host === null) this.#record = { ...this.#record, hostContact: 'given-up' }
       this.end(describeGivenUp(definition().effective, healthyAtMs !== null))
       hooks.onGivenUp(this)

@@ -134,7 +134,7 @@ t.test('an old checkpoint is not used', async t => {
   await view.untilHealthy('w', 1)
 })
 
-t.test('the checkpoint survives a lost answer of the store, and goes with the last service', async t => {
+t.test('the checkpoint survives a lost store response, and is deleted with the last service', async t => {
   const { store, elect } = createWorld(t)
   const { scheduler } = await elect()
   store.lostAnswers = 1

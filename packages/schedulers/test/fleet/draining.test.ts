@@ -50,7 +50,7 @@ t.test('a draining host gets no new instances, and its instances are marked for 
   await untilLeaving()
 })
 
-t.test('hosts that all drain keep what they run, and start what is asked for', async test => {
+t.test('if all hosts are draining, they keep their instances and start new ones', async test => {
   const { fleet, view, leaving, untilLeaving } = await rig(test)
   fleet.setDraining(new Set(['a', 'b']))
   await untilLeaving('a', 'b')

@@ -30,7 +30,7 @@ function rig(test: Test, timers: WarpTimers = new WarpTimers()): Rig {
 
 const hostsOf = (records: readonly InstanceRecord[]): string[] => records.map(record => record.host).sort()
 
-t.test('instances of one service are spread, and each says where it is', async test => {
+t.test('instances of one service are spread over hosts, and each reports its host', async test => {
   const { fleet, view, hosts } = rig(test)
   await fleet.create(SERVICE, 2, FENCE)
   await fleet.scale('s', 4, FENCE)
@@ -57,7 +57,7 @@ t.test('the use of a service is reported to its hosts, except disconnected ones'
   test.equal(holder.used.length, 1)
 })
 
-t.test('a host that is cut off: its instances stay, are not stopped, and count until it is given up', async test => {
+t.test('instances of a disconnected host keep running, and count until it is declared dead', async test => {
   const { fleet, view, timers, hosts } = rig(test)
   const [a] = hosts
   await fleet.create(SERVICE, 3, FENCE)
@@ -92,7 +92,7 @@ t.test('a host that is cut off: its instances stay, are not stopped, and count u
   test.strictSame(await fleet.kill({ ...lost, graceMs: 0, reason: 'surplus' }, FENCE), { kind: 'killed' })
 })
 
-t.test('a service all of whose hosts are given up can be started elsewhere', async test => {
+t.test('a service whose hosts are all declared dead can be started elsewhere', async test => {
   const { fleet, view, timers, hosts } = rig(test)
   await fleet.create(SERVICE, 1, FENCE)
   const [only] = await view.untilHealthy('s', 1)
@@ -156,7 +156,7 @@ t.test('a host that joins is listed with what it runs', async test => {
 })
 
 for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
-  t.test(`a host that cannot start anything (${code}) is passed over, and then avoided`, async test => {
+  t.test(`a host that cannot start anything (${code}) is skipped, and then avoided`, async test => {
     const { fleet, view, hosts } = rig(test)
     const [a] = hosts
     a.refusal = code
@@ -168,7 +168,7 @@ for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
   })
 }
 
-t.test('instances that full hosts refuse go round until a host has room', async test => {
+t.test('instances that full hosts reject move round-robin until a host has capacity', async test => {
   const { fleet, view, timers, hosts } = rig(test)
   const [a, , c] = hosts
   let roomy: MemoryHost | undefined
@@ -184,7 +184,7 @@ t.test('instances that full hosts refuse go round until a host has room', async 
   test.strictSame(new Set(counts), new Set([1]), 'its count does not change meanwhile')
 })
 
-t.test('an order that every host would refuse is not tried on other hosts', async test => {
+t.test('a command that every host would reject is not tried on other hosts', async test => {
   const { fleet, hosts } = rig(test)
   for (const host of hosts) host.refusal = 'WTR_UNSUPPORTED_SERVICE'
   await test.rejects(fleet.create(SERVICE, 1, FENCE), { code: 'WTR_UNSUPPORTED_SERVICE' })
@@ -243,7 +243,7 @@ t.test('without a reachable host nothing starts, and the reason is reported', as
     .catch(error => test.match(error.code, /^WTR_(NO_HOST|HOST_UNREACHABLE)$/))
 })
 
-t.test('a new leader waits a moment for hosts that do not answer, and begins without them', async test => {
+t.test('a new leader waits briefly for unresponsive hosts, then starts without them', async test => {
   const timers = new WarpTimers()
   const hosts = [new MemoryHost('a'), new MemoryHost('b')] as const
   await hosts[0].create(SERVICE, 1, FENCE)
@@ -278,7 +278,7 @@ t.test('orders of a deposed leader are refused by every host that its successor 
   )
 })
 
-t.test('a stopped fleet orders nothing', async test => {
+t.test('a stopped fleet sends no commands', async test => {
   const { fleet } = rig(test)
   fleet.stop()
   await test.rejects(fleet.create(SERVICE, 1, FENCE), { code: 'WTR_SCHEDULER_STOPPED' })

@@ -47,7 +47,7 @@ for (const [story, hosts, count, want] of TABLE)
     test.strictSame(Object.fromEntries(chooseHosts(hosts, count, DEMAND)), want)
   })
 
-t.test('any hosts: every instance has a place, and where there is room the spread is even', async test => {
+t.test('every instance is placed, and evenly if capacity allows', async test => {
   const load = fc.record({
     requestedCpus: fc.double({ min: 0, max: 4, noNaN: true }),
     requestedMemMb: fc.nat(4096),
