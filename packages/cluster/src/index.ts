@@ -1,10 +1,9 @@
 /**
- * Which control nodes belong to the cluster, which of them vote, and which one leads.
+ * Tracks which control nodes belong to the cluster, which of them vote, and which one leads.
  *
- * - `decide/`: the rules, pure.
- * - `group/`: this control node as a member of the Raft group; how others join, move and leave.
- * - `leading/`: what runs while this node leads, and how a host is emptied before it stops.
- * - `host/`: what a host keeps of this on its disk; for the launcher (`@waiter/cluster/host`).
+ * `decide/` has the rules, as pure functions. `group/` runs this control node as a member of the Raft group, and
+ * handles other members joining, moving and leaving. `leading/` has the components that run on the leader, and drains a
+ * host before it stops. `host/` has a host's on-disk membership state, for the launcher (`@waiter/cluster/host`).
  */
 export { stampAddress } from './decide/address-book.ts'
 export { MembershipRequests } from './group/membership-requests.ts'

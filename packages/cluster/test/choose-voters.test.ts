@@ -11,7 +11,7 @@ function parse(text: string): Candidate[] {
   })
 }
 
-t.test('the choice of voters', async t => {
+t.test('chooses voters across hosts', async t => {
   const rows: [story: string, candidates: string, voters: number[]][] = [
     ['a single one', 'a1*', [1]],
     ['two survive no more than one', 'a1* b2', [1]],
@@ -29,7 +29,7 @@ t.test('the choice of voters', async t => {
   t.strictSame(chooseVoters([]), [])
 })
 
-t.test('with voters on three hosts no host has a majority, and asking again changes nothing', async t => {
+t.test('with voters on three hosts, no host has a majority and the choice is stable', async t => {
   const candidate = fc.record({
     hostId: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
     rank: fc.constantFrom<Candidate['rank']>('voter', 'ready', 'other'),

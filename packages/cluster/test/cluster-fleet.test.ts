@@ -29,7 +29,7 @@ function hostWithService(hostId: string): FleetHost {
   return { hostId, scheduler, capacity: () => ({ cpus: 1, memMb: 1 }) }
 }
 
-t.test('hosts are those that have control nodes; this one needs none to be reached', async test => {
+t.test('the fleet has the hosts with control nodes, and always the local host', async test => {
   let places = [{ hostId: 'own', address: '' }]
   let tell: () => void = () => undefined
   const fleet = new ClusterFleet({

@@ -90,7 +90,7 @@ for (const [story, answers, want] of [
 ] as const satisfies readonly (readonly [string, readonly (readonly [number, HostStates | undefined])[], string])[])
   t.test(`the departure of a host: ${story}`, async test => test.equal(judge(...answers), want))
 
-t.test('a host asks until nothing is left, and not any more once it stays', async test => {
+t.test('a draining host polls the leader until it is empty or the drain is cancelled', async test => {
   const answers: HostStates[] = [own({}), own({ instances: 0 })]
   const ended = Promise.withResolvers<string>()
   let changes = 0

@@ -34,7 +34,7 @@ function createHost(test: Test) {
 const SLEEPS = createExampleDefinition('s', 'exec sleep 1000')
 const NOT_HERE = { code: 'WTR_NOT_HOST_KEEPER' }
 
-t.test('nothing is opened before a leader comes, and then once', async test => {
+t.test('the scheduler is opened once, when the first leader connects', async test => {
   const { createKeeper, opened } = createHost(test)
   const one = createKeeper('one')
   test.throws(() => one.current(), NOT_HERE)
@@ -46,7 +46,7 @@ t.test('nothing is opened before a leader comes, and then once', async test => {
   test.ok(kept.capacity.cpus >= 1 && kept.capacity.memMb > 0)
 })
 
-t.test('the process that the leader goes to takes over; the other one notices and can have it back', async test => {
+t.test('the process that the leader connects to takes over, and the previous one can take over again', async test => {
   const { createKeeper, opened } = createHost(test)
   const [one, two] = [createKeeper('one'), createKeeper('two')]
   const first = await one.take({ term: 3 })

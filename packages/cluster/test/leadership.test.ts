@@ -47,7 +47,7 @@ function createWorld() {
   return { events, begun, leadership, sessionOf, settle }
 }
 
-t.test('it begins with the leadership and is halted within the turn in which that is lost', async t => {
+t.test('a session starts with leadership, and halts synchronously when it is lost', async t => {
   const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   const session = sessionOf(3)
@@ -59,7 +59,7 @@ t.test('it begins with the leadership and is halted within the turn in which tha
   t.ok(begun[0]?.signal.aborted)
 })
 
-t.test('the next one waits until nothing of the former acts any more', async t => {
+t.test('a new session waits until the previous one has stopped', async t => {
   const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   const former = sessionOf(3)
@@ -77,7 +77,7 @@ t.test('the next one waits until nothing of the former acts any more', async t =
   t.equal(leadership.current?.term, 7)
 })
 
-t.test('a leadership that is lost while it begins never serves', async t => {
+t.test('a session never serves if leadership is lost during its startup', async t => {
   const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   leadership.set(undefined)
@@ -92,7 +92,7 @@ t.test('a leadership that is lost while it begins never serves', async t => {
   t.equal(begun.length, 2, 'and the next one begins')
 })
 
-t.test('a beginning that fails is tried again while this node leads', async t => {
+t.test('a failed session start is retried while this node leads', async t => {
   const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   begun[0]?.done.reject(new Error('no scheduler'))
@@ -102,7 +102,7 @@ t.test('a beginning that fails is tried again while this node leads', async t =>
   t.strictSame(events, ['begin 3', 'begin 3', 'serves 3'])
 })
 
-t.test('frozen, it keeps what runs, whatever becomes of the leadership', async t => {
+t.test('after a freeze, leadership changes do not affect the running session', async t => {
   const { events, begun, leadership, sessionOf, settle } = createWorld()
   leadership.set(3)
   const session = sessionOf(3)
@@ -116,7 +116,7 @@ t.test('frozen, it keeps what runs, whatever becomes of the leadership', async t
   t.notOk(session.isHalted)
 })
 
-t.test('frozen while it begins, nothing is left running', async t => {
+t.test('a freeze during startup leaves nothing running', async t => {
   const { begun, leadership, sessionOf } = createWorld()
   leadership.set(3)
   const frozen = leadership.freeze()

@@ -34,11 +34,11 @@ t.test('a host forgets its highest term only when it joins another group', async
   t.notOk(existsSync(fence))
 })
 
-t.test('how many control nodes there are', async t => {
+t.test('computes the number of control nodes', async t => {
   t.strictSame([1, 2, 3, 4, 5, 6, 9].map(countControlNodes), [1, 1, 3, 3, 5, 5, 5])
 })
 
-t.test('over any history of starts ids are never given to another node, nor to a node that lost its log', async t => {
+t.test('member ids are never reused, by another node or by a node that lost its log', async t => {
   const start = fc.record({ nodes: fc.constantFrom(1, 3, 5), wiped: fc.nat(), isRetired: fc.boolean() })
   fc.assert(
     fc.property(fc.array(start, { minLength: 1, maxLength: 8 }), starts => {
@@ -94,7 +94,7 @@ t.test('a majority of lost logs is not replaced by empty ones', async t => {
   t.match(planMembers(started, ['node-2'], { ...none, hasDirectory: () => true }), { unwanted: ['node-1', 'node-3'] })
 })
 
-t.test('a member that left is forgotten, its id is not', async t => {
+t.test('a member that left is removed, but its id stays reserved', async t => {
   const paths = pathsIn(t.testdir())
   const members = openOn(paths, 3)
   for (const { id } of members.file.members) {
@@ -147,7 +147,7 @@ t.test('unreadable data stops the start, and the error says how to continue', as
   })
 })
 
-t.test('a group that is founded anew leads in a term that the scheduler accepts', async t => {
+t.test('a recreated group starts in a term that the scheduler accepts', async t => {
   const paths = pathsIn(t.testdir())
   const fence = join(paths.scheduler, 'fence.json')
   writeFileSync(fence, '{"term":61}')

@@ -19,7 +19,7 @@ t.test('nothing to do', async t => {
   t.equal(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, 2, 3], status({})), undefined)
 })
 
-t.test('newcomers learn first, then become voters together', async t => {
+t.test('new members join as learners, then become voters together', async t => {
   t.strictSame(nextMembersStep(conf({ voters: [1] }), [1, 2, 3], status({ 1: 1_000 })), {
     kind: 'change',
     changes: [
@@ -43,7 +43,7 @@ t.test('newcomers learn first, then become voters together', async t => {
   )
 })
 
-t.test('a member is replaced in one step, once its successor has everything', async t => {
+t.test('a member is replaced in one step once its successor has caught up', async t => {
   t.strictSame(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, -2, 3, 4], status({})), {
     kind: 'change',
     changes: [{ kind: 'addLearner', id: 4 }],

@@ -4,11 +4,11 @@ import type { MemberAddress } from '@waiter/protocol'
 const ANNOUNCED_MAX = 64
 
 /**
- * The addresses of the control nodes. The store records them, but cannot be written without a leader. So members also
- * announce their addresses to each other. The later of two addresses wins.
+ * The addresses of the control nodes. The store records them, but cannot be written without a leader, so members also
+ * announce their addresses to each other. The newer of two addresses wins.
  *
- * Only this class decides which address is current. Other processes get its list: the launcher saves it (`AddressFile`),
- * and routers connect to its entries (`ControlDirectory`).
+ * Only this class decides which address is current. Other processes get its list: the launcher saves it
+ * (`AddressFile`), and routers connect to its entries (`ControlDirectory`).
  */
 export class AddressBook {
   readonly #announced = new Map<number, MemberAddress>()
@@ -46,7 +46,7 @@ export class AddressBook {
   }
 }
 
-/** Dates a member's new address so that it wins over the known one, even if the clock was set back. */
+/** Timestamps a member's new address so that it supersedes the known one, even if the clock was set back. */
 export function stampAddress(
   address: Omit<MemberAddress, 'sinceMs'>,
   known: readonly MemberAddress[],

@@ -1,23 +1,25 @@
 import type { HostState } from '@waiter/protocol'
 
-/** If no leader answers for this long, the instances will not be moved. An election takes less time. */
+/**
+ * A stopping host gives up on moving its instances if no leader responds for this long. An election takes less time.
+ */
 const LEADERLESS_MS_MAX = 5_000
 /** How long to wait for a host that can take instances. A new leader may not have reached the others yet. */
 const NOWHERE_MS_MAX = 1_000
 
 /** The reason why a stopping host need not wait any longer. */
 export type DepartureEnd =
-  /** No instance runs on this host any more. */
+  /** No instances are left on this host. */
   | 'emptied'
-  /** No other host can take instances: they all stop or are unreachable. */
+  /** No other host can take the instances, because all are stopping or unreachable. */
   | 'nowhere'
   /** There is no leader that could move instances. */
   | 'leaderless'
 
-/** The host states that the leader reported. Undefined if no leader answered. */
+/** The state of each host, as reported by the leader. */
 export type HostStates = readonly Pick<HostState, 'hostId' | 'drains' | 'isEvacuating' | 'instances'>[]
 
-/** The state that is kept between two answers of the leader. */
+/** The state that is kept between two polls of the leader. */
 export interface DepartureWatch {
   readonly leaderlessSinceMs: number | undefined
   readonly nowhereSinceMs: number | undefined
@@ -25,7 +27,7 @@ export interface DepartureWatch {
 
 export const BEFORE_FIRST_ANSWER: DepartureWatch = { leaderlessSinceMs: undefined, nowhereSinceMs: undefined }
 
-/** Decides from an answer of the leader whether a host may stop. */
+/** Decides from the leader's response whether a draining host may stop. */
 export function judgeDeparture(
   before: DepartureWatch,
   answer: HostStates | undefined,

@@ -17,14 +17,14 @@ export interface GroupStatus {
   readonly id: NodeId
   readonly commit: number
   readonly progress: readonly Pick<ProgressStatus, 'id' | 'match' | 'isRecentlyActive'>[]
-  /** How long members have been unreachable. If absent, that is ignored. */
+  /** How long members have been unreachable. If absent, unreachable voters are not replaced. */
   readonly silence?: MemberSilence
 }
 
 /** How long each member has been unreachable, and after how long a voter is replaced. */
 export interface MemberSilence {
   readonly ofMember: (id: NodeId) => number
-  /** 0: voters are never replaced automatically. */
+  /** How long a voter may be unreachable before it is replaced. 0 disables automatic replacement. */
   readonly replaceAfterMs: number
 }
 
@@ -44,8 +44,8 @@ export type MembersStep =
   | { readonly kind: 'wait' }
 
 /**
- * Decides the next step from the current members to the desired ones. New members catch up as learners first. Then all
- * voters change in one step, which also removes leaving members. So the majority never depends on new members.
+ * Decides the next step from the current members to the desired ones. New members first catch up as learners. Then all
+ * voters change in one step, which also removes leaving members, so the quorum never depends on a lagging member.
  */
 export function nextMembersStep(
   conf: ConfState,
@@ -79,8 +79,9 @@ export function nextMembersStep(
 }
 
 /**
- * Members that are no candidates: learners that have been unreachable for too long, and the voter that has been so for
- * longest. The voter is excluded only if enough others are reachable and up to date. Voters are replaced one at a time.
+ * Returns the members that must not vote: learners that have been unreachable for too long, and the voter that has been
+ * unreachable the longest. That voter is included only if enough others are reachable and up to date. Voters are
+ * replaced one at a time.
  */
 function chooseDead(conf: ConfState, wanted: readonly WantedMember[], status: GroupStatus): ReadonlySet<NodeId> {
   const { silence, id: leader, progress } = status
@@ -109,7 +110,7 @@ export function votersAfter(conf: ConfState, wanted: readonly WantedMember[], st
   return chooseVoters(toCandidates(conf, wanted, status))
 }
 
-/** Returns undefined if a chosen member has not caught up yet. */
+/** Chooses the next set of voters. Returns undefined if a chosen member has not caught up yet. */
 function chooseNext(
   conf: ConfState,
   wanted: readonly WantedMember[],

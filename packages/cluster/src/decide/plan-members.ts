@@ -16,13 +16,13 @@ export interface MembersFile {
   readonly 'first-term': number
   /** Always false. It is kept because earlier releases read it after a rollback. */
   readonly 'has-first-state': boolean
-  /** As far as this host knows, neither this id nor any higher one has ever been assigned. */
+  /** The lowest member id that, as far as this host knows, is above every id ever assigned. */
   readonly 'next-id': number
   /** The members on this host. */
   readonly members: readonly StoredMember[]
 }
 
-/** The group that the first start creates. */
+/** The id and first term of the Raft group that is created on the first start. */
 export interface Founding {
   readonly group: string
   readonly term: number
@@ -49,10 +49,7 @@ export interface MembersLost {
   readonly lost: readonly number[]
 }
 
-/**
- * How many of `nodes` nodes are control nodes: the count that tolerates most failures. More would only slow down
- * writes.
- */
+/** Returns how many of `nodes` nodes become control nodes: 1, 3 or 5. More would only slow down writes. */
 export function countControlNodes(nodes: number): number {
   return nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1
 }
@@ -71,7 +68,7 @@ export function planMembers(
   facts: {
     readonly founding: () => Founding
     readonly hasDirectory: (id: number) => boolean
-    /** Members on other hosts may have the majority. */
+    /** Whether other hosts have members, which may form a quorum. */
     readonly hasOthers: boolean
   },
 ): MembersPlan | MembersLost {

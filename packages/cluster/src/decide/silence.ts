@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { NodeId, ProgressStatus } from 'raft-ts'
 
-/** How long each member has been unreachable. A leader counts from its own election at the earliest. */
+/** Tracks how long each member has been unreachable, counting from this leader's election at the earliest. */
 export class Silence {
   readonly #activeAtMs = new Map<NodeId, Millis>()
   #sinceMs: Millis = 0
@@ -12,7 +12,7 @@ export class Silence {
     this.#sinceMs = nowMs
   }
 
-  /** Takes the leader's current view. Call it often: Raft resets the activity of members every half second. */
+  /** Records which members are active. Call it often, because Raft resets the activity flags every half second. */
   note(nowMs: Millis, progress: readonly Pick<ProgressStatus, 'id' | 'isRecentlyActive'>[]): void {
     const ids = new Set(progress.map(({ id }) => id))
     for (const id of this.#activeAtMs.keys()) if (!ids.has(id)) this.#activeAtMs.delete(id)

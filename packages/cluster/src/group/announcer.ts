@@ -3,9 +3,14 @@ import type { AnnounceResponse, Caller, ClusterCalls, MemberAddress } from '@wai
 import { NONE } from 'raft-ts'
 import type { RaftMember } from './raft-member.ts'
 
-/** Failed announcements are retried after this. Without a leader, all are repeated. */
+/**
+ * The retry interval for failed announcements. While there is no leader, all announcements are repeated at this
+ * interval.
+ */
 const ROUND_MS = 1_000
-/** After this many ticks without a message, the leader counts as lost. Several elections fit into this time. */
+/**
+ * The leader is considered lost after this many ticks without a message, which is enough time for several elections.
+ */
 const SILENCE_TICKS_MAX = 20
 
 export interface AnnouncerOptions {
@@ -20,8 +25,9 @@ export interface AnnouncerOptions {
 }
 
 /**
- * Announces this member's address until every other member has confirmed it. So a member that has moved is found
- * without a leader. While it has no leader it keeps announcing, because only a response can show that it was removed.
+ * Announces this member's address until every other member has confirmed it, so that a member with a new address can be
+ * found without a leader. It keeps announcing while it has no leader, because only a response can tell it that it was
+ * removed.
  */
 export class Announcer {
   readonly #options: AnnouncerOptions
@@ -83,7 +89,10 @@ export class Announcer {
   }
 }
 
-/** The group sends nothing to a removed member, and a member that knows of its removal never campaigns. */
+/**
+ * Whether this member is in the group and in contact with a leader. A removed member gets no messages, and never
+ * campaigns once it knows of its removal.
+ */
 function hasLeaderContact({ store: { node } }: RaftMember): boolean {
   const { voters, votersOutgoing, learners } = node.conf
   const isIn = [...voters, ...votersOutgoing, ...learners].includes(node.id)

@@ -21,9 +21,9 @@ export function toWanted({ records, book }: RaftMember): readonly WantedMember[]
 
 export interface KeepOptions {
   readonly signal: AbortSignal
-  /** Whether a leaving host is empty. */
+  /** Whether a leaving host may be removed, because its instances have moved. */
   readonly mayLeave: (hostId: string) => boolean
-  /** A voter that is unreachable for this long is demoted, if a learner can replace it. 0: never. */
+  /** A voter that is unreachable for this long is demoted if a learner can replace it. 0 disables this. */
   readonly replaceAfterMs: number
   readonly log: Logger
 }

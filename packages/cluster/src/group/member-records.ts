@@ -9,7 +9,7 @@ export const NEXT_ID_KEY = 'next-member-id'
 
 const STATES = ['joining', 'member', 'leaving'] as const
 
-/** A control node as the store knows it. */
+/** The stored record of a control node. */
 export interface MemberRecord {
   readonly node: string
   readonly host: string

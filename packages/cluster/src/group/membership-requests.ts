@@ -19,7 +19,7 @@ import type { RaftMember } from './raft-member.ts'
 const NODE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/
 /** The limit on nodes in one join request. */
 const JOINING_MAX = 16
-/** Writes of one record can conflict. This many conflicts in a row are a bug. */
+/** The retry limit for conflicting writes of one record. This many consecutive conflicts indicate a bug. */
 const ATTEMPTS_MAX = 20
 
 export interface MembershipRequestsOptions {
@@ -57,7 +57,7 @@ export class MembershipRequests {
     const { member } = this.#options
     this.#checkCaller(caller)
     if (group !== this.#options.group || self === undefined) throw wrongGroup()
-    // A refusal would not keep a member out of Raft.
+    // Only log a store mismatch, because rejecting the announcement would not keep the member out of Raft.
     const mismatch = this.#findStoreMismatch(caller)
     if (mismatch !== undefined) this.#options.log.error({ member: self.nodeId }, mismatch)
     const { node } = member.store
@@ -156,7 +156,7 @@ export class MembershipRequests {
           `(waiter cluster leave ${nodeId} --force)`,
       )
     if (namesake?.record.state === 'joining' && namesake.record.grpc === '') return namesake.id
-    // The node joins because it has no log, so its previous member is dead.
+    // A node joins only when it has no Raft log, so any earlier member with its name is dead.
     for (const id of new Set([replaces, namesake?.id ?? 0]))
       if (records.some(one => one.id === id)) await this.#update(id, record => ({ ...record, state: 'leaving' }))
     const id = await this.#nextId()
@@ -212,7 +212,9 @@ export class MembershipRequests {
     return found
   }
 
-  /** Every id below the next one was given out. So an id without a record belongs to a removed member. */
+  /**
+   * Whether a member was removed. Every id below the next id has been assigned, so one without a record was removed.
+   */
   async #isRemoved(id: number): Promise<boolean> {
     const { store } = this.#options.member
     const next = await store.get(NEXT_ID_KEY)

@@ -32,7 +32,10 @@ const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
 const KEY_BYTES = 32
 /** The timeout of a leadership transfer. An election takes no longer than this. */
 const HAND_OVER_MS = 1_000
-/** Longer than a heartbeat plus an election time-out, after which a leader resets the activity of members. */
+/**
+ * How many ticks to poll for member activity: more than a heartbeat plus an election timeout, after which Raft resets
+ * it.
+ */
 const LISTEN_LOOKS = RAFT.electionTicks + RAFT.heartbeatTicks + 1
 
 /** Identifies the Raft group and the member that a control process runs. */
@@ -44,11 +47,11 @@ export interface RaftStart {
   readonly directory: string
   readonly firstMembers: readonly number[]
   readonly firstTerm: number
-  /** As far as this host knows, neither this id nor any higher one has ever been assigned. */
+  /** The lowest member id that, as far as this host knows, is above every id ever assigned. */
   readonly nextId: number
 }
 
-/** Where to listen; port 0 lets the system choose. */
+/** The listen address. Port 0 lets the system choose a port. */
 interface Bind extends HostAndPort {
   /** Whether the port is configured, which forbids falling back to another one. */
   readonly isFixed?: boolean
@@ -65,7 +68,7 @@ export interface RaftMemberOptions {
   readonly log: Logger
 }
 
-/** The calls that a member answers itself. `MembershipRequests` handles joining and leaving. */
+/** The calls that a member handles itself. `MembershipRequests` handles joining and leaving. */
 type MemberNode = Omit<ClusterNode, 'join' | 'announce' | 'leave' | 'members'>
 
 /** This process as a member of the Raft group. It holds the store, the peer addresses and the current leader. */
@@ -79,7 +82,7 @@ export class RaftMember implements MemberNode {
   readonly #transport: TcpTransport
   readonly #listeners = new Set<() => void>()
   readonly #memberListeners = new Set<() => void>()
-  /** The addresses that the transport has. Setting one again would close its connection. */
+  /** The peer addresses already given to the transport. Setting one again would close its connection. */
   readonly #transportPeers = new Map<NodeId, string>()
   /** The addresses of all members, and their records in the store. */
   readonly book: AddressBook
@@ -219,7 +222,8 @@ export class RaftMember implements MemberNode {
   }
 
   /**
-   * The members that this leader reaches, itself included. Raft resets this at each election time-out, so it is polled.
+   * Returns the members that this leader can reach, including itself. It polls, because Raft resets the activity flags
+   * at each election timeout.
    */
   async findReachable(): Promise<ReadonlySet<NodeId>> {
     const { node } = this.store
@@ -257,9 +261,9 @@ export class RaftMember implements MemberNode {
   }
 
   /**
-   * Transfers the leadership to a voter on another host before this node stops, which avoids a time-out.
+   * Transfers leadership to a voter on another host before this node stops, which avoids an election timeout.
    *
-   * @returns whether another one leads
+   * @returns whether another node is now the leader
    */
   async handOver(): Promise<boolean> {
     const { node } = this.store

@@ -7,8 +7,8 @@ export const RECORD_FORMAT = 1
 export const RECORD_FORMAT_KEY = 'record-format'
 
 /**
- * Reports when the cluster uses records that this release would misread. A host that missed an upgrade gets them from Raft,
- * so its own data directory does not tell.
+ * Reports when the cluster uses a record format that is too new for this release. A host that missed an upgrade
+ * receives such records through Raft, so checking its data directory is not enough.
  *
  * @returns a function that ends the watch
  */

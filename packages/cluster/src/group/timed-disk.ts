@@ -19,7 +19,7 @@ export class TimedDisk {
     }
   }
 
-  /** The age of the oldest unfinished sync. A disk that hangs never shows in the histogram. */
+  /** The age of the oldest unfinished sync. It reveals a hung disk, which would never show up in the histogram. */
   get waitMs(): number {
     const [oldest] = this.#pending
     return oldest === undefined ? 0 : performance.now() - oldest.sinceMs

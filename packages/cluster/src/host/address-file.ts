@@ -25,8 +25,8 @@ const knownFile = z.strictObject({
 })
 
 /**
- * The launcher's copy of the `AddressBook`, on disk. With it a restarted host finds the cluster, even if the nodes that it
- * joined through are gone. If the file is lost, `--join` restores it.
+ * The launcher's on-disk copy of the `AddressBook`. It lets a restarted host find the cluster, even if its seed nodes
+ * are gone. If the file is lost, `--join` restores it.
  */
 export class AddressFile {
   readonly #file: string
@@ -64,12 +64,12 @@ export class AddressFile {
     return true
   }
 
-  /** Replaces the list with the one from the response to a join. */
+  /** Replaces the list with the members from a join response. */
   begin(members: readonly MemberAddress[]): void {
     this.#set(members, 0)
   }
 
-  /** Adds another node's list. The later of two addresses wins. */
+  /** Merges another node's list into this one. The newer of two addresses wins. */
   merge(members: readonly MemberAddress[]): void {
     const book = new AddressBook()
     book.setRecorded(this.#members)

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 
 /**
- * The highest term in which a leader has commanded this host's scheduler. 0: none. A group that is founded again,
- * because its logs are gone, must begin above it: the scheduler ignores leaders of older terms.
+ * Returns the highest term that this host's scheduler has seen, or 0. A group that is recreated after losing its logs
+ * must start above it, because the scheduler rejects leaders of older terms.
  *
  * @throws WaiterError WTR_DATA_DIR when the file is damaged
  */
@@ -18,7 +18,7 @@ export function highestTermOf(schedulerDirectory: string): number {
   })
 }
 
-/** Lets the leaders of another group command this host's scheduler. Their terms may be lower. */
+/** Resets the scheduler's highest term, so that it accepts the leaders of another group, whose terms may be lower. */
 export function forgetHighestTerm(schedulerDirectory: string): void {
   rmSync(fenceFileOf(schedulerDirectory), { force: true })
 }

@@ -16,7 +16,7 @@ const FOUNDER_NAME = 'node'
 const hostFile = z.strictObject({
   format: z.literal(1),
   'host-id': z.string().regex(/^[0-9a-f]{16}$/),
-  /** The prefix of its nodes' names. If absent, the founder's prefix is used. */
+  /** The prefix of this host's node names. Defaults to the founding host's prefix. */
   name: z.string().regex(HOST_NAME).optional(),
   /** Whether another host founded the cluster, and whether its nodes have all left. */
   'has-joined': z.boolean().optional(),

@@ -3,10 +3,10 @@ import { type Logger, WaiterError } from '@waiter/base'
 import type { Caller, ClusterCalls, JoinRequest, JoinResponse } from '@waiter/protocol'
 import type { Newcomer } from '../decide/plan-members.ts'
 
-/** The timeout for joining. Hosts may start together, and seeds come up and elect a leader within this time. */
+/** The timeout for joining. If all hosts start together, the seeds need this time to come up and elect a leader. */
 const PATIENCE_MS = 30_000
 const RETRY_MS = 300
-/** These refusals are final. */
+/** Error codes for which a join is not retried. */
 const FINAL: ReadonlySet<string> = new Set([
   'WTR_WRONG_CLUSTER',
   'WTR_WRONG_VERSION',
@@ -134,7 +134,7 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: string, advice: stri
   ],
 ]
 
-/** gRPC only passes on the system's error. An error from a node has more detail. */
+/** Explains why a seed is unusable. gRPC only relays the system error, whereas an error from a node has more detail. */
 function reasonOf(error: unknown): { readonly reason: string; readonly advice?: string } {
   if (!(error instanceof WaiterError)) return { reason: String(error) }
   const details = (error.cause as { details?: unknown } | undefined)?.details
@@ -144,7 +144,7 @@ function reasonOf(error: unknown): { readonly reason: string; readonly advice?: 
   return { reason: details, advice: 'are address and port right, and do both have the same node-tls?' }
 }
 
-/** @param failures of the last round, one for each seed */
+/** @param failures the errors of the last round, one per seed */
 export function unreachable(failures: readonly { readonly seed: string; readonly error: unknown }[]): WaiterError {
   const reasons = failures.map(({ seed, error }) => ({ seed, ...reasonOf(error) }))
   const hints = new Set(reasons.flatMap(({ advice }) => (advice === undefined ? [] : [advice])))

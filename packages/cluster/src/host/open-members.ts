@@ -8,7 +8,7 @@ import { readMembersFile, writeMembersFile } from './members-file.ts'
 
 const GROUP_BYTES = 16
 
-/** The paths in the data directory that concern members. */
+/** The paths in the data directory that Raft members use. */
 export interface MembersPaths {
   /** The path of the data directory. */
   readonly path: string
@@ -24,7 +24,7 @@ export interface Members {
   readonly newcomers: readonly Newcomer[]
   /** Nodes that must leave the group. */
   readonly unwanted: readonly string[]
-  /** Where a member keeps its log. */
+  /** Returns the directory of a member's Raft log. */
   directoryOf(id: number): string
   /** Records the id that the group has assigned to a node. */
   add(id: number, node: string): void
@@ -40,7 +40,7 @@ export interface OpenMembersOptions {
   readonly nodes: readonly string[]
   /** The group to join. If absent, the group recorded in the directory is used, or a new one is founded. */
   readonly group?: string | undefined
-  /** Members on other hosts may have the majority. */
+  /** Whether other hosts have members, which may form a quorum. */
   readonly hasOthers: boolean
 }
 

@@ -86,7 +86,7 @@ export class ClusterFleet {
     const { local, source, term, auth, log } = this.#options
     const members = source.places()
     const addresses = addressesByHost(members.filter(({ hostId }) => hostId !== local.hostId))
-    // If only a member's id is known, it may be on any host.
+    // Remove no host while any member's host is unknown, because that member could be on any of them.
     const isComplete = members.every(({ hostId }) => hostId !== '')
     const gone = [...this.#remotes.values()].filter(({ hostId }) => isComplete && !addresses.has(hostId))
     for (const { hostId } of gone) this.#remotes.delete(hostId)

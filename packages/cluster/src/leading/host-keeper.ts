@@ -14,8 +14,8 @@ export interface HostKeeperOptions {
 
 /**
  * Runs this host's scheduler for a leader on another host. The keeper is the control process that the leader watches,
- * and it continues without a leader. If two processes claim the directory (`DirectoryOwnership`), the later term wins,
- * then the later claim. The other process stops acting.
+ * and it keeps running without a leader. If two processes claim the directory (`DirectoryOwnership`), the higher term
+ * wins, then the later claim, and the other process stops.
  */
 export class HostKeeper implements HostSchedulerProvider {
   readonly #options: HostKeeperOptions
@@ -47,7 +47,7 @@ export class HostKeeper implements HostSchedulerProvider {
     return { capacity, scheduler: this.#kept, drains }
   }
 
-  /** Ends the keeper role, because this process becomes the leader or exits. Instances keep running. */
+  /** Releases the scheduler when this process becomes the leader or exits. Instances keep running. */
   release(): Promise<void> {
     return this.#inTurn(async () => {
       await this.#kept?.stop()
@@ -60,7 +60,7 @@ export class HostKeeper implements HostSchedulerProvider {
     this.#isClosed = true
   }
 
-  /** Stops all instances because the host stops. Watchers get the events. */
+  /** Stops all instances because the host is shutting down. Watchers still receive the events. */
   async stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void> {
     this.close()
     await this.#inTurn(async () => {

@@ -10,14 +10,14 @@ import type {
 import type { Fence, HostCapacity, Scheduler, SchedulerEvent } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** A leader that misses a few of these heartbeats tries another process of the host. */
+/** The heartbeat interval. If the leader misses a few heartbeats, it tries another process of the host. */
 export const SIGN_OF_LIFE_EVERY_MS = 500
 
 /** A host's scheduler, as its keeper process exposes it to the leader. */
 export interface KeptHost {
   readonly capacity: HostCapacity
   readonly scheduler: Scheduler
-  /** Whether the host is about to stop, at present. */
+  /** Whether the host is currently draining. */
   readonly drains: () => boolean
 }
 
@@ -118,8 +118,8 @@ export function createHostSchedulerHandlers(
 }
 
 /**
- * The leaders that watch this host. A deposed leader gets no more events once its successor watches. So only the
- * successor knows the instances that start from then on.
+ * Tracks the leaders that watch this host. A deposed leader gets no more events once its successor starts watching, so
+ * only the successor knows about instances that start after that.
  */
 class Watchers {
   readonly #terms = new Map<AbortController, Term>()

@@ -38,7 +38,7 @@ import type { ServiceDefinition } from '@waiter/services'
 
 /** After this long without a message (four heartbeats), another process of the host is tried. */
 const SILENT_MS_MAX = 2_000
-/** A start only writes an entry to disk. A host that takes longer has a disk problem. */
+/** The timeout of a command. A start only writes one entry to disk, so a slower host has a disk problem. */
 const ORDER_MS_MAX = 5_000
 /** The time allowed after the grace period for SIGKILL to take effect. */
 const KILL_SLACK_MS = 15_000
@@ -56,7 +56,7 @@ export interface RemoteHostOptions {
   /** The term of the leader that watches the host. */
   readonly term: Term
   readonly auth: NodeAuth
-  /** `host:port` of the host's control processes: one of them keeps its scheduler. */
+  /** The `host:port` of each control process on the host. One of them runs the host's scheduler. */
   readonly addresses: readonly string[]
   readonly log?: Logger
   /** Called when the host starts or stops draining. */
@@ -74,7 +74,7 @@ export class RemoteHost implements FleetHost, Scheduler {
   #addresses: readonly string[]
   /** The index of the address to try next. */
   #next = 0
-  /** The process that keeps the scheduler. Undefined while none is reachable. */
+  /** The address of the process that runs the scheduler, or undefined while none is reachable. */
   #keeper: string | undefined
   #capacity = UNKNOWN_CAPACITY
   #drains = false
@@ -120,7 +120,9 @@ export class RemoteHost implements FleetHost, Scheduler {
     this.#clients.close()
   }
 
-  /** An earlier leader gets no events from the host since this leader watches it (`Watchers` there). */
+  /**
+   * Whether no earlier leader can know this instance. The host stops sending them events once this leader watches it.
+   */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return this.#firstIds?.has(instanceId) === false
   }
@@ -150,7 +152,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     if (signal.aborted) cancel()
     try {
       yield* this.#read(stream, address, watchdog)
-      // The process has released the scheduler.
+      // The stream has ended, because the remote process has released the scheduler.
       if (!signal.aborted) throw this.#unreachable()
     } catch (error) {
       if (signal.aborted) return
@@ -265,7 +267,7 @@ export class RemoteHost implements FleetHost, Scheduler {
       const request = { order: this.#order(), serviceIds, busy }
       await this.#call((client, ...rest) => client.noteHostedUse(request, ...rest))
     } catch (error) {
-      // The report is repeated as long as the service is in use.
+      // The failed report is sent again with the next use of the service.
       for (const id of serviceIds) this.#used.delete(id)
       this.#options.log?.debug({ err: error, hostId: this.hostId }, 'cannot report service usage to a host')
     }

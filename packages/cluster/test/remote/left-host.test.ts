@@ -53,7 +53,7 @@ t.test(
   },
 )
 
-t.test('a host that stays after all keeps what it runs', async test => {
+t.test('a host keeps its instances if its departure is cancelled', async test => {
   const { w, left, stayed, starting } = await fourServing(test)
   for (const id of left) w.scheduler.setDrains(id, true)
   await w.pass(1_000)

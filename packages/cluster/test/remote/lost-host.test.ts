@@ -20,7 +20,7 @@ async function twoServing(test: Test): Promise<{ w: LeaderWorld; router: ModelRo
   return { w, router, away }
 }
 
-t.test('what runs on a host that does not answer goes on being used, and is not stopped', async test => {
+t.test('instances on an unresponsive host stay in use and are not stopped', async test => {
   const { w, router, away } = await twoServing(test)
   w.scheduler.setContact(away, 'lost', 2)
   await w.quiesce()
@@ -39,7 +39,7 @@ t.test('what runs on a host that does not answer goes on being used, and is not 
   )
 })
 
-t.test('nobody is sent to an instance that neither its host nor itself answers for', async test => {
+t.test('an instance gets no requests if both it and its host are unresponsive', async test => {
   const { w, router, away } = await twoServing(test)
   router.failing.add(away)
   router.request(PAIR)
@@ -56,7 +56,7 @@ t.test('nobody is sent to an instance that neither its host nor itself answers f
   test.equal(router.slots(PAIR.id, away), 1, 'until the host is back')
 })
 
-t.test('another one runs instead of one that is given up; back again, the surplus goes', async test => {
+t.test('an instance on a dead host is replaced, and the surplus is stopped when the host returns', async test => {
   const { w, router, away } = await twoServing(test)
   w.scheduler.setContact(away, 'given-up', 1)
   await w.pass(1_000)

@@ -30,7 +30,7 @@ async function firstEvent(host: RemoteHost): Promise<SchedulerEvent | undefined>
   return undefined
 }
 
-t.test('the process that keeps the scheduler is found among those of the host, and found again', async test => {
+t.test('finds the process that runs the scheduler, and finds it again after a failover', async test => {
   const controls = [await openControl('a'), await openControl('a'), await openControl('a')] as const
   test.teardown(() => controls.map(control => control.close()))
   const fleet = new FleetScheduler({ firstWordMsMax: 60_000 })
@@ -54,7 +54,7 @@ t.test('the process that keeps the scheduler is found among those of the host, a
   test.equal(view.services.get('s')?.requested, 2)
 })
 
-t.test('a leader whose successor has been there is refused before it hears anything', async test => {
+t.test('a deposed leader is rejected before it receives any event', async test => {
   const control = await openControl('a')
   test.teardown(() => control.close())
   const scheduler = new FakeScheduler(Date.now)
@@ -64,7 +64,7 @@ t.test('a leader whose successor has been there is refused before it hears anyth
   test.equal(scheduler.machine.term, 7)
 })
 
-t.test('a leader that does not know of its successor hears nothing any more once that one watches', async test => {
+t.test('a deposed leader receives no more events once its successor watches', async test => {
   const control = await openControl('a')
   test.teardown(() => control.close())
   const scheduler = new FakeScheduler(Date.now)
@@ -90,7 +90,7 @@ t.test('a leader that does not know of its successor hears nothing any more once
   test.notOk(openHost(test, []).isUnheard({ serviceId: 's', instanceId: started }), 'without a listing nobody can say')
 })
 
-t.test('a host hears what is used, many services at once, and of each only now and then', async test => {
+t.test('usage reports are batched and rate-limited per service', async test => {
   const control = await openControl('a')
   test.teardown(() => control.close())
   const calls: string[] = []
@@ -115,7 +115,7 @@ t.test('a host hears what is used, many services at once, and of each only now a
   test.strictSame(calls, ['r', 's', 't', 'last'])
 })
 
-t.test('what a host could not be told is said again', async test => {
+t.test('a failed usage report is sent again', async test => {
   const control = await openControl('a')
   test.teardown(() => control.close())
   const told = Promise.withResolvers<string>()
@@ -140,7 +140,7 @@ t.test('a host is not mistaken for another one that has its former address', asy
   await test.rejects(firstEvent(openHost(test, [control.address])), { code: 'WTR_NOT_HOST_KEEPER' })
 })
 
-t.test('whoever is not of the cluster hears and orders nothing', async test => {
+t.test('rejects callers without the cluster secret', async test => {
   const control = await openControl('a')
   test.teardown(() => control.close())
   const scheduler = new FakeScheduler(Date.now)
@@ -152,7 +152,7 @@ t.test('whoever is not of the cluster hears and orders nothing', async test => {
   test.equal(scheduler.machine.term, 0)
 })
 
-t.test('a host that accepts connections and says nothing is given up for another process of it', async test => {
+t.test('fails over to another process if one accepts connections but never responds', async test => {
   const sockets = new Set<Socket>()
   const mute = createServer(socket => {
     sockets.add(socket)
@@ -174,7 +174,7 @@ for (const [release, isLowered] of [
   ['this', true],
   ['earlier', false],
 ] as const)
-  t.test(`a host of ${release} release is asked to request less`, async test => {
+  t.test(`lowers the requested count on a host of ${release} release`, async test => {
     const control = await openControl('a', release)
     test.teardown(() => control.close())
     const scheduler = new FakeScheduler(Date.now)
@@ -189,7 +189,7 @@ for (const [release, isLowered] of [
     test.equal(scheduler.services.get('s')?.requested, isLowered ? 1 : 3)
   })
 
-t.test('without anybody who keeps it, an order is refused at once', async test => {
+t.test('a command fails immediately if no process runs the scheduler', async test => {
   const host = openHost(test, [])
   await test.rejects(host.scale('s', 1, FENCE), { code: 'WTR_HOST_UNREACHABLE' })
   await test.rejects(firstEvent(host), { code: 'WTR_HOST_UNREACHABLE' })

@@ -36,7 +36,7 @@ t.test('an instance on a lost host gets requests only while the reachable ones h
   test.equal(slots(), 2, 'until the host is back')
 })
 
-t.test('requests on a host that was given up get some seconds, then all routers end them', async test => {
+t.test('requests on a host that is declared dead get a few seconds, then all routers abort them', async test => {
   const { w, router, away, report } = await serving(test, 2)
   const borrower = w.router('b')
   await report({ hostContact: 'given-up' })
@@ -49,7 +49,7 @@ t.test('requests on a host that was given up get some seconds, then all routers 
   test.strictSame(router.unreachable, [away, away], 'a router that attaches again may have missed the news')
 })
 
-t.test('the only instance serves on a host that was given up, until it leaves requests unanswered', async test => {
+t.test('the only instance keeps serving on a host that is declared dead, until it stops responding', async test => {
   const { w, router, definition, away, report, slots } = await serving(test, 1)
   await report({ hostContact: 'given-up' })
   await w.pass(60_000)
@@ -84,7 +84,7 @@ t.test('requests on an instance that has ended are ended only if its host was lo
   }
 })
 
-t.test('a new leader ends the requests on instances that it does not know, once it gives a host up', async test => {
+t.test('a new leader aborts requests on unknown instances once it declares a host dead', async test => {
   const { w, router, definition, away } = await serving(test, 1)
   router.disconnect()
   await w.stop()
